@@ -56,7 +56,13 @@ function labeled(label: string, text: string): string[] {
 }
 
 function memberLines(members: readonly MemberHealth[]): string[] {
-  const rows = members.map(({ name, id, address, role, state }) => [name, id, address, role, state]);
+  const rows = members.map(({ name, id, address, role, state, lifecycleState = state }) => [
+    name,
+    id,
+    address,
+    role,
+    lifecycleState === state ? state : `${state} (${lifecycleState})`,
+  ]);
   const table = rows.length === 0 ? [] : [["MEMBER", "ID", "ADDRESS", "ROLE", "STATE"], ...rows];
   const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0));
   return table.map((row) =>

@@ -3,7 +3,7 @@
 import { ONLY_ROOT } from "../cli/usage/reader.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import type { Rule } from "./evidence.ts";
-import { type Evidence, namesOf, type Patient } from "./evidence.ts";
+import { type Evidence, isMoved, namesOf, type Patient } from "./evidence.ts";
 import { needsLogin } from "./look.ts";
 import {
   badEndpoints,
@@ -17,6 +17,7 @@ import {
 import { archiveLag } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
+import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
@@ -32,6 +33,7 @@ import {
   usersOff,
   versions,
 } from "./rules/upkeep.ts";
+import { wordsFor } from "./states.ts";
 import { counted, listed, visible } from "./wording.ts";
 
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "notice", "ok"];
@@ -52,7 +54,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
-    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, badEndpoints],
+    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, badEndpoints, notServing, movedMembers],
     ...(works ? [membersDown, neverStarted] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
@@ -107,18 +109,21 @@ function healthOf({ answering }: Evidence, member: Patient, problems: readonly P
   const { name, id, vitals, isAlive } = member;
   const leads = vitals?.isLeader ?? (isAlive && answering.some((other) => other.vitals.leaderId === id));
   const state = (): string => {
-    if (!isAlive) return member.isStarted ? "unreachable" : "never started";
-    if (vitals === undefined) return "not reachable from here";
+    if (isMoved(member)) return "has no peer address";
+    const named = wordsFor(member.state) && member.state?.name;
+    if (!isAlive) return named ?? (member.isStarted ? "unreachable" : "never started");
+    if (vitals === undefined) return named ?? "not reachable from here";
     const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
-    return own ?? (vitals.hasLeader ? `healthy, ${programOf(vitals)}` : "has no leader");
+    return own ?? (vitals.hasLeader ? (named ?? `healthy, ${programOf(vitals)}`) : "has no leader");
   };
   return {
     name,
     id,
     address: member.address ?? member.clientUrls[0] ?? "",
     role: member.isLearner ? "learner" : leads ? "leader" : vitals === undefined ? "unknown" : "follower",
-    isReachable: isAlive,
+    isReachable: isAlive || member.state !== undefined,
     state: state(),
+    lifecycleState: member.state?.name,
   };
 }
 

@@ -1,4 +1,5 @@
 /** The result of an examination. Its texts have no control characters. The page of the console imports these types. */
+import type { StateName } from "../platform/metrics/member-state.ts";
 
 export type Severity = "ok" | "notice" | "warning" | "critical";
 
@@ -42,4 +43,6 @@ export interface MemberHealth {
   readonly isReachable: boolean;
   /** A few words. */
   readonly state: string;
+  /** Missing if the member does not tell it. */
+  readonly lifecycleState?: StateName | undefined;
 }

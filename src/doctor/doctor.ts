@@ -18,7 +18,7 @@ const GAP_MS = 1_000;
 const STALE_MS = MINUTE_MS;
 /** These states also pass by in a healthy cluster: in an election or a renewal, after a start, or on a busy machine. */
 const UNSTEADY =
-  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
+  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind|moved|opening|waiting|joining|starting|removed|stopping)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
 /** They count when they have lasted this long. */
 const CONFIRM_MS = 3_000;
 
@@ -62,7 +62,7 @@ export class Doctor {
       const problems = problemsOf(evidence);
       // No other member confirms this problem. The cause may be a busy machine, also this one.
       isPatient ||= problems.some(({ kind }) => kind === "unreachable-timeout");
-      const keys = problems.filter(({ kind }) => UNSTEADY.test(kind)).map(keyOf);
+      const keys = problems.filter(({ kind, severity }) => severity !== "notice" && UNSTEADY.test(kind)).map(keyOf);
       this.#firstSeen = new Map(keys.map((key) => [key, this.#firstSeen.get(key) ?? at]));
       const isConfirmed = problems.every((problem) => at - (this.#firstSeen.get(keyOf(problem)) ?? 0) >= CONFIRM_MS);
       giveUpAt ??= at + 3 * CONFIRM_MS;

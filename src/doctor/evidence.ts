@@ -1,5 +1,7 @@
 /** What the rules judge. Everything here is pure. */
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
+import type { MemberState } from "../platform/metrics/member-state.ts";
+import { isSamePlace } from "../platform/network/address.ts";
 import type { Backups } from "./backups.ts";
 import type { Problem } from "./diagnosis.ts";
 import type { DoctorOptions } from "./options.ts";
@@ -28,7 +30,9 @@ export interface Patient extends SurveyedMember {
   readonly before: Vitals | undefined;
   /** Whether messages of this member reach others. Undefined if their metrics cannot tell. */
   readonly isHeard: boolean | undefined;
+  /** Whether the member takes part in the cluster, or answers with its status. */
   readonly isAlive: boolean;
+  readonly state: MemberState | undefined;
 }
 
 export type Answering = Patient & { readonly vitals: Vitals };
@@ -87,6 +91,7 @@ export function evidenceOf(findings: Findings): Evidence {
   const members = told.map((member) => ({
     ...member,
     isAlive: isSeen(member) || (member.isHeard === undefined && member.isStarted && isWayClosed),
+    state: stateOf(survey, member, member.isHeard === true),
   }));
   const answering = members.filter((member): member is Answering => member.vitals !== undefined);
   return {
@@ -99,6 +104,30 @@ export function evidenceOf(findings: Findings): Evidence {
     hasLeader: first !== undefined,
   };
 }
+
+function stateOf({ members, looks }: Survey, member: SurveyedMember, isHeard: boolean): MemberState | undefined {
+  const { id, vitals, failure } = member;
+  if (vitals !== undefined) return vitals.state && { name: vitals.state };
+  // A refusal has no id, so it may come from another process at that address.
+  if (member.clientUrls.length > 0) return isHeard || isMoved(member) ? undefined : failure?.state;
+  if (member.isStarted) return undefined;
+  // A new member has no client URL in the list until it has the data.
+  const listed = members.flatMap(({ clientUrls }) => clientUrls);
+  const unlisted = looks.filter(({ url }) => !listed.some((other) => isSamePlace(url, other)));
+  const told = unlisted.map((look) => look.failure?.state).find((state) => state?.name === "joining");
+  if (told !== undefined && member.isLearner) return told;
+  const uploads = members.flatMap(({ metrics }) => metrics?.series("etcd_network_snapshot_send_inflights_total") ?? []);
+  return uploads.some(({ labels, value }) => labels["To"] === id && value > 0) ? { name: "joining" } : undefined;
+}
+
+/** The join handler gives this peer URL to a member whose address another member has taken. */
+export const isMoved = ({ id, peerUrls }: SurveyedMember): boolean => peerUrls.includes(`unix://moved-${id}:0`);
+
+/** Whether the member should have connections to its peers. */
+export const needsPeers = (member: Patient): boolean =>
+  !isMoved(member) && ["serving", "starting", "joining"].includes(member.state?.name ?? "serving");
+
+export const isCutOff = (member: Patient): boolean => member.vitals?.hasLeader === false && needsPeers(member);
 
 /** Whether one of two members says that it has no connection to the other. */
 export function isDisconnected(one: Patient, other: Patient): boolean {

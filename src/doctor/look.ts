@@ -4,7 +4,7 @@ import type { Member, StatusResponse } from "../../proto/generated/etcdserverpb.
 import type { UsageResponse } from "../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { messageOf } from "../cli/etcdctl/failure.ts";
-import { type Metrics, metricsOf, pageOf } from "../cli/etcdctl/metrics.ts";
+import { Metrics, metricsOf, pageOf } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
 import { whyNoUsage } from "../cli/usage/reader.ts";
 import type { Metadata, UnaryRpc } from "../client/channel.ts";
@@ -12,8 +12,10 @@ import { encodeRequest } from "../client/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../client/request-error.ts";
 import { wallNow } from "../client/timers.ts";
 import { withoutTlsCause } from "../client/tls-causes.ts";
+import { type MemberState, stateText } from "../platform/metrics/member-state.ts";
 import { parseAddress } from "../platform/network/address.ts";
 import { type Handshake, shakeHands } from "./handshake.ts";
+import { stateInText, stateNameIn } from "./states.ts";
 
 export type FailureKind =
   | "refused"
@@ -36,6 +38,8 @@ export type FailureKind =
 export interface Failure {
   readonly kind: FailureKind;
   readonly text: string;
+  /** Set if a process answers that it cannot serve. */
+  readonly state?: MemberState;
 }
 
 export interface Look {
@@ -96,12 +100,15 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
-  const { whyNoMetrics = "" } = metrics;
-  const wait = /the member waits to (join|heal): .*/.exec(whyNoMetrics)?.[0];
-  if (wait !== undefined) return { ...look, failure: { kind: "waiting", text: wait } };
-  if (known === undefined || known === "timeout") {
-    const absence = /the member is (starting|healing)$/.exec(whyNoMetrics)?.[0];
-    if (absence !== undefined) return { ...look, failure: { kind: "starting", text: absence } };
+  const told = stateInText(metrics.whyNoMetrics ?? "") ?? stateInText(text);
+  if (told !== undefined) {
+    // Without this page, the text has to do.
+    const page = await pageOf(session, url, "/metrics/state", timeoutMs).catch(() => undefined);
+    const exact = { ...told, name: stateNameIn(page && new Metrics(page.body)) ?? told.name };
+    // The state may have changed between the requests.
+    const state = stateText(exact) === stateText(told) ? exact : told;
+    const kind = stateText(state).startsWith("the member waits") ? "waiting" : "starting";
+    return { ...look, failure: { kind, text: stateText(state), state } };
   }
   // In the remaining cases, the server has closed the connection without a reason.
   const spoken = known === undefined && address?.isSecure === false ? await shake() : handshake;

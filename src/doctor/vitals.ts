@@ -1,7 +1,9 @@
 import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
-import { DATA_LOST } from "../api/data-lost.ts";
+import { DATA_LOST, isWithdrawal, OTHER_BRANCH } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
+import type { StateName } from "../platform/metrics/member-state.ts";
+import { stateInText, stateNameIn } from "./states.ts";
 
 export interface Alarm {
   readonly type: string;
@@ -24,10 +26,12 @@ export interface Vitals {
   /** That of etcd, which Quorate also reports. */
   readonly version: string;
   readonly alarms: readonly Alarm[];
-  /** Those of the status, apart from alarms, lost data and a missing leader. */
+  /** Those of the status, apart from alarms, the state and a missing leader. */
   readonly errors: readonly string[];
   /** The data directory is gone, and the member has withdrawn from the cluster. */
   readonly hasLostData?: boolean;
+  /** etcd tells none, and earlier releases only some. */
+  readonly state?: StateName | undefined;
   readonly measured: Measured | undefined;
 }
 
@@ -45,8 +49,12 @@ const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
 export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | undefined, health = ""): Vitals {
   const value = (name: string): number => metrics?.get(name) ?? 0;
   const quota = status?.dbSizeQuota || value("etcd_server_quota_backend_bytes");
-  const hasLostData = status?.errors.includes(DATA_LOST.message) || value("quorate_data_directory_lost") === 1;
-  const common = { hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
+  const told = status?.errors ?? [];
+  const isBranch = told.includes(OTHER_BRANCH.message);
+  const hasLostData = told.includes(DATA_LOST.message) || (!isBranch && value("quorate_data_directory_lost") === 1);
+  const starting = told.some(stateInText) ? "starting" : undefined;
+  const state = hasLostData || isBranch ? "withdrawn" : (stateNameIn(metrics) ?? starting);
+  const common = { state, hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
   if (status !== undefined) {
     const alarms = status.errors.map((error) => ALARM.exec(error)).filter((match) => match !== null);
     return {
@@ -63,7 +71,8 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
       version: status.version,
       alarms: alarms.map(([, id, type = ""]) => ({ type, memberId: id && hexId(BigInt(id)) })),
       errors: status.errors.filter(
-        (error) => !ALARM.test(error) && error !== "etcdserver: no leader" && error !== DATA_LOST.message,
+        (error) =>
+          !ALARM.test(error) && error !== "etcdserver: no leader" && !isWithdrawal(error) && !stateInText(error),
       ),
     };
   }

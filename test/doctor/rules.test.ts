@@ -4,16 +4,19 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import { ResponseHeader, StatusResponse } from "../../proto/generated/etcdserverpb.ts";
 import { UsageRow } from "../../proto/generated/quoratepb.ts";
+import { OTHER_BRANCH } from "../../src/api/data-lost.ts";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
 import { diagnosisOf, problemsOf } from "../../src/doctor/diagnose.ts";
 import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
 import { evidenceOf, type Findings, type Sample } from "../../src/doctor/evidence.ts";
 import type { Look } from "../../src/doctor/look.ts";
+import { stateInText } from "../../src/doctor/states.ts";
 import type { SurveyedMember } from "../../src/doctor/survey.ts";
-import type { Measured, Peer, Vitals } from "../../src/doctor/vitals.ts";
+import { type Measured, type Peer, vitalsOf as readVitals, type Vitals } from "../../src/doctor/vitals.ts";
 import { HOUR_MS, MINUTE_MS } from "../../src/doctor/wording.ts";
+import { type MemberState, STATE_NAMES, stateText } from "../../src/platform/metrics/member-state.ts";
 import { root } from "../support/cluster.ts";
 import { expectManual, kindsOf } from "./visit.ts";
 
@@ -106,7 +109,9 @@ test("a healthy cluster has nothing to report", () => {
 
 test("each link of the rules leads to a heading of the manual", () => {
   const directory = join(root, "src/doctor/rules");
-  const sources = readdirSync(directory).map((file) => readFileSync(join(directory, file), "utf8"));
+  const sources = [...readdirSync(directory), "../states.ts"].map((file) =>
+    readFileSync(join(directory, file), "utf8"),
+  );
   const links = sources.join().match(/[\w-]+\.md#[^"`]*/g) ?? [];
   expect(links.length).toBeGreaterThan(15);
   for (const link of links) expectManual(link);
@@ -320,4 +325,64 @@ test("the clock that differs from most others is named", () => {
   expect(diagnose({ changed: { a: page({ b: 300, c: 300 }), b: page({ a: -300, c: 0 }) } }).problems).toMatchObject([
     { title: "The clock differs on m1", meaning: "m1 is 5 minutes behind m2.", members: ["m1"] },
   ]);
+});
+
+/** The other members have no connection to m3. */
+function withAbsent(c: Partial<SurveyedMember>, metrics = ""): Diagnosis {
+  const hearing = (id: string, other: string) => {
+    const peers = new Map([[other, { isActive: true, receivedBytes: NOW, lostAt: undefined }]]);
+    return { vitals: vitalsOf(id, NOW, { measured: { peers } }), metrics: new Metrics(metrics) };
+  };
+  return diagnose({ changed: { a: hearing("a", "b"), b: hearing("b", "a"), c: { ...SILENT, ...c } } });
+}
+
+const refusing = (state: MemberState) => ({ failure: { kind: "starting", text: stateText(state), state } }) as const;
+
+test.each(STATE_NAMES.filter((name) => name !== "serving"))(
+  "a voter that is %s is neither down nor healthy",
+  (name) => {
+    const state = { name, reason: "m9: the member is away" };
+    const { summary, problems, members } = withAbsent(refusing(state));
+    expect(problems).toMatchObject([{ kind: `member-${name}`, meaning: expect.stringContaining(state.reason) }]);
+    expect(`${summary} ${problems[0]?.nextStep}`).not.toMatch(/healthy|disk|Replace/);
+    expect(members[2]).toMatchObject({ state: name, lifecycleState: name });
+    expect(stateInText(`etcdserver: ${stateText(state)}`)?.reason).toBe(state.reason);
+  },
+);
+
+test("a joining learner is a notice, unless it is stuck", () => {
+  const found = ({ problems }: Diagnosis) => problems.map(({ kind, severity }) => `${kind} ${severity}`).join();
+  const joining = (changes: Changes, applied = 5) => {
+    const vitals = vitalsOf("c", NOW, { state: "joining", measured: { startedAt: NOW - 5_000 }, ...changes });
+    return found(diagnose({ changed: { c: { isLearner: true, vitals } }, history: [sample(1_000, { applied })] }));
+  };
+  expect(joining({})).toBe("member-joining notice");
+  expect(joining({ applied: 5 })).toBe("member-joining warning");
+  expect(joining({ measured: { startedAt: NOW - HOUR_MS } })).toBe("member-joining warning");
+  expect(joining({ hasLeader: false })).toBe("member-cut-off warning");
+  const added = { isLearner: true, isStarted: false, clientUrls: [], failure: undefined };
+  expect(found(withAbsent(added))).toBe("member-not-started warning");
+  expect(found(withAbsent(added, 'etcd_network_snapshot_send_inflights_total{To="c"} 1'))).toBe(
+    "member-joining notice",
+  );
+});
+
+test("a state in the status is no error of the member", () => {
+  const read = (errors: string[], page = "") => readVitals(StatusResponse.create({ errors }), new Metrics(page));
+  const starting = ["etcdserver: the member is starting"];
+  expect(read([]).state).toBeUndefined();
+  expect(read(starting)).toMatchObject({ state: "starting", errors: [] });
+  expect(read(starting, 'quorate_member_state{state="joining"} 1').state).toBe("joining");
+  expect(kindsOf(withAbsent({ vitals: { ...read([OTHER_BRANCH.message]), measured: undefined } }))).toEqual([
+    "member-withdrawn",
+  ]);
+});
+
+test("a member whose address was taken needs a new one, whether it runs or not", () => {
+  const moved = { peerUrls: ["unix://moved-c:0"], clientUrls: ["http://127.0.0.1:2"] };
+  for (const vitals of [undefined, vitalsOf("c", NOW, { hasLeader: false, state: "starting" })]) {
+    const { problems } = withAbsent({ ...moved, vitals });
+    expect(problems).toMatchObject([{ kind: "member-moved", nextStep: expect.stringContaining("member update c") }]);
+    expect(JSON.stringify(problems)).not.toMatch(/remove|replace/i);
+  }
 });

@@ -49,7 +49,7 @@ function labelsOf(text: string): Record<string, string> {
 
 export async function metricsOf(session: Session, address: string, timeoutMs = TIMEOUT_MS): Promise<Metrics> {
   const { status, body } = await pageOf(session, address, "/metrics", timeoutMs);
-  if (status === 503 && /^the member (is \w+|waits to .*)\n$/.test(body)) throw new Error(`${address}: ${body.trim()}`);
+  if (status === 503 && /^the member .*\n$/s.test(body)) throw new Error(`${address}: ${body.trim()}`);
   if (status !== 200) throw new Error(`${address} answers the request for /metrics with the status ${status}`);
   return new Metrics(body);
 }

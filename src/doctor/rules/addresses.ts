@@ -3,6 +3,7 @@ import { hexId } from "../../api/ids.ts";
 import { isSamePlace } from "../../platform/network/address.ts";
 import type { Evidence, Finding, Patient, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
+import { STATE_WORDS, wordsFor } from "../states.ts";
 import { listed, timeText } from "../wording.ts";
 
 const TLS = "secure.md#serve-clients-over-tls";
@@ -19,16 +20,8 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
     "Check the machine, the firewall, and whether the process is paused or overloaded. An etcd that has just started answers only when it has found a majority, so start the others, too.",
     "repair.md#find-out-why-there-is-no-leader",
   ],
-  starting: [
-    "the member is starting or healing",
-    "Wait. Its log shows the progress, or what it waits for.",
-    "repair.md#repair-a-cluster",
-  ],
-  waiting: [
-    "the member waits for others",
-    "Remove the cause that it names. It then goes on by itself.",
-    "run.md#what-a-member-does-at-its-start",
-  ],
+  starting: ["the member is starting", STATE_WORDS.starting.nextStep, STATE_WORDS.starting.manual],
+  waiting: ["the member waits for others", STATE_WORDS.waiting.nextStep, STATE_WORDS.waiting.manual],
   "no-route": ["there is no way to the address", "Check the machine, the routes, the firewall and the proxy.", START],
   "unknown-host": ["the host name is unknown", "Correct the name in --endpoints, or check the DNS.", START],
   "bad-address": ["the address is not valid", "Write each of --endpoints as HOST:PORT, or as a URL.", START],
@@ -62,8 +55,13 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
 };
 
-export const causeOf = ({ kind, text }: Failure): string =>
-  kind === "waiting" || text.startsWith("another ") ? text : CAUSES[kind][0];
+function adviceFor({ kind, state }: Failure): (typeof CAUSES)[FailureKind] {
+  const words = wordsFor(state);
+  return words === undefined ? CAUSES[kind] : [`the member ${words.does}`, words.nextStep, words.manual];
+}
+
+export const causeOf = ({ kind, text, state }: Failure): string =>
+  state !== undefined || text.startsWith("another ") ? text : CAUSES[kind][0];
 
 /** The user's addresses at which no member answers. */
 export const failedLooks = ({ survey }: Evidence): Look[] =>
@@ -87,10 +85,12 @@ function byCause(
   looks: readonly Look[],
   rest: (cause: string, urls: string) => Pick<Finding, "severity" | "title" | "ifIgnored">,
 ): Finding[] {
-  return [...new Set(looks.flatMap(({ failure }) => failure?.kind ?? []))].map((kind) => {
-    const group = looks.filter(({ failure }) => failure?.kind === kind);
+  const causes = new Map(looks.flatMap(({ failure }) => (failure ? [[adviceFor(failure)[0], failure]] : [])));
+  return [...causes.values()].map((example) => {
+    const { kind, state } = example;
+    const [cause, nextStep, manual] = adviceFor(example);
+    const group = looks.filter(({ failure }) => failure && adviceFor(failure)[0] === cause);
     const urls = listed(group.map(({ url }) => url));
-    const [cause, nextStep, manual] = CAUSES[kind];
     const { ownCertificateEndsAt: end = Number.POSITIVE_INFINITY, survey } = evidence;
     const isOwn = kind === "client-certificate" && end < survey.at;
     const detail = ["timeout", "refused", "tls-needed"].includes(kind)
@@ -100,7 +100,7 @@ function byCause(
       kind: `unreachable-${kind}`,
       ...rest(isOwn ? `your certificate (--cert) expired at ${timeText(end, survey.at)}` : cause, urls),
       meaning:
-        kind === "waiting"
+        state !== undefined
           ? group.map(({ url, failure }) => `At ${url}, ${failure?.text}.`).join(" ")
           : `At ${urls}, ${cause}.${detail}`,
       nextStep,

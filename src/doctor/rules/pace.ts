@@ -1,6 +1,7 @@
 /** Problems of members that run, but too slowly. */
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
+import { wordsFor } from "../states.ts";
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, spanText } from "../wording.ts";
 
@@ -95,7 +96,7 @@ function halfAlive({ name, vitals }: Answering): Finding | undefined {
 /** Compares with what was committed a sample earlier, because members are not asked at the same instant. */
 function behind({ answering, leader }: Evidence, member: Answering): Finding | undefined {
   const { name, vitals, before, isHeard } = member;
-  if (before === undefined || !vitals.hasLeader) return undefined;
+  if (before === undefined || !vitals.hasLeader || wordsFor(member.state)) return undefined;
   // Then the network is the cause.
   if (leader !== undefined && (isHeard === false || isDisconnected(leader, member))) return undefined;
   const lag = Math.max(...answering.map((other) => other.before?.committed ?? 0)) - vitals.applied;

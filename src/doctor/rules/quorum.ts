@@ -1,6 +1,17 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
 import type { Finding } from "../evidence.ts";
-import { commandOf, type Evidence, isDisconnected, namesOf, type Patient, type Rule } from "../evidence.ts";
+import {
+  commandOf,
+  type Evidence,
+  isCutOff,
+  isDisconnected,
+  isMoved,
+  namesOf,
+  needsPeers,
+  type Patient,
+  type Rule,
+} from "../evidence.ts";
+import { wordsFor } from "../states.ts";
 import { counted, listed } from "../wording.ts";
 import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
@@ -8,7 +19,8 @@ const NO_LEADER = "repair.md#find-out-why-there-is-no-leader";
 const CHECK_PEERS =
   "Check the firewall and the routes between their peer URLs. With TLS, look for `rejected connection on peer endpoint` in their logs.";
 
-function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
+function whyMissing({ name, isStarted, state, failure, clientUrls }: Patient): string {
+  if (!isStarted && state !== undefined) return `The member ${name} is still joining.`;
   if (!isStarted) return `The member ${name} was added, but has never started.`;
   if (failure === undefined) return `No message from ${name} arrives.`;
   return `${name} at ${clientUrls[0]}: ${causeOf(failure)}.`;
@@ -16,7 +28,7 @@ function whyMissing({ name, isStarted, failure, clientUrls }: Patient): string {
 
 /** Returns the pairs of running members that have no connection. */
 function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient])[] {
-  const alive = members.filter(({ isAlive, vitals }) => isAlive && !vitals?.hasLostData);
+  const alive = members.filter((member) => member.isAlive && needsPeers(member));
   // Messages can also be lost in one direction, on connections that stay open.
   const isUnheard = (a: Patient, b: Patient): boolean => a === leader && b.isHeard === false;
   const isBroken = (a: Patient, b: Patient): boolean => isDisconnected(a, b) || isUnheard(a, b) || isUnheard(b, a);
@@ -79,16 +91,19 @@ export const noLeader: Rule = (evidence) => {
   };
 };
 
-function reserveText({ voters, majority }: Evidence): string {
+export function reserveText({ voters, majority }: Evidence): string {
   const spare = voters.filter(({ isAlive, vitals }) => isAlive && vitals?.hasLeader !== false).length - majority;
   return spare > 0
     ? `The cluster works, and survives the loss of ${counted(spare, "more member")}.`
     : "The cluster works, but stops when one more member fails.";
 }
 
+/** The rules in lifecycle.ts explain the other members that are missing. */
+const isSilent = (member: Patient): boolean => !member.isAlive && !wordsFor(member.state) && !isMoved(member);
+
 export const membersDown: Rule = (evidence) => {
   const { members } = evidence;
-  const down = members.filter(({ isAlive, isStarted }) => !isAlive && isStarted);
+  const down = members.filter((member) => isSilent(member) && member.isStarted);
   if (down.length === 0) return [];
   const isUncertain = down.some(({ isHeard }) => isHeard === undefined);
   const doubt = isUncertain
@@ -108,7 +123,7 @@ export const membersDown: Rule = (evidence) => {
 
 export const neverStarted: Rule = (evidence) =>
   evidence.members
-    .filter(({ isAlive, isStarted }) => !isAlive && !isStarted)
+    .filter((member) => isSilent(member) && !member.isStarted)
     .map(({ id, name, peerUrls, isLearner }) => ({
       kind: "member-not-started",
       severity: "warning",
@@ -116,16 +131,14 @@ export const neverStarted: Rule = (evidence) =>
       meaning: `The cluster waits for it at ${listed(peerUrls)}.${isLearner ? "" : " It already counts for the majority."}`,
       ifIgnored: isLearner ? "The cluster may refuse to add another learner." : reserveText(evidence),
       nextStep:
-        "Start it with an empty data directory and --join or --initial-cluster-state=existing. If it was added by mistake, remove it:",
+        "Start it with an empty data directory and --join or --initial-cluster-state=existing. If it runs already, its log says what it waits for. If it was added by mistake, remove it:",
       command: commandOf(evidence, ["member", "remove", id]),
       manual: "change.md#add-a-member",
       members: [name],
     }));
 
 export const disconnected: Rule = (evidence) => {
-  const cutOff: readonly Patient[] = evidence.answering.filter(
-    ({ vitals }) => !vitals.hasLeader && !vitals.hasLostData,
-  );
+  const cutOff: readonly Patient[] = evidence.answering.filter(isCutOff);
   const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
   const problems = cutOff.map(
     ({ name, peerUrls }): Finding => ({
@@ -162,6 +175,7 @@ const READY_SHARE = 0.9;
 export const promotable: Rule = (evidence) => {
   const committed = Math.max(...evidence.answering.map(({ before, vitals }) => (before ?? vitals).committed));
   return evidence.answering
+    .filter(({ state }) => wordsFor(state) === undefined)
     .filter(({ isLearner, vitals }) => isLearner && vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
     .map(({ id, name }) => ({
       kind: "learner-ready",

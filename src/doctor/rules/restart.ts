@@ -8,7 +8,9 @@ import {
   commandOf,
   type Finding,
   isDisconnected,
+  isMoved,
   namesOf,
+  needsPeers,
   type Patient,
   type Rule,
 } from "../evidence.ts";
@@ -83,7 +85,9 @@ export const cannotRestart: Rule = ({ answering }) => {
 
 export const cannotReconnect: Rule = ({ answering }) => {
   // Other rules report a member that is down, is cut off, or knows the cause.
-  const others = answering.filter((member) => member.isHeard !== false && ownReasons(member).length === 0);
+  const others = answering.filter(
+    (member) => member.isHeard !== false && needsPeers(member) && ownReasons(member).length === 0,
+  );
   const links = others.flatMap((from) =>
     obstaclesOf(from).flatMap(({ reason, peer }) => {
       const to = others.find(({ id }) => id === peer);
@@ -105,7 +109,8 @@ export const cannotReconnect: Rule = ({ answering }) => {
   };
 };
 
-export const sharedClientUrls: Rule = ({ members }) => {
+export const sharedClientUrls: Rule = (evidence) => {
+  const members = evidence.members.filter((member) => !isMoved(member));
   // On several machines, each member can have a loopback URL beside its own.
   const urlsOf = (all: readonly string[]) => (all.every(isLocal) ? all : all.filter((url) => !isLocal(url)));
   const ownersOf = (url: string) => members.filter(({ clientUrls }) => clientUrls.some((own) => isSamePlace(own, url)));

@@ -1,0 +1,56 @@
+/** Members that run without serving, or that have lost their address. */
+import { commandOf, type Evidence, type Finding, isCutOff, isMoved, type Patient, type Rule } from "../evidence.ts";
+import { wordsFor } from "../states.ts";
+import { MINUTE_MS, spanText } from "../wording.ts";
+import { reserveText } from "./quorum.ts";
+
+const LONG_START_MS = 10 * MINUTE_MS;
+
+/** Returns a sentence if the member waits, or makes no progress. */
+function delayOf({ survey, leader }: Evidence, { state, vitals, before }: Patient): string | undefined {
+  if (state?.reason !== undefined) return `It reports: ${state.reason}.`;
+  if (vitals === undefined || (state?.name !== "joining" && state?.name !== "starting")) return undefined;
+  if (vitals.applied === before?.applied && vitals.applied < (leader?.before?.committed ?? 0))
+    return "It is behind, and applies no entries at the moment.";
+  const ageMs = survey.at - (vitals.measured?.startedAt ?? survey.at);
+  return ageMs > LONG_START_MS ? `Its process has run for ${spanText(ageMs)}.` : undefined;
+}
+
+export const notServing: Rule = (evidence) =>
+  evidence.members.flatMap((member): Finding | [] => {
+    const { name, state, vitals, isLearner, isAlive } = member;
+    const words = wordsFor(state);
+    if (state === undefined || words === undefined) return [];
+    const isWithdrawn = state.name === "withdrawn";
+    // Other rules know the cause in these cases.
+    if (isWithdrawn ? vitals?.hasLostData : !evidence.hasLeader || isCutOff(member) || isMoved(member)) return [];
+    const delay = delayOf(evidence, member);
+    // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
+    const isNew = state.name === "joining" ? isLearner || isAlive : state.name === "starting" && isLearner;
+    return {
+      kind: `member-${state.name}`,
+      severity: isWithdrawn ? "critical" : isNew && delay === undefined ? "notice" : "warning",
+      title: `${name} ${words.does}`,
+      meaning: delay === undefined ? words.meaning : `${words.meaning} ${delay}`,
+      ifIgnored: isWithdrawn
+        ? "Clients do not see the writes that only this member has."
+        : `It serves no clients in this state.${isNew ? "" : ` ${reserveText(evidence)}`}`,
+      nextStep: words.nextStep,
+      manual: words.manual,
+      members: [name],
+    };
+  });
+
+export const movedMembers: Rule = (evidence) =>
+  evidence.members.filter(isMoved).map(({ id, name, peerUrls }) => ({
+    kind: "member-moved",
+    severity: "warning",
+    title: `Another member has taken the peer address of ${name}`,
+    meaning: `The member list has the placeholder ${peerUrls[0]} until ${name} tells its new address. It is still a member.`,
+    ifIgnored: `The other members cannot connect to ${name}.`,
+    nextStep:
+      `Start ${name} with its data at its new address. With --join, it tells that address by itself, or logs why it cannot. Otherwise run ` +
+      `\`${commandOf(evidence, ["member", "update", id, "--peer-urls=URL"])}\`.`,
+    manual: "monitor.md#states-of-a-member",
+    members: [name],
+  }));
