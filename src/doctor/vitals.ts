@@ -1,5 +1,5 @@
 import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
-import { DATA_LOST, isWithdrawal, OTHER_BRANCH } from "../api/data-lost.ts";
+import { DATA_LOST, isWithdrawal } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { StateName } from "../platform/metrics/member-state.ts";
@@ -50,10 +50,9 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
   const value = (name: string): number => metrics?.get(name) ?? 0;
   const quota = status?.dbSizeQuota || value("etcd_server_quota_backend_bytes");
   const told = status?.errors ?? [];
-  const isBranch = told.includes(OTHER_BRANCH.message);
-  const hasLostData = told.includes(DATA_LOST.message) || (!isBranch && value("quorate_data_directory_lost") === 1);
+  const hasLostData = told.includes(DATA_LOST.message) || value("quorate_data_directory_lost") === 1;
   const starting = told.some(stateInText) ? "starting" : undefined;
-  const state = hasLostData || isBranch ? "withdrawn" : (stateNameIn(metrics) ?? starting);
+  const state = hasLostData || told.some(isWithdrawal) ? "withdrawn" : (stateNameIn(metrics) ?? starting);
   const common = { state, hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
   if (status !== undefined) {
     const alarms = status.errors.map((error) => ALARM.exec(error)).filter((match) => match !== null);

@@ -19,6 +19,7 @@ describeConsole("the frame and the page Health", (stage) => {
     const page = await stage.open("");
     await summary(page, /^The cluster is healthy: 3 members, led by m\d\.$/);
     await axe(page);
+    expect(await page.getByText("serving", { exact: true }).count()).toBe(3);
     await picture(page, "health-ok");
     const focused = () => page.evaluate("document.activeElement.textContent");
     await press(page, "Tab");

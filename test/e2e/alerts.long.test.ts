@@ -133,3 +133,10 @@ test("different settings are one alert, after the time for a rolling change", as
   const differing = ["a", "b"].map((instance) => series("quorate_setting_differs", instance, "1x60"));
   await expectLateAlert("QuorateSettingsDiffer", differing, "firing");
 });
+
+test("a withdrawn member has its own alert, unless it has lost its directory", async () => {
+  await expectLateAlert("QuorateMemberWithdrawn", [
+    { series: 'quorate_member_state{job="quorate",instance="a",state="withdrawn"}', values: "1x60" },
+    series("quorate_data_directory_lost", "a", "1x30 0x30"),
+  ]);
+});

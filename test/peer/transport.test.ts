@@ -309,6 +309,13 @@ describe("membership", () => {
 });
 
 describe("request", () => {
+  it("fails if the response is longer than the caller allows", async () => {
+    const b = await openMember(2n, { handle: async () => ({ status: 200, body: "12345" }) });
+    const { transport } = await dialling(b.url);
+    const request = { method: "GET", path: "/members", timeoutMs: 60_000, maxResponseBytes: 4 };
+    await expect(transport.request(2n, request)).rejects.toThrow("too long");
+  });
+
   it("is served by the handler of the other member", async () => {
     const b = await openMember(2n, {
       handle: async (method, path, body, headers) => ({

@@ -1,4 +1,5 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
@@ -55,7 +56,7 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
     Array.from(observer.failedPromotions, ([Reason, { count }]) => ({ labels: { Reason }, value: count })),
   );
   page.gauge("quorate_data_directory_lost", "1 if the files of this member were deleted, moved or replaced.", () =>
-    server.withdrawn.aborted ? 1 : 0,
+    server.withdrawn.reason === DATA_LOST ? 1 : 0,
   );
   page.gauge("quorate_restart_obstacle_info", "Why this member would not work after a restart, as labels.", () =>
     server

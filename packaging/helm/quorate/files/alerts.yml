@@ -222,6 +222,15 @@ groups:
           description: The disk of --audit-log is full or too slow, or very many calls fail.
           runbook_url: DOCS/secure.md#find-who-changed-a-key
 
+      - alert: QuorateMemberWithdrawn
+        expr: quorate_member_state{job="@JOB@",state="withdrawn"} == 1 unless on (job, instance) quorate_data_directory_lost{job="@JOB@"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The log of {{ $labels.instance }} differs from the log of its cluster.
+          description: This member may have the only copy of some writes. Run `quorate doctor` before you delete its data.
+          runbook_url: DOCS/monitor.md#states-of-a-member
+
       # A rolling change ends sooner.
       - alert: QuorateSettingsDiffer
         expr: max by (job, setting) (quorate_setting_differs{job="@JOB@"}) > 0

@@ -75,9 +75,11 @@ interface MemberProps {
   readonly isCurrent: boolean;
 }
 
-function Member({ member: { name, id, address, role, isReachable, state }, problems, isCurrent }: MemberProps) {
+function Member({ member, problems, isCurrent }: MemberProps) {
+  const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
-  const tone = !isReachable ? "critical" : (own?.severity ?? (state.startsWith("healthy") ? "ok" : "warning"));
+  const usual = state.startsWith("healthy") ? "ok" : state === "joining" ? "notice" : "warning";
+  const tone = !isReachable ? "critical" : (own?.severity ?? usual);
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
       <div class="row">
@@ -88,6 +90,7 @@ function Member({ member: { name, id, address, role, isReachable, state }, probl
           <bdi>{name}</bdi>
         </strong>
         {role !== "unknown" && <span class={role === "leader" ? "badge notice" : "badge"}>{role}</span>}
+        {lifecycleState !== state && <span class="badge">{lifecycleState}</span>}
       </div>
       <p class="health-state">{state}</p>
       <p class="mono muted">{address}</p>
