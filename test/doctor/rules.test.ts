@@ -319,7 +319,7 @@ test("a member's own word on a setting counts first, and a member that tells non
 test("the clock that differs from most others is named", () => {
   const lines = ([peer, seconds]: [string, number]): string[] => [
     `quorate_peer_clock_offset_seconds{peer="${peer}"} ${seconds}`,
-    seconds === 0 ? "" : `quorate_setting_differs{peer="${peer}",setting="clock"} 1`,
+    `quorate_setting_differs{peer="${peer}",setting="clock"} ${seconds === 0 ? 0 : 1}`,
   ];
   const page = (offsets: object) => ({ metrics: new Metrics(Object.entries(offsets).flatMap(lines).join("\n")) });
   expect(diagnose({ changed: { a: page({ b: 300, c: 300 }), b: page({ a: -300, c: 0 }) } }).problems).toMatchObject([

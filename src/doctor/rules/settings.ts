@@ -70,7 +70,9 @@ export const differentClocks: Rule = ({ members }) => {
       ofPeer("quorate_peer_clock_offset_seconds", id).map(({ value: seconds }) => ({
         name,
         seconds,
-        differs: ofPeer("quorate_setting_differs", id).some(({ labels }) => labels["setting"] === "clock"),
+        differs: ofPeer("quorate_setting_differs", id).some(
+          ({ labels, value }) => labels["setting"] === "clock" && value === 1,
+        ),
       })),
     );
     const others = offsets.filter(({ differs }) => differs);
