@@ -243,6 +243,11 @@ test("all commands log in", async () => {
   expect(await type(["user", "list"], env)).toMatchObject({ code: 1, stdout: "" });
   expect(await type(["user", "list"], root)).toMatchObject({ code: 0, stdout: "root\n" });
   expect(await type(["role", "add", "app"], root)).toMatchObject({ code: 0, stdout: "Role app created\n" });
+
+  // A final line break is part of a password, except beside a member that has dropped it from its password file.
+  const fromFile = { ...env, ETCDCTL_USER: "root:secret\r\n" };
+  expect((await type(["user", "list"], fromFile)).stderr).toContain("invalid user ID or password");
+  expect(await type(["user", "list"], { ...fromFile, ETCD_ROOT_PASSWORD_FILE: "file" })).toMatchObject({ code: 0 });
 });
 
 test("a watch without changes is kept", async () => {

@@ -188,6 +188,10 @@ async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise
   const password = flags.text(`${prefix}password`);
   if (name === "") return undefined;
   if (password !== "") return { name, password };
+  // In a member's container, this variable can have the content of its password file, whose final line break the member ignores.
+  const { ETCDCTL_USER, ETCD_ROOT_PASSWORD_FILE } = process.env;
+  if (ETCD_ROOT_PASSWORD_FILE && name === ETCDCTL_USER && name.startsWith("root:"))
+    return { name: "root", password: name.slice("root:".length).trim() };
   const colon = name.indexOf(":");
   if (colon >= 0) return { name: name.slice(0, colon), password: name.slice(colon + 1) };
   return { name, password: await input.secret(prefix === "" ? "Password: " : "Destination Password: ") };
