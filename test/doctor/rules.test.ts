@@ -131,6 +131,24 @@ test("the time since which members are missing is named only if it is known for 
   expect(title({ b: at(-300), c: at(-240) })).toContain("since 2030-01-14 23:00,");
 });
 
+test("a StatefulSet counts as scaled down only if its last pods have left the DNS", () => {
+  const gone = { ...SILENT, failure: { kind: "unknown-host", text: "" } } as const;
+  const found = (faults: Case["changed"], domain = "headless.shop.svc.cluster.local") => {
+    const pods = IDS.map((id, at) => [id, { peerUrls: [`http://my-db-${at}.${domain}:2380`], ...faults?.[id] }]);
+    const { problems } = diagnose({ all: { measured: { peers: new Map() } }, changed: Object.fromEntries(pods) });
+    return problems.find(({ kind }) => kind === "scaled-down");
+  };
+  expect(found({ c: gone })).toMatchObject({
+    title: "The StatefulSet seems to be scaled to 2, but the cluster still has 3 members",
+    ifIgnored: "A leader still needs 2 of 3 voters. One more restart costs the majority.",
+    command: "kubectl scale statefulset my-db --namespace shop --replicas 3",
+  });
+  expect(found({ b: gone, c: gone })?.members).toEqual(["m2", "m3"]);
+  expect(found({ b: gone })).toBeUndefined();
+  expect(found({ c: SILENT })).toBeUndefined();
+  expect(found({ c: gone }, "example.test")).toBeUndefined();
+});
+
 test("the forecast for the quota follows the growth of the last hour", () => {
   const history = [sample(2 * HOUR_MS), sample(HOUR_MS / 2, { sizeInUse: 84e7 }), sample(1_000, { sizeInUse: 85e7 })];
   const [problem] = diagnose({ all: { sizeInUse: 85e7 }, history }).problems;
