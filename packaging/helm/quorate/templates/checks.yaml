@@ -33,14 +33,17 @@
 
 {{- /* `lookup` finds nothing in `helm template`, and `helm rollback` renders nothing. */ -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
-  {{- $from := int .spec.replicas }}
+  {{- $env := dict }}
+  {{- range (first .spec.template.spec.containers).env }}{{ $_ := set $env .name .value }}{{ end }}
+  {{- $from := $env.ETCD_CLUSTER_SIZE | default .spec.replicas | int }}
   {{- $to := int $.Values.replicaCount }}
+  {{- if and (lt (int .spec.replicas) $from) (lt $to $from) (not $.Values.allowRiskyShrink) }}
+    {{- fail (printf "the StatefulSet was scaled to %d pods, but the cluster still has %d members, so a restart can cost its majority. Run `kubectl scale statefulset %s --namespace %s --replicas %d`, and wait until the pods are ready. Then repeat this upgrade, in Helm 4 with --force-conflicts" (int .spec.replicas) $from .metadata.name .metadata.namespace $from) }}
+  {{- end }}
   {{- if and (le (mul 2 $to) $from) (not $.Values.allowRiskyShrink) }}
     {{- fail (printf "replicaCount %d is no majority of the present %d members. Unless the remaining pods restart within 20 seconds, the cluster would be down until `helm rollback`. To accept that, set allowRiskyShrink=true" $to $from) }}
   {{- end }}
-  {{- range (first .spec.template.spec.containers).env }}
-    {{- if and (eq .name "ETCD_JOIN") (not (hasPrefix (print (include "quorate.scheme" $) ":") .value)) }}
-      {{- fail "this upgrade would turn TLS on or off, so restarted members could not reach the others. Keep the tls values (--reuse-values), or restore a backup into a new release" }}
-    {{- end }}
+  {{- if and $env.ETCD_JOIN (not (hasPrefix (print (include "quorate.scheme" $) ":") $env.ETCD_JOIN)) }}
+    {{- fail "this upgrade would turn TLS on or off, so restarted members could not reach the others. Keep the tls values (--reuse-values), or restore a backup into a new release" }}
   {{- end }}
 {{- end }}
