@@ -74,6 +74,7 @@ describe("/metrics of three members", () => {
       await Promise.all(Array.from({ length: 1_000 }, (_, i) => client.put(`key/${i}`, "value")));
       return (await metricsOf(cluster.member(0))).has("nodejs_gc_duration_seconds_sum");
     });
+    await until("a comparison", async () => (await metricsOf(cluster.member(0))).has("quorate_setting_differs"));
     const metrics = await metricsOf(cluster.member(0));
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
