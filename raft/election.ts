@@ -13,6 +13,7 @@ import { must } from "./assert.ts";
 import {
   commitInForce,
   commitTo,
+  digestAt,
   isInstalling,
   isUpToDate,
   lastConfChangeBetween,
@@ -65,7 +66,7 @@ function tickFollower(raft: Raft): void {
   raft.repeatsPrevote = waitsForTurn(raft);
   restartElectionTimer(raft);
   // It will not campaign, and must not hold up others for a leader that is gone (isLeaseHeld).
-  if (hasLostEntries(raft)) raft.leader = NONE;
+  if (hasLostEntries(raft) || raft.isBehind) raft.leader = NONE;
   campaign(raft, false);
 }
 
@@ -140,7 +141,7 @@ export function campaign(raft: Raft, transfer: boolean): void {
  * - It knows of a committed membership change that it has not applied. It would count votes by a membership that may be
  *   two changes old, and majorities two changes apart need not overlap.
  * - A received snapshot is not on disk yet. The membership is already that of the snapshot, but the state is not.
- * - It has lost entries.
+ * - It has lost entries, or knows that it lacks committed ones.
  */
 function mayCampaign(raft: Raft): boolean {
   const { log } = raft;
@@ -149,6 +150,7 @@ function mayCampaign(raft: Raft): boolean {
     isVoter(raft, raft.id) &&
     !isInstalling(log) &&
     !hasLostEntries(raft) &&
+    !raft.isBehind &&
     lastConfChangeBetween(log, log.applied + 1, log.commit) === 0
   );
 }
@@ -191,7 +193,9 @@ function standForElection(raft: Raft, transfer: boolean): void {
 function voteRequest(raft: Raft, type: "MsgPreVote" | "MsgVote", to: NodeId, transfer: boolean): Message {
   const term = type === "MsgPreVote" ? raft.term + 1 : raft.term;
   const { log } = raft;
-  return { type, from: raft.id, to, term, index: lastIndex(log), logTerm: lastTerm(log), transfer, binds: true };
+  const index = lastIndex(log);
+  const digest = digestAt(log, index);
+  return { type, from: raft.id, to, term, index, logTerm: lastTerm(log), digest, transfer, binds: true };
 }
 
 /**
@@ -389,10 +393,11 @@ export function answerPrevote(raft: Raft, message: VoteRequest, granted: boolean
  * 3. The second voter loses power, and with it the snapshot. The leader loses its disk.
  * 4. The second and the fourth voter are a majority of the three that remain, but both still count four voters.
  */
-function verdict({ log }: Raft, granted: boolean): Pick<VoteResponse, "reject" | "commit" | "logTerm"> {
+function verdict({ log }: Raft, granted: boolean): Pick<VoteResponse, "reject" | "commit" | "logTerm" | "digest"> {
   if (isInstalling(log)) return { reject: !granted, commit: 0, logTerm: 0 };
   const commit = commitInForce(log);
-  return { reject: !granted, commit, logTerm: must(termAt(log, commit), "committed entries have terms") };
+  const logTerm = must(termAt(log, commit), "committed entries have terms");
+  return { reject: !granted, commit, logTerm, digest: digestAt(log, commit) };
 }
 
 // Transfer of leadership.

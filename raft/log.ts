@@ -28,7 +28,7 @@
  */
 
 import { assert, fail } from "./assert.ts";
-import type { Entry, NodeId, Restored } from "./types.ts";
+import type { Digest, Entry, NodeId, Restored } from "./types.ts";
 
 /** A Persist that is in progress: the driver has not reported it as done yet. */
 export interface Write {
@@ -48,7 +48,8 @@ export interface Write {
 }
 
 export interface Log {
-  before: { readonly index: number; readonly term: number };
+  before: Restored["before"];
+  readonly digestOf: (entry: Entry) => Digest;
   readonly entries: Entry[];
   commit: number;
   /** The first committed membership change whose commit index is not on disk yet, or 0. See commitInForce. */
@@ -88,7 +89,7 @@ export function entryBytes(entry: { readonly data: Uint8Array }): number {
  *   index are in one write, but a power failure can leave only the entry. The member would then count votes by a
  *   membership that is two changes old.
  */
-export function restoreLog(restored: Restored): Log {
+export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () => undefined): Log {
   const { before, entries, applied, hardState } = restored;
   const last = before.index + entries.length;
   const changes = entries.filter(({ type }) => type !== 0);
@@ -104,7 +105,8 @@ export function restoreLog(restored: Restored): Log {
   assert(commit <= last, `the log ends at ${last}, before the commit index ${commit}`);
   assert(restored.storedFrom <= before.index + 1, `the stored log starts at ${restored.storedFrom}, behind the window`);
   return {
-    before: { index: before.index, term: before.term },
+    before: { index: before.index, term: before.term, digest: before.digest },
+    digestOf,
     entries: [...entries],
     commit,
     unsettledChange: 0,
@@ -129,6 +131,16 @@ export function lastTerm(log: Log): number {
 /** Returns undefined for an index above the last entry or below the window. */
 export function termAt(log: Log, index: number): number | undefined {
   return index === log.before.index ? log.before.term : log.entries[index - log.before.index - 1]?.term;
+}
+
+/** Also undefined for an index above the last entry or below the window. */
+export function digestAt(log: Log, index: number): Digest {
+  if (index < log.before.index || index > lastIndex(log)) return undefined;
+  for (let at = index; at > log.before.index; at--) {
+    const digest = log.digestOf(entryAt(log, at));
+    if (digest !== undefined) return digest;
+  }
+  return log.before.digest;
 }
 
 function entryAt(log: Log, index: number): Entry {
@@ -276,9 +288,9 @@ export function isInstalling(log: Log): boolean {
 export function trim(log: Log, index: number): void {
   assert(index <= log.applied, `trim to ${index} would lose entries that are not applied (${log.applied})`);
   if (index <= log.before.index) return;
-  const term = entryAt(log, index).term;
+  const before = { index, term: entryAt(log, index).term, digest: digestAt(log, index) };
   log.entries.splice(0, index - log.before.index);
-  log.before = { index, term };
+  log.before = before;
 }
 
 /** Empties the log of a member that has received a snapshot. Only the index and term of the snapshot remain. */

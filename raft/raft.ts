@@ -28,6 +28,7 @@ import { becomeFollower, progressOf } from "./state.ts";
 import type { ConfState, Entry, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
+export { confirmsLog, disputedIndex } from "./branches.ts";
 export { bindsProposals, canPropose } from "./proposals.ts";
 export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";

@@ -16,7 +16,7 @@
  *   the leader loses its office, the rounds are dropped, and the members have to ask again.
  */
 
-import { termAt } from "./log.ts";
+import { digestAt, termAt } from "./log.ts";
 import { isMajority, majorityIndex } from "./quorum.ts";
 import { sendHeartbeat } from "./replication.ts";
 import type { Leadership, Raft, ReadRound } from "./state.ts";
@@ -90,7 +90,8 @@ function answer(raft: Raft, leadership: Leadership, { index, requests }: ReadRou
   for (const { from: to, id } of requests) {
     if (to === raft.id) raft.readPoints.push({ id, index });
     else {
-      raft.outbox.push({ type: "MsgReadIndexResp", from: raft.id, to, term: raft.term, id, index });
+      const digest = digestAt(raft.log, index);
+      raft.outbox.push({ type: "MsgReadIndexResp", from: raft.id, to, term: raft.term, id, index, digest });
       const pr = progressOf(leadership, to);
       if (pr !== undefined) pr.awaited = Math.max(pr.awaited, index);
     }

@@ -10,6 +10,7 @@ import type { Log } from "./log.ts";
 import {
   commitInForce,
   commitTo,
+  digestAt,
   entriesBetween,
   entryBytes,
   lastIndex,
@@ -31,7 +32,7 @@ import { majorityIndex } from "./quorum.ts";
 import { sendSnapshot } from "./snapshot.ts";
 import type { Leadership, Raft } from "./state.ts";
 import { acknowledge, progressOf } from "./state.ts";
-import type { Entry, Input, Message, NodeId } from "./types.ts";
+import type { Digest, Entry, Input, Message, NodeId } from "./types.ts";
 
 const NO_CONTEXT = new Uint8Array(0);
 
@@ -75,7 +76,16 @@ export function broadcastHeartbeat(raft: Raft, leadership: Leadership): void {
  */
 export function sendHeartbeat(raft: Raft, pr: Progress, context: Uint8Array): void {
   const commit = Math.min(pr.match, commitInForce(raft.log));
-  raft.outbox.push({ type: "MsgHeartbeat", from: raft.id, to: pr.id, term: raft.term, commit, context, binds: true });
+  raft.outbox.push({
+    type: "MsgHeartbeat",
+    from: raft.id,
+    to: pr.id,
+    term: raft.term,
+    commit,
+    digest: digestAt(raft.log, commit),
+    context,
+    binds: true,
+  });
 }
 
 export function flushAppends(raft: Raft, leadership: Leadership): void {
@@ -131,11 +141,11 @@ function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
     return false;
   }
   const entries = full ? [] : entriesBetween(log, pr.next, lastIndex(log), config.maxMessageBytes);
-  sendEntries(raft, pr, prevTerm, entries);
+  sendEntries(raft, pr, prevTerm, digestAt(log, pr.next - 1), entries);
   return pr.state === "replicate" && entries.length > 0;
 }
 
-function sendEntries(raft: Raft, pr: Progress, prevTerm: number, entries: readonly Entry[]): void {
+function sendEntries(raft: Raft, pr: Progress, prevTerm: number, digest: Digest, entries: readonly Entry[]): void {
   const commit = commitInForce(raft.log);
   const index = pr.next - 1;
   let bytes = 0;
@@ -147,6 +157,7 @@ function sendEntries(raft: Raft, pr: Progress, prevTerm: number, entries: readon
     term: raft.term,
     index,
     logTerm: prevTerm,
+    digest,
     entries,
     commit,
   });
@@ -184,7 +195,7 @@ export function onLogRead(raft: Raft, input: Input & { readonly kind: "logRead" 
   if (result.entries[0]?.index !== reading.from) return;
   pr.reading = undefined;
   if (isPaused(pr) || reading.from !== pr.next) return;
-  sendEntries(raft, pr, result.prevTerm, result.entries);
+  sendEntries(raft, pr, result.prevTerm, result.prevDigest, result.entries);
 }
 
 /** Allows a new request if there was no result for an election timeout. */
@@ -274,6 +285,7 @@ export function handleAppend(raft: Raft, message: Message & { readonly type: "Ms
     return;
   }
   if (entries.length > 0 && isBehindWithApplying(raft)) return;
+  if (entries.length > 0) raft.isBehind = false;
   merge(log, entries);
   const last = index + entries.length;
   commitTo(log, Math.min(message.commit, last));

@@ -61,6 +61,7 @@ export function handleSnapshot(raft: Raft, message: Message & { readonly type: "
       commitTo(log, index);
     } else {
       resetToSnapshot(log, index, term);
+      raft.isBehind = false;
       raft.voters = ascending(confState.voters);
       raft.learners = ascending(confState.learners);
       raft.receivedSnapshot = message.snapshot;

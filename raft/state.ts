@@ -2,7 +2,7 @@
 
 import { assert } from "./assert.ts";
 import type { Log } from "./log.ts";
-import { lastIndex, restoreLog } from "./log.ts";
+import { digestAt, lastIndex, restoreLog } from "./log.ts";
 import type { Progress } from "./progress.ts";
 import { becomeReplicate, newProgress } from "./progress.ts";
 import type {
@@ -60,6 +60,8 @@ export interface Raft {
   /** When a leader last told this member of lost entries: the last of them, and the term. See hasLostEntries in election.ts. */
   lostThrough: number;
   lostInTerm: number;
+  /** Restored.isBehind, until a leader has sent entries or a snapshot. */
+  isBehind: boolean;
 
   /** The latest point for which the state machine can provide a snapshot. */
   snapshotAvailable: SnapshotMetadata | undefined;
@@ -135,7 +137,8 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     vote: hardState.vote,
     role: "follower",
     leader: NONE,
-    log: restoreLog(restored),
+    log: restoreLog(restored, config.digestOf),
+    isBehind: restored.isBehind ?? false,
     voters: ascending(confState.voters),
     learners: ascending(confState.learners),
     electionElapsed: 0,
@@ -265,6 +268,7 @@ export function acknowledge(raft: Raft, to: NodeId, index: number): void {
     to,
     term: raft.term,
     index: furthest,
+    digest: digestAt(raft.log, furthest),
     reject: false,
     rejectHint: 0,
     logTerm: 0,

@@ -51,7 +51,15 @@ export interface Snapshot {
   readonly data: Uint8Array;
 }
 
+/**
+ * Identifies a log up to an index: a checksum of its last command up to there. Each command has a unique request id, and is appended
+ * only to a log that equals the leader's. So it stands for all entries before it. Undefined if it is unknown.
+ */
+export type Digest = number | undefined;
+
 interface Envelope {
+  /** Of the sender's log at `index`, or at `commit` in a message without an index. etcd and earlier releases send none. */
+  readonly digest?: Digest;
   readonly from: NodeId;
   readonly to: NodeId;
   /** 0 in messages that are forwarded and belong to no term: an unbound MsgProp, MsgReadIndex and MsgTransferLeader. */
@@ -146,7 +154,12 @@ export type Input =
       readonly kind: "logRead";
       readonly to: NodeId;
       readonly result:
-        | { readonly kind: "entries"; readonly prevTerm: number; readonly entries: readonly Entry[] }
+        | {
+            readonly kind: "entries";
+            readonly prevTerm: number;
+            readonly prevDigest?: Digest;
+            readonly entries: readonly Entry[];
+          }
         | { readonly kind: "compacted" };
     }
   /** Removes entries up to `index` from memory. They must be applied. They can still be read through logReads. */
@@ -250,6 +263,8 @@ export interface RaftConfig {
    * whether the log's disk or the state machine is slow.
    */
   readonly maxUncommittedBytes: number;
+  /** Returns the digest of a log that ends with this entry, or undefined if the entry is no command. */
+  readonly digestOf?: (entry: Entry) => Digest;
   /** Returns an integer in [0, n). It is the only source of randomness, and used for election timeouts. */
   readonly random: (n: number) => number;
 }
@@ -266,7 +281,9 @@ export interface Restored {
   /**
    * The index and term just before `entries`, which is where the entries in memory start. 0 and 0 for a complete log.
    */
-  readonly before: { readonly index: number; readonly term: number };
+  readonly before: { readonly index: number; readonly term: number; readonly digest?: Digest };
+  /** The cluster is known to have committed entries that this log lacks. */
+  readonly isBehind?: boolean | undefined;
   /** The rest of the log, contiguous from before.index + 1. All of it is on disk. */
   readonly entries: readonly Entry[];
   /** The first index that logReads can read from disk. before.index + 1 if the disk has nothing older. */

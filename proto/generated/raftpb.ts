@@ -248,6 +248,7 @@ export interface Message {
   readonly context: Uint8Array;
   readonly vote: bigint;
   readonly responses: readonly Message[];
+  readonly digest: number;
 }
 export function sizeMessage(m: Message): number {
   let size = 0;
@@ -265,6 +266,7 @@ export function sizeMessage(m: Message): number {
   if (m.context.length > 0) size += 1 + sizeBytes(m.context);
   size += 1 + sizeBits(m.vote);
   for (const v of m.responses) size += 1 + sizeDelimited(sizeMessage(v));
+  if (m.digest !== 0) size += 2 + sizeUint(m.digest);
   return size;
 }
 export function writeMessage(m: Message, out: Buffer, start: number): number {
@@ -308,6 +310,11 @@ export function writeMessage(m: Message, out: Buffer, start: number): number {
     at = writeUint(sizeMessage(v), out, at);
     at = writeMessage(v, out, at);
   }
+  if (m.digest !== 0) {
+    out[at++] = 128;
+    out[at++] = 125;
+    at = writeUint(m.digest, out, at);
+  }
   return at;
 }
 export function readMessage(reader: Reader, end: number): Message {
@@ -325,6 +332,7 @@ export function readMessage(reader: Reader, end: number): Message {
   let context: Uint8Array = EMPTY;
   let vote: bigint = 0n;
   const responses: Message[] = [];
+  let digest: number = 0;
   while (reader.position < end) {
     const tag = reader.tag(end);
     switch (tag >>> 3) {
@@ -384,6 +392,10 @@ export function readMessage(reader: Reader, end: number): Message {
         reader.expect(tag, 2);
         responses.push(reader.message(readMessage));
         break;
+      case 2000:
+        reader.expect(tag, 0);
+        digest = reader.uint32();
+        break;
       default:
         reader.skip(tag);
     }
@@ -403,6 +415,7 @@ export function readMessage(reader: Reader, end: number): Message {
     context,
     vote,
     responses,
+    digest,
   };
 }
 export const Message: Codec<Message> = {
@@ -421,6 +434,7 @@ export const Message: Codec<Message> = {
     context: EMPTY,
     vote: 0n,
     responses: [],
+    digest: 0,
     ...init,
   }),
   size: sizeMessage,

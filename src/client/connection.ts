@@ -1,4 +1,4 @@
-import { DATA_LOST } from "../api/data-lost.ts";
+import { isWithdrawal } from "../api/data-lost.ts";
 import { isReadOnly } from "../api/read-only.ts";
 import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
 import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
@@ -309,7 +309,7 @@ export class Connection {
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) return false;
     if (OLD_TOKEN.has(reason)) return this.#login.hasUser;
     // Only another member can answer.
-    if (reason === "notSupportedForLearner" || error.message === DATA_LOST.message) return this.endpoints.length > 1;
+    if (reason === "notSupportedForLearner" || isWithdrawal(error.message)) return this.endpoints.length > 1;
     return code === "Unavailable";
   }
 }

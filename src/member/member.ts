@@ -3,6 +3,7 @@ import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { readDigest } from "../../storage/wal/wal-digest.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { Shipper } from "../archive/shipper.ts";
@@ -112,11 +113,13 @@ export async function startMember(config: Config, data: MemberData, deps: Member
   /** Closes all that is open so far. */
   let close = (): Promise<void> => release(data);
   try {
+    const before = { ...data.restored.before, digest: await readDigest(data.wal, data.restored.before.index) };
+    const restored = { ...data.restored, before, isBehind: data.isBehind };
     const inbox = new PeerInbox(new Admission(data.memberId, data.machine, data.ahead));
     const known = new KnownHistory(deps, config, data.history);
     const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));
-    const parts = createParts(config, data, deps, transport, inbox, known);
+    const parts = createParts(config, { ...data, restored }, deps, transport, inbox, known);
     close = () => parts.replica.stop();
     return run(parts, deps.createAutopilot?.(parts.replica, parts.cluster), deps.entryDeaths);
   } catch (error) {
@@ -153,7 +156,7 @@ function createParts(
   const leases = new LeaseKeeper(replica, clock);
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
-  const history = new HistoryKeeper(replica, data, known);
+  const history: HistoryKeeper = new HistoryKeeper(replica, data, known, () => cluster.departure.leave("refused"));
   const cluster = new ClusterKeeper(replica, data, lostDiskCheck, history, rootSetup, deps.onRemoved);
   const roles = new RoleListeners();
   const copies = createCopies(replica, upkeep, deps);
@@ -193,8 +196,11 @@ function createParts(
     log: new QuietLog(env, log),
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: replica.enqueue,
-    receiveSnapshot: (message, file) => replica.snapshotReceiver.receive(message, file),
     routes: routesOf(parts, copies),
+    receiveSnapshot: async (message, file) => {
+      await history.branches.checkSnapshot(message);
+      await replica.snapshotReceiver.receive(message, file);
+    },
     onRefused: () => cluster.departure.leave("refused"),
   });
   return parts;
@@ -208,6 +214,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     leases,
     upkeep,
     cluster.history,
+    cluster.history.branches,
     cluster,
     roles,
     parts.scrubber,

@@ -1,4 +1,5 @@
 import { PATIENT } from "../api/call-limits.ts";
+import { isWithdrawal } from "../api/data-lost.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ConfigError } from "../config/flag-values.ts";
@@ -51,7 +52,8 @@ export async function publish(
       break;
     } catch (error) {
       if (error instanceof ConfigError) throw error;
-      log.warn({ error: String(error) }, "failed to publish local member to cluster through raft; trying again");
+      if (!isWithdrawal((error as Error).message))
+        log.warn({ error: String(error) }, "failed to publish local member to cluster through raft; trying again");
       await sleep(env, heartbeatMs);
     }
   }

@@ -123,6 +123,7 @@ function wire(
     context,
     vote: 0n,
     responses: [],
+    digest: m.digest ?? 0,
   };
 }
 
@@ -154,6 +155,7 @@ export function isLinkHeartbeat(m: raftpb.Message): boolean {
 
 export function fromWire(m: raftpb.Message): Message {
   const { from, to, term } = m;
+  const digest = m.digest || undefined;
   if (from === 0n || to === 0n) throw invalid(m, "without sender or receiver");
   switch (m.type) {
     case raftpb.MessageType.MsgApp:
@@ -165,6 +167,7 @@ export function fromWire(m: raftpb.Message): Message {
         term,
         index: m.index,
         logTerm: m.logTerm,
+        digest,
         entries: m.entries as Entry[],
         commit: m.commit,
       });
@@ -176,6 +179,7 @@ export function fromWire(m: raftpb.Message): Message {
         to,
         term,
         index: m.index,
+        digest,
         reject: m.reject,
         rejectHint: m.rejectHint,
         logTerm: m.logTerm,
@@ -188,6 +192,7 @@ export function fromWire(m: raftpb.Message): Message {
         to,
         term,
         commit: m.commit,
+        digest,
         context: shortContext(m, m.context),
         binds: offerOf(m),
       };
@@ -199,13 +204,13 @@ export function fromWire(m: raftpb.Message): Message {
       checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVote ? "MsgVote" : "MsgPreVote";
       const transfer = CAMPAIGN_TRANSFER.equals(m.context);
-      return { type, from, to, term, index: m.index, logTerm: m.logTerm, transfer, binds: offerOf(m) };
+      return { type, from, to, term, index: m.index, logTerm: m.logTerm, digest, transfer, binds: offerOf(m) };
     }
     case raftpb.MessageType.MsgPreVoteResp:
     case raftpb.MessageType.MsgVoteResp: {
       checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVoteResp ? "MsgVoteResp" : "MsgPreVoteResp";
-      return { type, from, to, term, reject: m.reject, commit: m.commit, logTerm: m.logTerm };
+      return { type, from, to, term, reject: m.reject, commit: m.commit, logTerm: m.logTerm, digest };
     }
     case raftpb.MessageType.MsgProp:
       return { type: "MsgProp", from, to, term: 0, entries: proposalsOf(m) };
@@ -216,7 +221,7 @@ export function fromWire(m: raftpb.Message): Message {
       return { type: "MsgReadIndex", from, to, term: 0, id: requestId(m) };
     case raftpb.MessageType.MsgReadIndexResp:
       checkTerm(m);
-      return { type: "MsgReadIndexResp", from, to, term, id: requestId(m), index: m.index };
+      return { type: "MsgReadIndexResp", from, to, term, id: requestId(m), index: m.index, digest };
     case raftpb.MessageType.MsgSnap:
       checkTerm(m);
       return { type: "MsgSnap", from, to, term, snapshot: snapshotOf(m) };

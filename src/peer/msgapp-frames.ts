@@ -1,6 +1,7 @@
 /**
  * Encodes and decodes `msgapp` streams, version 2. Both ends remember the term and the last index of the previous
- * MsgApp. If the next one continues from there in the same term, only its entries and commit index are sent.
+ * MsgApp. If the next one continues from there in the same term, only its entries and commit index are sent. If the last full
+ * message had a digest, the receiver computes the digests of its continuations.
  *
  *     0x00                                                          link heartbeat
  *     0x01  count  count x (size, raftpb.Entry)  commit             continuation
@@ -12,7 +13,8 @@
 import { DecodeError, Reader } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
-import type { Entry, Message, NodeId } from "../../raft/types.ts";
+import type { Digest, Entry, Message, NodeId } from "../../raft/types.ts";
+import { digestAfter } from "../../storage/wal/wal-digest.ts";
 import {
   FrameAssembler,
   type FrameDecoder,
@@ -41,13 +43,15 @@ type Frame =
 
 export function msgAppEncoder(): FrameEncoder {
   const state: State = { term: 0, index: 0 };
+  let hasDigests = false;
   return {
     encode(messages, before = 0, after = 0) {
       const frames: Frame[] = [];
       let total = before + after;
       for (const message of messages) {
         assert(message.type === "MsgApp", "only MsgApp travels on the msgapp stream");
-        const frame = frameOf(state, message);
+        const frame = frameOf(state, message, !hasDigests && message.digest !== undefined);
+        hasDigests = message.digest !== undefined;
         frames.push(frame);
         total += frameBytes(frame);
         advance(state, message);
@@ -61,9 +65,9 @@ export function msgAppEncoder(): FrameEncoder {
   };
 }
 
-function frameOf(state: State, append: Append): Frame {
+function frameOf(state: State, append: Append, isFirstDigest: boolean): Frame {
   const continues = append.index === state.index && append.logTerm === state.term && append.term === state.term;
-  if (continues) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
+  if (continues && !isFirstDigest) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
   const message = toWire(append);
   return { kind: "full", size: raftpb.sizeMessage(message), message };
 }
@@ -98,12 +102,14 @@ function writeFrame(frame: Frame, out: Buffer, start: number): number {
 
 export function msgAppDecoder(maxBytes: number, from: NodeId, to: NodeId): FrameDecoder {
   const state: State = { term: 0, index: 0 };
+  let digest: Digest;
   const assembler = new FrameAssembler(layout(maxBytes));
   return {
     push: (chunk: Buffer, into: Message[]): void =>
       assembler.push(chunk, (frame) => {
         if (frame[0] === LINK_HEARTBEAT) return;
-        const append = frame[0] === FULL ? readFull(frame) : readEntries(frame, state, from, to);
+        const append = frame[0] === FULL ? readFull(frame) : readEntries(frame, state, digest, from, to);
+        digest = append.digest && digestAfter(append.digest, append.entries);
         advance(state, append);
         into.push(append);
       }),
@@ -116,7 +122,7 @@ function readFull(frame: Buffer): Append {
   return message;
 }
 
-function readEntries(frame: Buffer, state: State, from: NodeId, to: NodeId): Append {
+function readEntries(frame: Buffer, state: State, digest: Digest, from: NodeId, to: NodeId): Append {
   if (state.term === 0) throw new DecodeError("peer stream: entries before the first full MsgApp");
   const count = readUint64(frame, 1, Number.MAX_SAFE_INTEGER, "entry count");
   const reader = new Reader(frame);
@@ -131,7 +137,7 @@ function readEntries(frame: Buffer, state: State, from: NodeId, to: NodeId): App
   }
   const commit = readUint64(frame, at, Number.MAX_SAFE_INTEGER, "commit");
   const { term, index } = state;
-  return checkedAppend({ type: "MsgApp", from, to, term, logTerm: term, index, entries, commit });
+  return checkedAppend({ type: "MsgApp", from, to, term, index, logTerm: term, digest, entries, commit });
 }
 
 /** Adds up the sizes in an entries frame. Continues where it stopped when more data has arrived. */

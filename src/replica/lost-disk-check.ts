@@ -1,5 +1,5 @@
 import { ENTRY_NORMAL, type Entry, type NodeId } from "../../raft/types.ts";
-import { type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
+import { hasRun, type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/join.ts";
 import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
@@ -33,7 +33,7 @@ export function withAnnounced(
   members: readonly MemberRecord[],
   unapplied: () => readonly Entry[] | undefined,
 ): readonly MemberRecord[] | undefined {
-  if (members.every(({ clientURLs }) => clientURLs.length > 0)) return members;
+  if (members.every(hasRun)) return members;
   const entries = unapplied();
   if (entries === undefined) return undefined;
   const announced = new Map<bigint, readonly string[]>();
@@ -42,9 +42,7 @@ export function withAnnounced(
     const set = command?.kind === "command" ? command.request.clusterMemberAttrSet : undefined;
     if (set !== undefined) announced.set(set.memberID, set.memberAttributes?.clientUrls ?? []);
   }
-  return members.map((member) =>
-    member.clientURLs.length > 0 ? member : { ...member, clientURLs: announced.get(member.id) ?? [] },
-  );
+  return members.map((member) => (hasRun(member) ? member : { ...member, clientURLs: announced.get(member.id) ?? [] }));
 }
 
 const ASK_AGAIN_MS = 250;

@@ -1,7 +1,8 @@
 import { assert } from "../../raft/assert.ts";
 import { bindsProposals, canPropose, isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
-import type { Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
+import type { Digest, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
+import { digestAfter, readDigest } from "../../storage/wal/wal-digest.ts";
 import { errors } from "../api/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
@@ -34,6 +35,8 @@ export interface NodeDeps extends ApplierDeps {
   readonly observer: Pick<Observer, "flushes" | "steps">;
   readonly proposals: ApplierDeps["proposals"] & Pick<Proposals, "heldCount" | "takeHeld">;
   readonly send: (messages: readonly Message[]) => void;
+  /** Asked directly before Raft gets the message. */
+  readonly refuses?: (message: Message) => boolean;
   /** The state machine has applied everything up to this index. Called once per batch, after the parts were notified. */
   readonly onAppliedIndex: (index: number) => void;
   /**
@@ -90,6 +93,8 @@ export class Node {
   #allAppended: () => void = () => undefined;
   /** Reads of the log in flight, by follower and first index. */
   readonly #logReads = new Map<string, Promise<void>>();
+  /** The end of the last read of the log, where the next one usually continues. */
+  #lastRead: { readonly next: number; readonly digest: Digest } | undefined;
   #isInstalling = false;
   /** Callers of `turned`, notified at the end of the turn. */
   #turned: ((isInstalling: boolean) => void)[] = [];
@@ -244,7 +249,7 @@ export class Node {
   }
 
   #turn(): void {
-    const { raft } = this.#deps;
+    const { raft, refuses } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
     // A leader that lags in applying takes no proposals. The write window of a follower opens when the follower has applied, so a
@@ -252,7 +257,7 @@ export class Node {
     const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
     for (const input of inputs) {
       if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);
-      else step(raft, input);
+      else if (input.kind !== "message" || !refuses?.(input.message)) step(raft, input);
     }
     this.#drainReady();
     if (isLagging) this.#applier.wakeUnlessFetching();
@@ -381,12 +386,11 @@ export class Node {
   }
 
   #readLog(request: LogRead): void {
-    const { wal } = this.#deps;
     // Raft repeats a request that takes long. Reads run one after another, so a slow disk would fall ever further behind.
     const key = `${request.to}/${request.from}`;
     if (this.#logReads.has(key)) return;
     const isHidden = request.from < FIRST_SENT;
-    const reading = (isHidden ? Promise.resolve(undefined) : wal.read(request.from, request.through, request.maxBytes))
+    const reading = (isHidden ? Promise.resolve(undefined) : this.#readEntries(request))
       .catch((error: unknown) => {
         if (!(error instanceof WalDamagedError)) throw error;
         // The store has these entries, so the follower can get a snapshot. The majority may need both members.
@@ -402,6 +406,15 @@ export class Node {
       .catch((error: unknown) => this.#fail(error))
       .finally(() => this.#logReads.delete(key));
     this.#logReads.set(key, reading);
+  }
+
+  async #readEntries({ from, through, maxBytes }: LogRead) {
+    const { wal } = this.#deps;
+    const found = await wal.read(from, through, maxBytes);
+    if (found === undefined) return undefined;
+    const prevDigest = this.#lastRead?.next === from ? this.#lastRead.digest : await readDigest(wal, from - 1);
+    this.#lastRead = { next: from + found.entries.length, digest: digestAfter(prevDigest, found.entries) };
+    return { ...found, prevDigest };
   }
 
   /** Resolves when all changes that are staged now are committed to the store. Rejects if the disk failed. */

@@ -12,6 +12,7 @@ import type { RaftConfig, SoftState } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { Wal, WalDamagedError } from "../../storage/wal/wal.ts";
+import { digestOf } from "../../storage/wal/wal-digest.ts";
 import { PATIENT } from "../api/call-limits.ts";
 import { ANONYMOUS } from "../api/caller.ts";
 import { BRANCH_ADVICE, DATA_LOST, OTHER_BRANCH } from "../api/data-lost.ts";
@@ -25,10 +26,12 @@ import { memberDirOf } from "../datadir/state-files.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { ROOT } from "../state/auth/auth-state.ts";
 import type { Command } from "../state/command.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
+import { Disputes } from "./disputes.ts";
 import { LatencyWarnings } from "./latency-warnings.ts";
 import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
@@ -38,6 +41,7 @@ import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { StallDetector } from "./stall-detector.ts";
+import { sleep } from "./timers.ts";
 
 export interface ReplicaDeps {
   readonly env: Env;
@@ -77,6 +81,7 @@ export class Replica {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly observer: Observer;
+  readonly disputes: Disputes;
   readonly stalls: StallDetector;
   /** Queues an input for Raft's next turn. */
   readonly enqueue: Node["enqueue"];
@@ -90,6 +95,7 @@ export class Replica {
   readonly #withdrawal = new AbortController();
   /** Aborted by `withdraw`. Its reason is the error for clients. */
   readonly withdrawn: AbortSignal = this.#withdrawal.signal;
+  #withdrawing: Promise<void> | undefined;
   #disconnecting: Promise<void> | undefined;
   #parts: readonly Part[] = [];
   /** Where members have answered, and the addresses that the member list had for them then. */
@@ -121,6 +127,7 @@ export class Replica {
     this.#deps = deps;
     const raft = createRaft(raftConfigOf(config, memberId, env), data.restored);
     this.raft = raft;
+    this.disputes = new Disputes(raft, new QuietLog(env, log));
     const requestOptions = { memberId, maxRequestBytes, requestTimeoutMs: requestTimeoutMs(config), limits, observer };
     this.proposals = new Proposals(env, requestOptions, () => this.#node.wake());
     const askForReads = (id: Uint8Array): void => this.enqueue({ kind: "readIndex", id });
@@ -132,6 +139,7 @@ export class Replica {
         ...common,
         proposals: this.proposals,
         send: (messages) => transport.send(messages),
+        refuses: this.disputes.refuses,
         onMembersChanged: () => this.#setPeers(),
         onAppliedIndex: (index) => this.reads.applied(index),
         onEntryApplied: this.#warnings.applied,
@@ -278,17 +286,27 @@ export class Replica {
    * member are gone. The others see a member that is down. The applied state stays readable. Resolves when the connections are closed.
    */
   withdraw(reason?: string): Promise<void> {
-    if (this.withdrawn.aborted) return this.#disconnect();
+    this.#withdrawing ??= this.#withdraw(reason);
+    return this.#withdrawing;
+  }
+
+  async #withdraw(reason: string | undefined): Promise<void> {
     const refusal = reason === undefined ? DATA_LOST : OTHER_BRANCH;
     const text = refusal.message.replace("etcdserver: ", "");
     if (reason !== undefined) this.log.error({ reason, advice: BRANCH_ADVICE }, `${text}; this member withdraws`);
-    this.#withdrawal.abort(refusal);
     this.proposals.stop();
     // Not a Refusal: a call may have written before its read.
     this.reads.stop(new ApiError(refusal.code, refusal.message));
-    this.#node.abandon();
     this.#deps.onWithdrawn?.(reason === undefined ? text : `${text}: ${reason}. ${BRANCH_ADVICE}`);
-    return this.#disconnect();
+    const disconnected = this.#disconnect();
+    // After a start, the last writes of a branch are only in the log. A backup must have them.
+    while (reason !== undefined && this.machine.appliedIndex < commitIndex(this.raft)) {
+      await sleep(this.env, this.config.heartbeatMs);
+      if (this.#isStopping) return await disconnected;
+    }
+    this.#withdrawal.abort(refusal);
+    this.#node.abandon();
+    await disconnected;
   }
 
   #disconnect(): Promise<void> {
@@ -310,6 +328,7 @@ export class Replica {
   #ticked(lateMs: number, writingSince: number | undefined): void {
     if (this.isLeader) this.#warnings.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
     this.#reportLostEntries();
+    this.disputes.tick();
     // The garbage of a large entry is no reason to resign. A successor could renew no lease until it has applied that entry too.
     const isInLongEntry = this.machine.isInEntry && this.machine.appliedIndex === this.#appliedAtTick;
     this.#appliedAtTick = this.machine.appliedIndex;
@@ -380,6 +399,7 @@ function raftConfigOf(config: Config, id: bigint, env: Env): RaftConfig {
     maxInflightBytes: limits.raftInflightBytes,
     maxCommittedBytes: limits.raftCommittedBytes,
     maxUncommittedBytes: limits.raftUncommittedBytes,
+    digestOf,
     random: (n) => env.random(n),
   };
 }

@@ -32,7 +32,7 @@ export function authService(server: Server): AnyHandler[] {
       server.withdrawn.aborted
         ? {
             header: server.header(server.state.mvcc.currentRevision),
-            token: await server.access.loginLocally(request, context),
+            token: await server.access.loginLocally(request, context, server.withdrawn.reason),
           }
         : await server.access.login(request, context, {
             readBarrier: () => server.readBarrier(context),

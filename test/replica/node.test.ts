@@ -408,7 +408,7 @@ test("a read of the log that takes many election timeouts is not started again, 
   await begin({ confState, hardState, applied: 5, before: { index: 5, term: 1 }, storedFrom: 6 });
   await commit("a");
   node.enqueue({ kind: "trim", index: 7 });
-  const reads: ((found: WalEntries) => void)[] = [];
+  const reads: ((found: WalEntries | undefined) => void)[] = [];
   readLog = () => new Promise((resolve) => reads.push(resolve));
   const context = new Uint8Array(0);
   for (let beat = 0; beat < 55; beat++) {
@@ -419,6 +419,9 @@ test("a read of the log that takes many election timeouts is not started again, 
   expect(reads).toHaveLength(1);
   const entries: Entry[] = [{ type: 0, index: 6, term: 2, data: new Uint8Array(0) }];
   reads[0]?.({ prevTerm: 1, entries });
+  await env.settle();
+  // The entry before them, which is read for the digest, was cut off.
+  reads[1]?.(undefined);
   await env.settle();
   expect(sent.at(-1)).toMatchObject({ type: "MsgApp", to: 2n, index: 5, entries });
 });

@@ -614,8 +614,8 @@ export class Network {
 
 /** Compares the histories as a connection does, so that both members learn the claim of the other. */
 function areForeign(receiver: Station, sender: Station): boolean {
-  if (receiver.identity.history?.claim === sender.identity.history?.claim) return false;
   const { memberId } = sender.identity;
+  if (receiver.identity.history?.claim === sender.identity.history?.claim && receiver.peers.has(memberId)) return false;
   if (!receiver.peers.has(memberId)) receiver.met.set(memberId, sender.host);
   isForeign(sender.identity, claimHeaders(receiver.identity), receiver.identity.memberId);
   return isForeign(receiver.identity, claimHeaders(sender.identity), memberId);

@@ -1,7 +1,6 @@
 import type { AuthenticateRequest, AuthenticateResponse, TxnResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { type CallLimits, withLimits } from "../../api/call-limits.ts";
 import { ANONYMOUS, type Caller, type Credentials } from "../../api/caller.ts";
-import { DATA_LOST } from "../../api/data-lost.ts";
 import { type ApiError, errors, NotReady } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
@@ -215,10 +214,14 @@ export class AccessControl implements Part {
    * Returns a token without the log, for the backup of a member that has withdrawn. The password may have changed since then,
    * so no other member accepts the token. Users without the role root must log in at another member.
    */
-  async loginLocally({ name, password }: AuthenticateRequest, call: CallLimits & Credentials): Promise<string> {
+  async loginLocally(
+    { name, password }: AuthenticateRequest,
+    call: CallLimits & Credentials,
+    refusal: ApiError,
+  ): Promise<string> {
     const { auth } = this.#options.machine;
     if (auth.isEnabled && auth.refusal({ user: name, revision: auth.revision }, AS_ROOT) !== undefined) {
-      throw denial(call, DATA_LOST);
+      throw denial(call, refusal);
     }
     await this.#checkPassword(name, password, call);
     const token = `${this.#newPrefix()}.0`;

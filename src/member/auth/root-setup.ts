@@ -1,3 +1,4 @@
+import { hasRun } from "../../../storage/stored-json.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
 import type { RootPassword } from "../../config/root-password.ts";
@@ -44,7 +45,7 @@ export class RootSetup {
     const { auth, cluster, leases, mvcc } = this.#replica.machine;
     if (this.#isRunning) return true;
     if (mvcc.currentRevision > 1 || leases.size > 0) return false;
-    return (cluster.member(this.#replica.memberId)?.clientURLs.length ?? 0) === 0 && nextStep(auth) !== undefined;
+    return !hasRun(cluster.member(this.#replica.memberId)) && nextStep(auth) !== undefined;
   }
 
   /** Must follow a read barrier, and succeed before the member announces itself. Can be repeated unless it throws ConfigError. */

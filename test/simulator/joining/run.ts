@@ -1,3 +1,4 @@
+import { isAboutBranches } from "../checkers/branches.ts";
 import { Counter } from "../collections.ts";
 import type { Violation } from "../history.ts";
 import { Random } from "../random.ts";
@@ -49,7 +50,7 @@ export async function runJoining(
   };
 }
 
-function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail"]): Stage {
+export function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail"]): Stage {
   const [hardware, random] = [drawHardware(seed), new Random(seed)];
   const [counts, checked] = [new Counter(), new Counter()];
   const ignore = (): void => undefined;
@@ -70,6 +71,7 @@ function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail
   const fleet = new Fleet(scene, {
     onReady: (process) => ledger.serves(process),
     onLogged: (process, message, fields) => {
+      if (isAboutBranches(message)) fail("branches", `${process.name} logs: ${message}`);
       ledger.logged(message, fields);
       faults.logged(process, message);
     },

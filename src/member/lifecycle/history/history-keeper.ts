@@ -1,6 +1,8 @@
 import type { Entry } from "../../../../raft/types.ts";
+import { hasRun } from "../../../../storage/stored-json.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
+import { hexId } from "../../../api/ids.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import type { MemberData } from "../../../datadir/member-data.ts";
@@ -14,10 +16,11 @@ import { Timers } from "../../../replica/timers.ts";
 import { requestUnlessOnKeys } from "../../../state/entry.ts";
 import type { Applied } from "../../../state/machine.ts";
 import { positionOf } from "../../upkeep/store-comparison.ts";
+import { BranchCheck } from "./branch-check.ts";
 import type { KnownHistory } from "./known-history.ts";
 import { OtherHistories, type Summary } from "./other-histories.ts";
-import { askForReport, parseQuestion, type Report, sampleLog, standingOf } from "./report.ts";
-import { isSameHistory } from "./same-history.ts";
+import { askForReport, parseQuestion, pointOf, type Report, sampleLog, standingOf } from "./report.ts";
+import { isRemovedBy, isSameHistory } from "./same-history.ts";
 
 /** The leader of a cluster without an id asks this often whether all members can store one. */
 const NAMING_POLL_MS = 2_000;
@@ -28,6 +31,8 @@ const NAMING_POLL_MS = 2_000;
  */
 export class HistoryKeeper implements Part {
   readonly others: OtherHistories;
+  readonly branches: BranchCheck;
+  readonly #onRemoved: () => void;
   readonly #replica: Replica;
   readonly #data: MemberData;
   readonly #known: KnownHistory;
@@ -38,7 +43,9 @@ export class HistoryKeeper implements Part {
   /** Wakes `announce` when this member has accepted a history. */
   #wake = (): void => undefined;
 
-  constructor(replica: Replica, data: MemberData, known: KnownHistory) {
+  constructor(replica: Replica, data: MemberData, known: KnownHistory, onRemoved: () => void) {
+    this.branches = new BranchCheck(replica, data.wal, known);
+    this.#onRemoved = onRemoved;
     this.#replica = replica;
     this.#data = data;
     this.#known = known;
@@ -53,6 +60,7 @@ export class HistoryKeeper implements Part {
 
   start(): void {
     this.#known.onClaim = (peer, claim) => {
+      if (claim === this.#known.claim) this.branches.met(peer);
       if (mayExchange(this.#known.claim, claim)) this.others.forget(peer);
       else if (this.others.seen(peer)) this.#timers.after(0, () => this.#inBackground(this.#compareWith(peer)));
     };
@@ -72,7 +80,7 @@ export class HistoryKeeper implements Part {
   /** Announces this member's name and client URLs, after a read barrier. In a new cluster, the leader goes first, with the id. */
   async announce(): Promise<void> {
     const { machine, config } = this.#replica;
-    const isFirst = (): boolean => machine.cluster.members().every(({ clientURLs }) => clientURLs.length === 0);
+    const isFirst = (): boolean => !machine.cluster.members().some(hasRun);
     while (this.#known.claim === NEW && isFirst() && !this.#replica.isLeader) {
       if (this.#timers.isStopped) throw errors.stopped;
       await new Promise<void>((resolve) => {
@@ -98,15 +106,18 @@ export class HistoryKeeper implements Part {
     const { summary } = this;
     const standing = standingOf(this.#replica, question.from);
     const entries = question.index === 0 ? [] : await this.#sample(question.index);
+    const { machine, memberId, wal } = this.#replica;
+    const nearest = Math.min(Math.max(question.index, wal.firstIndex + 1), summary.index);
+    const point = question.index === 0 ? undefined : await pointOf(this.#replica, this.#data.wal, nearest);
+    const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
     if (this.#timers.isStopped || !(await this.#known.save()))
       return { status: 503, body: "the history is not on disk\n" };
-    const report: Report = { ...summary, standing, entries };
+    const report: Report = { ...summary, standing, entries, point, voter };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 
   get #hasRun(): boolean {
-    const { machine, memberId } = this.#replica;
-    return (machine.cluster.member(memberId)?.clientURLs.length ?? 0) > 0;
+    return hasRun(this.#replica.machine.cluster.member(this.#replica.memberId));
   }
 
   get #announcement() {
@@ -168,7 +179,7 @@ export class HistoryKeeper implements Part {
       // Other new members, to which streams are open, may still found another history.
       if (known.claim === NEW && leader !== peer) replica.reconnect();
       this.#accept(report.history);
-    }
+    } else if (isOpen && isRemovedBy(own, report)) this.#onRemoved();
     if (report.claim === known.claim) this.others.forget(peer);
     else this.others.reported(peer, report, this.summary);
   }

@@ -1,7 +1,11 @@
 /** What a member tells another one about its history: `GET /quorate/history`. */
+import { digestAt, termAt } from "../../../../raft/log.ts";
 import { unapplied } from "../../../../raft/raft.ts";
+import type { Restored } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
+import { hasRun } from "../../../../storage/stored-json.ts";
 import type { Wal } from "../../../../storage/wal/wal.ts";
+import { readDigest } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError } from "../../../peer/transport.ts";
@@ -25,22 +29,34 @@ export interface Report extends Position {
   /** What the history says about the member that has asked. */
   readonly standing: Standing;
   readonly entries: readonly Fingerprint[];
+  /** The applied entry that is nearest to the index of the question. Earlier releases send neither of these fields. */
+  readonly point?: Restored["before"] | undefined;
+  /** The id of the member, if it is a voter. */
+  readonly voter?: string | undefined;
 }
 
 export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
   if (cluster.isRemoved(id)) return "removed";
   const member = withAnnounced(cluster.members(), () => unapplied(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
-  return member.clientURLs.length > 0 ? "has run" : "not started";
+  return hasRun(member) ? "has run" : "not started";
 }
 
 /** Returns the entries around an applied index, as far as the log still has them. */
 export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: number): Promise<Fingerprint[]> {
   const from = Math.max(around - SPAN, wal.firstIndex);
   const through = Math.min(around + SPAN, machine.appliedIndex);
-  const later = unapplied(raft)?.filter(({ index }) => index <= around + SPAN) ?? [];
+  const later = unapplied(raft)?.filter(({ index }) => Math.abs(index - around) <= SPAN) ?? [];
   const stored = from <= through ? await wal.read(from, through, SAMPLE_BYTES) : undefined;
   return [...(stored?.entries ?? []), ...later].map(({ index, term, data }) => [index, term, crc32c(data)]);
+}
+
+/** Returns undefined if the log does not have this entry. */
+export async function pointOf({ raft: { log } }: Replica, wal: Wal, index: number): Promise<Report["point"]> {
+  const term = termAt(log, index);
+  if (term !== undefined) return { index, term, digest: digestAt(log, index) };
+  const entry = index > log.applied ? undefined : (await wal.read(index, index, 0))?.entries[0];
+  return entry && { index, term: entry.term, digest: await readDigest(wal, index) };
 }
 
 /** `index` is the applied index of the member that asks, or 0 if it needs no entries. A member that heals sends no body. */
@@ -67,16 +83,9 @@ export async function askForReport(
   }
 }
 
-export function asReport({
-  claim,
-  history: given,
-  standing,
-  entries,
-  index,
-  revision,
-  keys,
-}: Report): Report | undefined {
-  const history = asHistory(given);
+export function asReport(answer: Report): Report | undefined {
+  const { claim, standing, entries, index, revision, keys, point, voter } = answer;
+  const history = asHistory(answer.history);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
   const isValid =
@@ -85,6 +94,7 @@ export function asReport({
     STANDINGS.includes(standing) &&
     Array.isArray(entries) &&
     entries.length <= 2 * SPAN + 1 &&
+    (point === undefined || isTriple([point?.index, point?.term, point?.digest ?? 0])) &&
     [[index, revision, keys], ...entries].every(isTriple);
-  return isValid ? { claim, history, standing, entries, index, revision, keys } : undefined;
+  return isValid ? { claim, history, standing, entries, index, revision, keys, point, voter } : undefined;
 }

@@ -29,6 +29,12 @@ export function isSameHistory(own: OwnFacts, peer: Report): boolean {
   return own.hasRun ? standing === "has run" : isListed;
 }
 
+/** A removed member gets no more entries, so its log may never prove its history. It stops without the id, and keeps its data. */
+export function isRemovedBy(own: OwnFacts, peer: Report): boolean {
+  const mayBeSame = peer.history?.origin !== "forced" && compareLogs(own, peer) !== false;
+  return peer.standing === "removed" && mayBeSame && !own.followsAnother;
+}
+
 /**
  * Commands contain unique request ids, so one equal command shows a common origin. Empty entries and the founding entries of
  * term 1 are equal in all histories. Returns undefined if the logs show nothing.

@@ -1,0 +1,128 @@
+import { lastIndex, termAt } from "../../../../raft/log.ts";
+import { isMajority } from "../../../../raft/quorum.ts";
+import { hasRun } from "../../../../storage/stored-json.ts";
+import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
+import { PATIENT } from "../../../api/call-limits.ts";
+import { hexId } from "../../../api/ids.ts";
+import { requestTimeoutMs } from "../../../config/config.ts";
+import { isHistoryId } from "../../../peer/history-claim.ts";
+import { type PeerHistory, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
+import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import type { Part } from "../../../replica/part.ts";
+import type { Replica } from "../../../replica/replica.ts";
+import { Timers } from "../../../replica/timers.ts";
+import { askForReport, pointOf, sampleLog } from "./report.ts";
+import { compareLogs } from "./same-history.ts";
+
+/** Senders choose their ids. */
+const MAX_CHECKS = 16;
+const ADVICE =
+  "a member was set back to an older copy of its data. Start all members: a member withdraws when a majority differs from it";
+
+/** Withdraws this member if its cluster is on another branch. docs/architecture.md explains branches. */
+export class BranchCheck implements Part {
+  readonly #replica: Replica;
+  readonly #wal: Wal;
+  readonly #known: PeerHistory;
+  readonly #timers: Timers;
+  readonly #log: QuietLog;
+  readonly #running = new Set<bigint | "all">();
+
+  constructor(replica: Replica, wal: Wal, known: PeerHistory) {
+    this.#replica = replica;
+    this.#wal = wal;
+    this.#known = known;
+    this.#timers = new Timers(replica.env);
+    this.#log = new QuietLog(replica.env, replica.log);
+  }
+
+  ticked(): void {
+    const { disputes, config } = this.#replica;
+    if (disputes.isInDoubt) this.#start("all", () => this.#compareWithAll(requestTimeoutMs(config)));
+  }
+
+  stop(): void {
+    this.#timers.stop();
+  }
+
+  /** A snapshot replaces the log, which may be the only copy of a branch. */
+  async checkSnapshot({ from, snapshot }: SnapshotMessage): Promise<void> {
+    const verdicts = await this.#compareWithAll(this.#replica.config.electionMs);
+    const isSame = verdicts.get(from) ?? ![...verdicts.values()].includes(false);
+    if (isSame && !this.#isOutOfOrder(snapshot.metadata)) return;
+    throw new SnapshotRefusedError(409, `the log of this member is of another branch: ${ADVICE}`);
+  }
+
+  /** A peer of this history has called. The only voter has decided every change of the members, unless it was set back. */
+  met(peer: bigint): void {
+    const replica = this.#replica;
+    const { machine, memberId, config } = replica;
+    const isOnlyVoter = (): boolean => machine.confState.voters.join() === `${memberId}`;
+    if (!isOnlyVoter() || !isHistoryId(this.#known.claim) || peer === memberId) return;
+    this.#start(peer, async () => {
+      const report = await askForReport(replica, peer, 0, requestTimeoutMs(config));
+      const isUnexplained = () =>
+        !machine.cluster.isRemoved(peer) && (report?.voter === hexId(peer) || !machine.cluster.member(peer));
+      if (report?.claim !== this.#known.claim || report.standing !== "has run" || !isUnexplained()) return;
+      // The change may be in the log, and not applied yet.
+      await replica.reads.barrier(PATIENT);
+      if (!isOnlyVoter() || !isUnexplained()) return;
+      await replica.withdraw(
+        `its log names it as the only voter, but member ${hexId(peer)} has joined the cluster since`,
+      );
+    });
+  }
+
+  /** Returns for each peer whether its log agrees with this one, or undefined if that is unknown. */
+  async #compareWithAll(timeoutMs: number): Promise<Map<bigint, boolean | undefined>> {
+    const replica = this.#replica;
+    const { cluster, confState } = replica.machine;
+    const peers = cluster
+      .members()
+      .filter(({ id }) => id !== replica.memberId && hasRun(cluster.member(replica.memberId)));
+    const verdicts = new Map(
+      await Promise.all(peers.map(async ({ id }) => [id, await this.#compare(id, timeoutMs)] as const)),
+    );
+    const others = confState.voters.filter((id) => verdicts.get(id) === false).map(hexId);
+    if (isMajority(others.length, confState.voters.length) && !replica.isStopping) {
+      await replica.withdraw(`a majority of the voters (${others.join(", ")}) has other entries`);
+    }
+    return verdicts;
+  }
+
+  async #compare(peer: bigint, timeoutMs: number): Promise<boolean | undefined> {
+    const replica = this.#replica;
+    const { log } = replica.raft;
+    const around = Math.min(Math.max(log.commit, replica.disputes.index), lastIndex(log));
+    const report = await askForReport(replica, peer, around, timeoutMs);
+    if (report?.claim !== this.#known.claim || replica.isStopping) return undefined;
+    // Entries that are not applied yet may be replaced while the log is read.
+    const index = replica.machine.appliedIndex;
+    const entries = await sampleLog(replica, this.#wal, Math.min(around, report.index));
+    const { point } = report;
+    const own = point && (await pointOf(replica, this.#wal, point.index));
+    const byDigest = own?.digest && point?.digest && own.term === point.term ? own.digest === point.digest : undefined;
+    const isSame = point && this.#isOutOfOrder(point) ? false : (byDigest ?? compareLogs({ index, entries }, report));
+    if (isSame !== false) return isSame;
+    this.#log.warn({ "remote-peer-id": hexId(peer), advice: ADVICE }, "the log of a peer differs from this member's");
+    this.met(peer);
+    return false;
+  }
+
+  /** Terms never fall within a log. So a committed entry can show another branch even if the logs do not overlap. */
+  #isOutOfOrder({ index, term }: LogPoint): boolean {
+    const { log } = this.#replica.raft;
+    const own = termAt(log, log.commit) ?? term;
+    return (index >= log.commit && term < own) || (index <= log.commit && term > own);
+  }
+
+  /** Runs each check at most once per election timeout. */
+  #start(key: bigint | "all", check: () => Promise<unknown>): void {
+    if (this.#running.has(key) || this.#running.size >= MAX_CHECKS) return;
+    this.#running.add(key);
+    this.#timers.after(0, async () => {
+      await check().catch((error: unknown) => this.#log.warn({ error: String(error) }, "could not compare logs"));
+      this.#timers.after(this.#replica.config.electionMs, () => this.#running.delete(key));
+    });
+  }
+}

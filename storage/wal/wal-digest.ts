@@ -1,0 +1,38 @@
+/** Computes the digests with which members compare their logs (Digest in raft/types.ts). */
+import type { Digest, Entry } from "../../raft/types.ts";
+import { crc32c } from "../crc32c.ts";
+import { type Wal, WalDamagedError } from "./wal.ts";
+
+/** Each round of reads needs the digest of the last entry. For a smaller entry, computing it again is cheaper than keeping it. */
+const KEEP_FROM_BYTES = 4 << 10;
+const kept = new WeakMap<Entry, number>();
+
+/** Each founder writes the entries of term 1 itself, so they prove nothing. A digest is never 0, which is "none" on the wire. */
+export function digestOf(entry: Entry): Digest {
+  const { index, term, data } = entry;
+  if (data.length === 0 || term <= 1) return undefined;
+  const isKept = data.length >= KEEP_FROM_BYTES;
+  const digest = (isKept ? kept.get(entry) : undefined) ?? (crc32c(data, index >>> 0) >>> 1 || 1);
+  if (isKept) kept.set(entry, digest);
+  return digest;
+}
+
+/** Returns the digest of a log after `entries` were appended. */
+export function digestAfter(before: Digest, entries: readonly Entry[]): Digest {
+  const last = entries.findLast(({ data }) => data.length > 0);
+  return last === undefined ? before : digestOf(last);
+}
+
+/** Returns the digest at an applied index. It is unknown if the last command up to there was cut off or is damaged. */
+export async function readDigest(wal: Pick<Wal, "read">, index: number): Promise<Digest> {
+  try {
+    for (let at = index; at > 0; at--) {
+      const entry = (await wal.read(at, at, 0))?.entries[0];
+      if (entry === undefined || entry.data.length > 0) return entry && digestOf(entry);
+    }
+  } catch (error) {
+    // The scrubber reports the damage.
+    if (!(error instanceof WalDamagedError)) throw error;
+  }
+  return undefined;
+}
