@@ -22,10 +22,11 @@ import { isStoreDamage } from "../../storage/store/errors.ts";
 import { LooseSegments } from "../../storage/store/loose-segments.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
+import { digestOf } from "../../storage/wal/wal-digest.ts";
 import { lookAtWal, mismatchOf } from "../../storage/wal/wal-look.ts";
 import { repairWal } from "../../storage/wal/wal-repair.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
-import { knownOfWal } from "../../storage/wal/wal-salvage.ts";
+import { intactEntries, knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { hexId } from "../api/ids.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { incomingDirOf, logAside, type RepairPlaces, replaceData } from "./damaged-data.ts";
@@ -157,6 +158,17 @@ export class Repair {
   /** For a log that may be an older copy, which no check of its files can show. */
   distrustLog(): void {
     this.#keptLog = undefined;
+  }
+
+  /** Whether a peer has another entry of the same index and term. The kept log may then not continue the state at this point. */
+  async hasOtherBranch({ index }: LogPoint, fetch: FetchEntries): Promise<boolean> {
+    if (this.#keptLog === undefined) return false;
+    for (let at = Math.min(index, this.#keptLog.index.last); ; at--) {
+      const [own] = await intactEntries(this.#deps.disk, this.#places.walDir, at, at, 0);
+      if (own === undefined) return false;
+      if (own.data.length === 0) continue;
+      return (await fetch(at, at)).flat().some((other) => other.term === own.term && digestOf(other) !== digestOf(own));
+    }
   }
 
   /** Returns what is still damaged, or undefined. A member that is repaired in part gives the others more of what they lack. */

@@ -3,7 +3,11 @@ import { parseConfig } from "released:src/config/config.ts";
 import { openLife } from "released:src/member/life.ts";
 import { Observer } from "released:src/platform/metrics/observer.ts";
 import { clientServices } from "released:src/services/client-services.ts";
+import { PackedRows } from "released:storage/packed-rows.ts";
 import { networkOf } from "./peer-errors.mjs";
+
+// The simulator gives this release the store of the current version, whose classes are those of another bundle.
+Object.defineProperty(PackedRows, Symbol.hasInstance, { value: (rows) => !Array.isArray(rows) });
 
 let limits;
 

@@ -231,11 +231,15 @@ export class Healing {
   }
 
   /** Waits for the end of a transfer, and installs its state. */
-  async #receive({ repair, ids, intake }: Session): Promise<Outcome | undefined> {
+  async #receive({ repair, ids, intake, copies }: Session): Promise<Outcome | undefined> {
     const { env, disk, log, waiting, isRequested } = this.#deps;
     while (intake.isReceiving) await waiting.sleep(this.#config.electionMs);
     const { point, objection } = intake;
     if (point === undefined && objection === undefined) return void (await waiting.afterTransfer(intake.takeFailure()));
+    if (point !== undefined && (await repair.hasOtherBranch(point, copies.fetchEntries))) {
+      log.warn({}, "the log of a peer differs from this member's, so this log moves aside with the damaged store");
+      return void (await this.#examine()).distrustLog();
+    }
     // The donor gets its response first. Otherwise it would report a failure.
     await nextTurn(env);
     await this.disconnect();

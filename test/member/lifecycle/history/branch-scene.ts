@@ -17,6 +17,7 @@ export class Host {
   readonly number: number;
   /** Of the current process. */
   logged = "";
+  isRemoved = false;
   readonly #stage: Stage;
   readonly #flags: readonly string[];
 
@@ -49,7 +50,10 @@ export class Host {
       onLogged: (_, message, fields) => {
         this.logged += `${message} ${JSON.stringify(fields)}\n`;
       },
-      onFatal: (error) => this.#stage.fail("member", `m${this.number}: ${error}`),
+      onFatal: (error) => {
+        this.isRemoved = String(error).includes("exits after its removal");
+        if (!this.isRemoved) this.#stage.fail("member", `m${this.number}: ${error}`);
+      },
     });
   }
 

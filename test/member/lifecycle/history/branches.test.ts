@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { PATIENT } from "../../../../src/api/call-limits.ts";
 import { MemoryDisk } from "../../../../storage/disk/memory-disk.ts";
-import type { Stage } from "../../../simulator/joining/stage.ts";
+import { type Stage, until } from "../../../simulator/joining/stage.ts";
 import { peerUrl } from "../../../simulator/sim-network.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "./branch-scene.ts";
 
@@ -24,6 +25,13 @@ async function fork(hosts: Hosts, { sleep }: Stage, first: number, second: numbe
   await former.put("second", second);
   expect(former.server.status().raftTerm).toBe(odd.server.status().raftTerm);
   return [odd, setBack, former];
+}
+
+async function cutLog(host: Host, { sleep }: Stage): Promise<void> {
+  for (let round = 0; round < 3; round++) {
+    await Promise.all(Array.from({ length: 50 }, () => host.put("second", 3)));
+    await sleep(1_000);
+  }
 }
 
 async function expectKeys(hosts: readonly Host[], first: number, second: number): Promise<void> {
@@ -85,10 +93,7 @@ test("a snapshot does not replace a branch that the log of a follower shows", ()
     keeping.kill();
     keeping.start("--max-wals=0", "--election-timeout=5000");
     await keeping.serves();
-    for (let round = 0; round < 3; round++) {
-      await Promise.all(Array.from({ length: 50 }, () => cutting.put("second", 3)));
-      await stage.sleep(1_000);
-    }
+    await cutLog(cutting, stage);
     odd.links("mend");
     await cutting.logs("is of another branch");
     await expectKeptBranch(hosts, odd, 3);
@@ -111,4 +116,35 @@ test("the only voter of an old copy withdraws when a later member calls it", () 
     await founder.logs("its log names it as the only voter");
     await expectKeys(rest, 0, 2);
     expect(rest[0].server.status().raftTerm).toBe(raftTerm);
+  }));
+
+test("a member with a damaged store does not continue its log on the state of another branch", () =>
+  play([FOUNDERS], async (hosts, stage) => {
+    const [odd] = await fork(hosts, stage, 30, 3);
+    odd.kill();
+    for (const path of odd.pod.disk.paths().filter((each) => each.startsWith("/data/member/state/")))
+      odd.pod.disk.poke(path, (content) => Buffer.alloc(content.length, 1));
+    odd.links("mend");
+    odd.start("--heal");
+    await odd.logs("healed this member");
+    await expectKeys(hosts, 0, 3);
+    expect(odd.pod.disk.paths().join()).toMatch(/damaged-1[^,]*\.wal/);
+  }));
+
+test("a member without a history id stops if it was removed and the logs no longer overlap", () =>
+  play([FOUNDERS, "--max-wals=1", "--snapshot-catchup-entries=1"], async (hosts, stage) => {
+    const [removed, other] = hosts;
+    for (const host of hosts) host.start("--strict-reconfig-check=false");
+    for (const host of hosts) await host.serves();
+    const { memberId } = removed.server;
+    await stage.sleep(1_000);
+    removed.kill();
+    const { disk } = removed.pod;
+    for (const path of disk.paths()) if (path.endsWith("/history")) await disk.remove(path);
+    await other.serves();
+    await other.server.membership.remove(memberId, PATIENT);
+    await cutLog(other, stage);
+    removed.start();
+    await until(stage, "the member exits", () => removed.isRemoved);
+    expect(removed.logged).not.toContain("learned the history id");
   }));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Report } from "../../../../src/member/lifecycle/history/report.ts";
-import { isSameHistory, type OwnFacts } from "../../../../src/member/lifecycle/history/same-history.ts";
+import { isRemovedBy, isSameHistory, type OwnFacts } from "../../../../src/member/lifecycle/history/same-history.ts";
 
 const history = { id: "00000000000000aa", origin: "founded", since: "2026-01-01T00:00:00Z" } as const;
 const PEER: Report = { claim: history.id, history, standing: "has run", index: 9, revision: 1, keys: 0, entries: [] };
@@ -41,4 +41,13 @@ test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
   ],
 ])("%s", (_, own, peer, isSame) => {
   expect(isSameHistory({ ...OLD, ...own }, { ...PEER, ...peer })).toBe(isSame);
+});
+
+test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
+  ["the logs do not overlap", {}, {}, true],
+  ["the logs differ", entry(2, 7), entry(2, 8), false],
+  ["it has a leader of its own", { followsAnother: true }, {}, false],
+  ["the cluster was forced", {}, { history: { ...history, origin: "forced" } }, false],
+])("a member without an id is told of its removal, and %s", (_, own, peer, stops) => {
+  expect(isRemovedBy({ ...OLD, ...own }, { ...PEER, standing: "removed", ...peer })).toBe(stops);
 });
