@@ -141,6 +141,12 @@ export const flags: readonly Flag[] = [
   flag("join-token-file", "text", "", "shared secret for --join, unless members have certificates (not in etcd)"),
   flag("cluster-size", "int", "0", "with --join: members beyond this number leave; 0 means any number (not in etcd)"),
   flag(
+    "stop-wait",
+    "durationMs",
+    "20s",
+    "with --cluster-size: longest delay of a stop while running members need this one (not in etcd)",
+  ),
+  flag(
     "heal",
     "bool",
     "false",

@@ -10,6 +10,8 @@ export interface JoinConfig {
   /** Undefined if peer certificates show who may join. */
   readonly tokenFile: string | undefined;
   readonly size: number | undefined;
+  /** Counts only with a size. */
+  readonly stopWaitMs: number;
 }
 
 /** A recorded message is enough to try out tokens. */
@@ -27,6 +29,7 @@ const REPLACED = [
 export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   const size = flags.int("cluster-size", 0, 99) || undefined;
   const tokenFile = flags.text("join-token-file") || undefined;
+  if (flags.isSet("stop-wait") && size === undefined) throw new ConfigError("--stop-wait needs --cluster-size");
   if (flags.text("join") === "") {
     if (size === undefined && tokenFile === undefined) return undefined;
     throw new ConfigError(`--${size === undefined ? "join-token-file" : "cluster-size"} needs --join`);
@@ -43,7 +46,7 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
         "with a --peer-trusted-ca-file",
     );
   }
-  return { founders, tokenFile, size };
+  return { founders, tokenFile, size, stopWaitMs: flags.ms("stop-wait") };
 }
 
 /** Throws ConfigError. White space does not count, because editors change it. */

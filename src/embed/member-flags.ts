@@ -132,6 +132,8 @@ export interface MemberFlags {
   readonly joinTokenFile?: string | undefined;
   /** With --join: members beyond this number leave; 0 means any number (not in etcd). Default: `0` */
   readonly clusterSize?: number | undefined;
+  /** With --cluster-size: longest delay of a stop while running members need this one (not in etcd). Default: `20s` */
+  readonly stopWait?: string | number | undefined;
   /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */
   readonly heal?: boolean | undefined;
   /** Pause between two checks of all data on the disk; 0 is never (not in etcd). Default: `1h` */

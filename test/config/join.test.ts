@@ -18,6 +18,8 @@ test.for([
     "needs a --join-token-file",
   ],
   ["--cluster-size=3", "--cluster-size needs --join"],
+  [`${JOIN} --stop-wait=1m`, "--stop-wait needs --cluster-size"],
+  [`${JOIN} --cluster-size=3 --stop-wait=-1s`, "stop-wait"],
   [`${JOIN} --initial-cluster-state=existing`, "--join replaces --initial-cluster-state"],
   [`${JOIN} --heal=false`, "--join includes --heal"],
 ] as const)("%s is refused", ([line, error]) => {
@@ -41,7 +43,7 @@ test("a token is the same however an editor has saved it", () => {
   const tokenFile = join(directory, "token");
   const read = (content?: string | Buffer) => {
     if (content !== undefined) writeFileSync(tokenFile, content);
-    return readJoinToken({ founders: [], size: undefined, tokenFile });
+    return readJoinToken({ founders: [], size: undefined, stopWaitMs: 0, tokenFile });
   };
   expect(() => read()).toThrow("cannot read the file (ENOENT)");
   const token = "0123456789abcdef";

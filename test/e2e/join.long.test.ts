@@ -1,4 +1,5 @@
 import { readdir, rm, writeFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { memberAt, type Place, quorate } from "../support/cluster.ts";
@@ -41,6 +42,23 @@ test("5 to 3 to 5 to 1, with members that are told to stop together, as in a Sta
   await expectKey(last);
   expect(await voters(last)).toBe("m1");
 });
+
+test("--stop-wait keeps a member for the majority, but not when all members stop", async () => {
+  const { cluster, startThree, expectKey } = await joinCluster();
+  const [a, b, c] = await startThree([...size(3), "--stop-wait=1h"]);
+  await a.kill();
+  c.signal("SIGTERM");
+  await c.logged("waiting until the others can do without this member");
+  // The default wait is 20 s.
+  expect(await Promise.race([c.exited(), sleep(25_000, "runs")])).toBe("runs");
+  await cluster.client(b).put("while one is down and one stops", "");
+  a.start();
+  await c.exited();
+  await expectKey(a, b);
+
+  for (const member of [a, b]) member.signal("SIGTERM");
+  await Promise.all([a.exited(), b.exited()]);
+}, 180_000);
 
 test("members tell the cluster their new addresses: one, all at once, and one without its data", async () => {
   const { places, start, startThree, expectKey, list, voters } = await joinCluster();

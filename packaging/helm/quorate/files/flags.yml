@@ -165,6 +165,7 @@
 - snapshot-count
 - socket-reuse-address
 - socket-reuse-port
+- stop-wait
 - strict-reconfig-check
 - tls-max-version
 - tls-min-version

@@ -33,7 +33,7 @@ const STEADY_ELECTIONS = 3;
 const CALL_ELECTIONS = 2;
 /** A start waits this long for the removal of members that have stopped, so that a rolling update does not go on before. */
 const SHRINK_MS = 15_000;
-/** Container engines commonly kill a process 30 s after they have told it to stop. */
+/** The longest wait for a turn while all other members stop or are down. The whole cluster may be shutting down. */
 const TURN_MS = 20_000;
 
 /** What a running member with --join does for its place in the cluster. */
@@ -117,13 +117,15 @@ export class Autopilot implements Part {
     const { env, log, config } = this.#replica;
     const shrinking = this.#shrinking;
     if (shrinking !== undefined && this.view().records.length > 1) {
-      const end = env.now() + TURN_MS;
+      const { stopWaitMs } = this.#join;
+      const start = env.now();
+      const leftMs = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS) - env.now();
       this.phase = "stopping";
       // The others get their signals at about the same time.
-      await this.#timers.sleep(Math.min(config.electionMs, TURN_MS));
-      for (let round = 0; env.now() < end && this.#isMember && (await shrinking.isNeeded()); round++) {
-        if (round === 0) log.info({ "at-most-ms": TURN_MS }, "waiting until the others can do without this member");
-        await this.#timers.sleep(Math.min(config.electionMs / 4, end - env.now()));
+      await this.#timers.sleep(Math.min(config.electionMs, leftMs()));
+      for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
+        if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
+        await this.#timers.sleep(Math.min(config.electionMs / 4, leftMs()));
       }
     }
     this.phase = "stopped";

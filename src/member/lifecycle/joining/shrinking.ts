@@ -13,6 +13,8 @@ const DOWN_ELECTIONS = 3;
 export class Shrinking {
   /** Chosen once. A member that joins later was wanted by a newer size. */
   surplus: readonly string[];
+  /** When another member last answered that it runs and was not told to stop. */
+  otherRanAt = 0;
   readonly #replica: Replica;
   readonly #channel: Channel;
   readonly #view: () => View;
@@ -74,6 +76,7 @@ export class Shrinking {
     const askedAt = env.now();
     const answers = await this.#channel.survey(others.flatMap(({ urls }) => urls));
     const presences = presencesIn(answers).filter((each) => each.view === undefined || isSameCluster(each.view, view));
+    if (presences.some(({ phase }) => phase === "running")) this.otherRanAt = env.now();
     const conditions = new Map<string, Condition>([[view.memberId, "running"]]);
     for (const record of others) {
       const presence = presences.find((each) =>
