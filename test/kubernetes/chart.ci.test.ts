@@ -106,6 +106,38 @@ test("values for scheduling and storage reach the StatefulSet", async () => {
 });
 
 test.each([
+  ["null", 600, "575s"],
+  ["45", 45, "20s"],
+])("with a grace period of %s, a member ends its wait before it is killed", async (value, seconds, wait) => {
+  const { spec } = (await render(`--set=terminationGracePeriodSeconds=${value}`)).StatefulSet.spec.template;
+  expect(spec.terminationGracePeriodSeconds).toBe(seconds);
+  expect(spec.containers[0].env).toContainEqual({ name: "ETCD_STOP_WAIT", value: wait });
+});
+
+test("a change of memory restarts the container, if Kubernetes can resize pods", async () => {
+  const policyIn = async (version: string) =>
+    (await render(`--kube-version=${version}`)).StatefulSet.spec.template.spec.containers[0].resizePolicy;
+  expect(await policyIn("1.33.0-gke.1")).toContainEqual({ resourceName: "memory", restartPolicy: "RestartContainer" });
+  expect(await policyIn("1.32.0")).toBeUndefined();
+});
+
+const OPENSHIFT = "--api-versions=security.openshift.io/v1";
+const IDS = { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 };
+
+test.each([
+  [[], IDS],
+  [[OPENSHIFT], {}],
+  [[OPENSHIFT, "--set=podSecurityContext.runAsUser=1000680000"], { runAsUser: 1000680000 }],
+  [[OPENSHIFT, "--set=keepIdsOnOpenShift=true"], IDS],
+])("with %j, the pods have the ids %j", async (words, ids) => {
+  expect((await render(...words)).StatefulSet.spec.template.spec.securityContext).toEqual({
+    ...{ runAsNonRoot: true, fsGroupChangePolicy: "OnRootMismatch", seccompProfile: { type: "RuntimeDefault" } },
+    ...ids,
+  });
+});
+
+test.each([
+  ["terminationGracePeriodSeconds=30", "terminationGracePeriodSeconds"],
   ["image.repository=", "image.repository is missing"],
   ["replicaCount=0", "replicaCount"],
   ["replicas=3", "replicas"],

@@ -2,8 +2,10 @@
 
 # The number of members. Change it with Helm, not with `kubectl scale`.
 replicaCount: 3
-# Allows an upgrade that removes half of the members or more.
+# Allows an upgrade that removes half of the members or more, or that shrinks the cluster after `kubectl scale`.
 allowRiskyShrink: false
+# A deleted pod keeps running for nearly this long if the majority needs it. Otherwise it stops within seconds. At least 45.
+terminationGracePeriodSeconds: 600
 
 image:
   # Required: where you have pushed the image of the Dockerfile.
@@ -119,6 +121,8 @@ priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
 
+# OpenShift assigns its own ids, so the chart leaves out the ids 1000 there. Set this if your project may use them.
+keepIdsOnOpenShift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

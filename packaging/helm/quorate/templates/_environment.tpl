@@ -11,6 +11,11 @@
 {{- end -}}
 {{- end -}}
 
+{{/* With --reuse-values, a release of an earlier chart lacks this value. */}}
+{{- define "quorate.graceSeconds" -}}
+{{ .Values.terminationGracePeriodSeconds | default 600 | int }}
+{{- end -}}
+
 {{/* The flags that follow from the other values. */}}
 {{- define "quorate.ownSettings" -}}
 {{- $scheme := include "quorate.scheme" . -}}
@@ -18,6 +23,8 @@
 name: $(POD_NAME)
 join: {{ include "quorate.urls" (list . 2380) }}
 cluster-size: {{ .Values.replicaCount }}
+# The rest of the grace period is for handing over the leadership and finishing requests.
+stop-wait: {{ sub (include "quorate.graceSeconds" .) 25 }}s
 listen-client-urls: {{ $scheme }}://0.0.0.0:2379
 listen-peer-urls: {{ $scheme }}://0.0.0.0:2380
 listen-metrics-urls: http://0.0.0.0:2381

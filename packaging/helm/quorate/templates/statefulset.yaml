@@ -1,4 +1,11 @@
 {{- $selector := dict "matchLabels" (include "quorate.selector" . | fromYaml) -}}
+{{- /* OpenShift assigns ids from the range of the project, and refuses the id of the image. */ -}}
+{{- $podSecurity := .Values.podSecurityContext | default dict -}}
+{{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (not .Values.keepIdsOnOpenShift) -}}
+  {{- range $id := list "runAsUser" "runAsGroup" "fsGroup" -}}
+    {{- if eq (get $podSecurity $id | int) 1000 }}{{ $podSecurity = omit $podSecurity $id }}{{ end -}}
+  {{- end -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -7,7 +14,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicaCount }}
   serviceName: {{ include "quorate.headless" . }}
-  # No member is ready until a majority runs. Updates still replace one pod at a time.
+  # No member is ready until a majority runs. An update replaces one pod at a time, from the last to the first, even if an earlier
+  # pod is not ready. The member in the deleted pod then keeps running while the majority needs it (--stop-wait).
   podManagementPolicy: Parallel
   selector: {{- toYaml $selector | nindent 4 }}
   template:
@@ -20,9 +28,8 @@ spec:
       automountServiceAccountToken: false
       # A service called "etcd" would add ETCD_* variables.
       enableServiceLinks: false
-      # A member waits up to 20 s while the others need it, and then finishes its requests.
-      terminationGracePeriodSeconds: 45
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      terminationGracePeriodSeconds: {{ include "quorate.graceSeconds" . }}
+      securityContext: {{- toYaml $podSecurity | nindent 8 }}
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{- toYaml . | nindent 8 }}
@@ -72,12 +79,20 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            # A member that hangs is of no use to the majority.
+            terminationGracePeriodSeconds: 45
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 3
           resources: {{- toYaml .Values.resources | nindent 12 }}
+          {{- if semverCompare ">=1.33-0" .Capabilities.KubeVersion.Version }}
+          # The size of the heap is fixed when the process starts.
+          resizePolicy:
+            - { resourceName: cpu, restartPolicy: NotRequired }
+            - { resourceName: memory, restartPolicy: RestartContainer }
+          {{- end }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
