@@ -77,7 +77,7 @@ export class Peer {
 
   get traffic(): PeerTraffic {
     const { disconnections, lostAt } = this.reachability;
-    return { ...this.#counts, disconnections, lostAt, roundTrips: this.#roundTrips };
+    return { ...this.#counts, disconnections, lostAt, hasDialed: this.#writers.size > 0, roundTrips: this.#roundTrips };
   }
 
   /**

@@ -124,6 +124,8 @@ export interface PeerTraffic {
   readonly disconnections: number;
   /** In milliseconds since 1970. 0 while the peer is reachable, and if it has never been. */
   readonly lostAt: number;
+  /** The peer has opened a stream, so it reaches this member's peer URL. */
+  readonly hasDialed: boolean;
   /** In seconds. */
   readonly roundTrips: Distribution;
 }

@@ -170,3 +170,17 @@ test("a recovery finds a survivor that is not a founder", async () => {
   expect((await run(quorate, ["force-new-cluster", ...joinFlags])).stdout).toContain("m2 leads");
   await expectKey(empty, b);
 });
+
+test("with --cluster-size, a member whose peer URL leads nowhere does not keep another one from stopping", async () => {
+  const { cluster, places, startThree, expectKey } = await joinCluster();
+  const [m1, m2, m3] = await startThree(size(3));
+  // m3 stays connected through the streams that it opens itself.
+  await m3.kill();
+  const hidden = cluster.replace(m3, m3.variant([`--listen-peer-urls=${places.slice(3, 4).map(peerUrlOf)}`]));
+  await cluster.start([hidden]);
+  const toldAt = performance.now();
+  expect(await m1.kill("SIGTERM")).toEqual({ code: null, signal: "SIGTERM" });
+  // A member that never gets its turn stops after exactly this timeout.
+  expect(performance.now() - toldAt).toBeLessThan(20_000);
+  await expectKey(m2, hidden);
+});

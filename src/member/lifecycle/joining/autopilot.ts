@@ -185,10 +185,10 @@ export class Autopilot implements Part {
   /** Founders that have all lost their disks learn from this call that their cluster still exists. */
   async #callMissing(): Promise<false> {
     const { records, memberId } = this.view();
-    const missing = records.filter(
-      ({ id }) => id !== memberId && this.#replica.transport.activeSince(idOf(id)) === undefined,
-    );
-    const urls = missing.flatMap((record) => record.urls);
+    const { transport } = this.#replica;
+    const isMissing = (id: bigint) =>
+      transport.activeSince(id) === undefined || transport.traffic(id)?.hasDialed === false;
+    const urls = records.flatMap(({ id, urls }) => (id !== memberId && isMissing(idOf(id)) ? urls : []));
     const { founders } = this.#join;
     // A recovery or `member remove` may have removed all founders. One with a record would keep the others from founding.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);

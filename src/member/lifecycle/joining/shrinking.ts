@@ -20,8 +20,8 @@ export class Shrinking {
   readonly #view: () => View;
   readonly #size: number;
   readonly #silentSince = new Map<string, number>();
-  /** By member id: when it last called to say that it stops. */
-  readonly #stopsAt = new Map<string, number>();
+  /** By member id: its last call. */
+  readonly #calls = new Map<string, { readonly at: number; readonly phase: Presence["phase"] }>();
 
   /** The member must have caught up. */
   constructor(replica: Replica, channel: Channel, view: () => View, founders: JoinConfig["founders"], size: number) {
@@ -32,10 +32,12 @@ export class Shrinking {
     this.surplus = surplusOf(view().records, founders, size);
   }
 
-  /** A member that stops calls the others again and again. So they learn of it even if they cannot reach its peer URL. */
+  /** A member keeps calling the others while it stops or they do not dial it. So they know its phase without reaching its URL. */
   heard({ phase, view }: Presence): void {
     const record = this.#view().records.find(({ id }) => id === view?.memberId);
-    if (record !== undefined && phase === "stopping") this.#stopsAt.set(record.id, this.#replica.env.now());
+    // A caller without a leader may be unable to receive, so the others cannot count on it.
+    if (record && (view?.leaderId || phase === "stopping"))
+      this.#calls.set(record.id, { at: this.#replica.env.now(), phase });
   }
 
   /** Forgets the surplus once the size is reached, and returns whether it is. */
@@ -83,14 +85,16 @@ export class Shrinking {
         each.view ? each.view.memberId === record.id : isAt(record, each.urls),
       );
       const isConnected = transport.activeSince(idOf(record.id)) !== undefined;
+      const call = this.#calls.get(record.id);
+      const told = presence ?? (call && call.at > askedAt - config.electionMs ? call : undefined);
       const phase =
-        presence?.phase ?? (isConnected ? conditionOfConnected(record.urls.map((url) => answers.get(url))) : undefined);
+        told?.phase ?? (isConnected ? conditionOfConnected(record.urls.map((url) => answers.get(url))) : undefined);
       const since = this.#silentSince.get(record.id) ?? askedAt;
       if (phase === undefined || phase === "slow") this.#silentSince.set(record.id, since);
       else this.#silentSince.delete(record.id);
       const isLongAgo = (time = Number.NEGATIVE_INFINITY): boolean =>
         env.now() - time >= DOWN_ELECTIONS * config.electionMs;
-      const stays = phase === "slow" && isLongAgo(since) && isLongAgo(this.#stopsAt.get(record.id));
+      const stays = phase === "slow" && isLongAgo(since) && isLongAgo(call?.at);
       conditions.set(record.id, stays ? "running" : (phase ?? (isLongAgo(since) ? "down" : "silent")));
     }
     return { presences, conditionOf: ({ id }: MemberRecord): Condition => conditions.get(id) ?? "silent" };

@@ -161,6 +161,23 @@ test.for([true, false])(
   },
 );
 
+test("a stopping member counts on a peer that it cannot dial only while that peer calls and has a leader", async () => {
+  let now = 0;
+  const replica = {
+    env: { now: () => now },
+    config: { electionMs: 1_000 },
+    transport: { activeSince: () => undefined },
+  };
+  const channel = { survey: async () => answersOf(member(1), SILENT) };
+  const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+  shrinking.heard(member(2));
+  expect(await shrinking.isNeeded()).toBe(true);
+  shrinking.heard(member(2, { leaderId: "1" }));
+  expect(await shrinking.isNeeded()).toBe(false);
+  now = 1_000;
+  expect(await shrinking.isNeeded()).toBe(true);
+});
+
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
   const survivors = [
     member(1, { records: records(5), lastIndex: 99 }),
