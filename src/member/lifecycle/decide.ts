@@ -263,7 +263,7 @@ function fromPeers({ config, finding, survey, join }: Situation): Action {
   const [first] = witnesses;
   const ids = finding.ids ?? (first && { nodeID: first.own.id, clusterID: first.clusterId });
   if (ids === undefined) return { kind: "wait", state: "healing", reason: reasons.join("; ") };
-  const isNew = join !== undefined && finding.ids === undefined && !witnesses.some(({ own }) => hasRun(own));
+  const isNew = join !== undefined && first !== undefined && !witnesses.some(({ own }) => hasRun(own));
   const hasMetOtherHistory = survey.lists.some(
     (list) => list.clusterId === ids.clusterID && conflictWith(identity, list),
   );

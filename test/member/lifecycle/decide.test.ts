@@ -38,6 +38,12 @@ describe("m1 with --join and without usable data", () => {
     });
   });
 
+  test("still only joins after a crash has interrupted the installation of its first data", () => {
+    const remains = { ...disks.damaged, ids: { ...disks.damaged.ids, nodeID: NEW_ID } };
+    expect(m1([m2["has added it again"], m3.down], {}, remains)).toMatchObject({ kind: "fetch", state: "joining" });
+    expect(m1([m2.down, m3.down], {}, disks.damaged)).toMatchObject({ kind: "fetch", state: "healing" });
+  });
+
   test("enters without a leader if `member add` has made it the second voter", () => {
     const added = running(2, { leader: 0, members: [{ ...unstarted(1), id: NEW_ID }, record(2)] });
     expect(m1([added])).toMatchObject({ kind: "enter", start: { memberId: NEW_ID } });
