@@ -1,3 +1,4 @@
+import { createHmac } from "node:crypto";
 import { expect, test } from "vitest";
 import { Channel } from "../../../../src/member/lifecycle/joining/channel.ts";
 import type { Presence } from "../../../../src/member/lifecycle/joining/messages.ts";
@@ -49,3 +50,19 @@ test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...fr
   "a signed request from %j is invalid",
   async (own) => expect(await channel(TOKEN, deliver, own).ask(URL)).toContain("status 400"),
 );
+
+test("member records travel as `seats` and `seatId`, which version 0.3.0 sends and expects", async () => {
+  const records = [{ id: "a", name: ',"records":,"seats":{"recordId":{"seatId":', urls: [URL], isLearner: false }];
+  const rest = { clusterId: "c", memberId: "a", surplus: [], lastTerm: 2, lastIndex: 9 };
+  const reply = { recordId: "a", from: { ...from, view: { ...rest, records } } };
+  const onWire = { seatId: "a", from: { ...from, view: { ...rest, seats: records } } };
+  const jsonOf = (body: unknown) => JSON.parse(`${body}`.slice(64));
+  const asReleased = async (request: Buffer): Promise<PeerResponse> => {
+    expect(jsonOf(request).from).toEqual(onWire.from);
+    expect(jsonOf((await channel(TOKEN, deliver).answer(request, async () => reply)).body)).toEqual(onWire);
+    const json = JSON.stringify(onWire);
+    const mac = createHmac("sha256", TOKEN).update(`${request.subarray(0, 64)}\n${json}`);
+    return { status: 200, headers: {}, body: Buffer.from(mac.digest("hex") + json) };
+  };
+  expect(await channel(TOKEN, asReleased, reply.from).ask(URL)).toEqual(reply);
+});
