@@ -1,18 +1,7 @@
-/**
- * Finds a log entry that ends the member at each start.
- *
- * A process that runs out of memory cannot say what it was doing. But an entry that has ended it is in its log at the next
- * start. So only before it applies one of those entries, the member writes the index to `member/applying`, and clears it
- * afterwards. If a start finds an index there, the last process has died in that entry. An exception is noted for any entry.
- *
- * The file only has to outlive the process, so it is never synced. It is removed when those entries are applied.
- */
-import { closeSync, constants, openSync, rmSync, writeSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { closeSync, constants, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Entry } from "../../raft/types.ts";
 import { DiskError } from "../../storage/disk/node-disk.ts";
-import { ignoring } from "../../storage/is-error.ts";
 import { BackendError } from "../../storage/store/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/logging/log.ts";
@@ -44,7 +33,7 @@ export class EntryDeaths {
   /** Logs the entry in which earlier processes have died. Never rejects because of the file. */
   static async open(config: Config, data: MemberData, log: Logger): Promise<EntryDeaths> {
     const self = new EntryDeaths(`${memberDirOf(config)}/${MARKS.applying}`, log);
-    const found = await ignoring(["ENOENT"], readFile(self.#path)).catch((error: unknown) => self.#giveUp(error));
+    const found = self.#attempt(() => statSync(self.#path, { throwIfNoEntry: false }) && readFileSync(self.#path));
     const { entries, applied } = data.restored;
     const lastIndex = entries.at(-1)?.index ?? 0;
     if (lastIndex > applied) self.#notedUntil = lastIndex;
@@ -117,37 +106,32 @@ export class EntryDeaths {
   #write(): void {
     if (this.#hasEnded) return;
     this.#note[CURRENT] = this.#current;
-    try {
+    this.#attempt(() => {
       this.#fd ??= openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       writeSync(this.#fd, this.#note, 0, this.#note.byteLength, 0);
-    } catch (error) {
-      this.#giveUp(error);
-    }
+    });
   }
 
   #remove(): void {
     if (this.#hasEnded) return;
     this.#note.fill(0);
     this.#close();
-    try {
-      rmSync(this.#path, { force: true });
-    } catch (error) {
-      this.#giveUp(error);
-    }
+    this.#attempt(() => rmSync(this.#path, { force: true }));
   }
 
   #close(): void {
-    try {
-      if (this.#fd !== undefined) closeSync(this.#fd);
-    } catch (error) {
-      this.#giveUp(error);
-    }
+    this.#attempt(() => this.#fd !== undefined && closeSync(this.#fd));
     this.#fd = undefined;
   }
 
   /** The member does not need the file, and must also start on a full disk. */
-  #giveUp(error: unknown): undefined {
-    this.#hasEnded = true;
-    this.#log.warn({ path: this.#path, error: String(error) }, "cannot note which log entry is being applied");
+  #attempt<T>(work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      this.#hasEnded = true;
+      this.#log.warn({ path: this.#path, error: String(error) }, "cannot note which log entry is being applied");
+      return undefined;
+    }
   }
 }

@@ -6,10 +6,9 @@ import { nameText } from "../api/key-text.ts";
 import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { decodeCommand } from "../state/entry.ts";
-import { quoted } from "./etcd/etcd-refusal.ts";
+import { isLogApart, quoted } from "./etcd/etcd-refusal.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
-import { memberDirOf } from "./state-files.ts";
 
 const ADVICE =
   "first start it with more memory or a newer version, which loses nothing. If a majority still runs, use `quorate heal`. " +
@@ -53,10 +52,9 @@ function restoreCommand(
   const nameOf = ({ id, name }: typeof own): string =>
     /^[^,=]+$/.test(name) && voters.filter((other) => other.name === name).length === 1 ? name : hexId(id);
   const [dataDir, walDir] = [resolve(config.dataDir), resolve(config.walDir)];
-  const isLogApart = walDir !== resolve(memberDirOf(config), "wal");
   const words = [
     ...["quorate", "restore", dataDir, `--before-entry=${before}`, `--data-dir=${dataDir}/before-${before}`],
-    ...(isLogApart ? [`--source-wal-dir=${walDir}`, `--wal-dir=${walDir}/wal-before-${before}`] : []),
+    ...(isLogApart(config) ? [`--source-wal-dir=${walDir}`, `--wal-dir=${walDir}/wal-before-${before}`] : []),
     `--name=${nameOf(own)}`,
     `--initial-advertise-peer-urls=${own.peerURLs.join()}`,
     `--initial-cluster=${voters.flatMap((voter) => voter.peerURLs.map((url) => `${nameOf(voter)}=${url}`)).join()}`,

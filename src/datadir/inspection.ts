@@ -2,14 +2,16 @@
 
 import { must } from "../../raft/assert.ts";
 import { NONE } from "../../raft/types.ts";
-import type { Backend, Bucket } from "../../storage/backend.ts";
+import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { isCopyFailure } from "../../storage/store/errors.ts";
+import type { LogPoint } from "../../storage/wal/wal.ts";
 import { lookAtWal, mismatchOf, type WalLook } from "../../storage/wal/wal-look.ts";
 import { ClusterState } from "../state/cluster.ts";
 import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
+import { confStateOf } from "./etcd/adopted-cluster.ts";
 import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
 import { importAdvice } from "./etcd/etcd-refusal.ts";
 import type { History } from "./history-file.ts";
@@ -17,6 +19,7 @@ import { HISTORY_ADVICE, historyText } from "./history-text.ts";
 import { stateToOpen } from "./install.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "./members-ahead.ts";
 import { historyAt, readOwnHistory } from "./own-history.ts";
+import { rowsBesideKeys } from "./restored-machine.ts";
 import { type DataDirs, logFilesIn } from "./state-files.ts";
 
 export interface InspectionDeps {
@@ -55,14 +58,14 @@ export interface Inspected extends DataDirs {
   /** Whether a member runs on this data. Then nothing else is inspected. */
   readonly isRunning: boolean;
   /** The id of its process, if that is known. */
-  readonly runsAs: number | undefined;
+  readonly runsAs?: number | undefined;
   /** Set if the data is from an etcd. `state` and `members` are not read then. */
-  readonly etcd: EtcdData | undefined;
-  readonly memberId: bigint | undefined;
-  readonly clusterId: bigint | undefined;
+  readonly etcd?: EtcdData | undefined;
+  readonly memberId?: bigint | undefined;
+  readonly clusterId?: bigint | undefined;
   readonly history?: History | undefined;
-  readonly log: InspectedLog | undefined;
-  readonly state: InspectedState | undefined;
+  readonly log?: InspectedLog | undefined;
+  readonly state?: InspectedState | undefined;
   /** The members after all entries of the log. Empty if the state store cannot be read. */
   readonly members: readonly ClusterMember[];
   /** All memberships that may be in force. The member may not know yet that the last changes are committed. */
@@ -75,20 +78,7 @@ const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 const WITH_WAL_DIR = "give quorate inspect both directories, as DATA-DIR,WAL-DIR";
 
 export async function inspectMember(place: DataDirs, deps: InspectionDeps): Promise<Inspected> {
-  const nothing = {
-    ...place,
-    isRunning: false,
-    runsAs: undefined,
-    etcd: undefined,
-    memberId: undefined,
-    clusterId: undefined,
-    log: undefined,
-    state: undefined,
-    members: [],
-    voters: [],
-    isRemoved: false,
-    damage: [],
-  };
+  const nothing = { ...place, isRunning: false, members: [], voters: [], isRemoved: false, damage: [] };
   const running = async (): Promise<Inspected | undefined> => {
     const user = await deps.userOf(place);
     return user && { ...nothing, isRunning: true, runsAs: user.pid };
@@ -104,22 +94,20 @@ export async function inspectMember(place: DataDirs, deps: InspectionDeps): Prom
 
 async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps): Promise<Partial<Inspected>> {
   const store = await readStore(await stateToOpen(disk, place), openStore);
-  const state = store.kind === "read" ? store.state : undefined;
-  const look = await lookAtWal(disk, place.walDir, state?.appliedIndex ?? (store.kind === "missing" ? 0 : NO_LIMIT));
-  if (look === undefined && store.kind === "missing") {
+  const { state } = store;
+  const look = await lookAtWal(disk, place.walDir, store.applied?.index ?? NO_LIMIT);
+  if (look === undefined && state === undefined && store.damage === undefined) {
     const isLog = (await logFilesIn(disk, place.dataDir)).length > 0;
     return {
       damage: [isLog ? `this is the directory of a log: ${WITH_WAL_DIR}` : "there is no data of a member here"],
     };
   }
-  const damage = damageOf(store, look, place.walDir);
   const entries = look?.content?.entries ?? [];
-  const memberships = store.kind === "damaged" ? [] : membershipsOf(store.cluster, entries, NO_LIMIT);
+  const memberships = store.cluster === undefined ? [] : membershipsOf(store.cluster, entries, NO_LIMIT);
   const cluster = memberships.at(-1)?.cluster;
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
   const log = look && logOf(look);
   const ownHistory = await readOwnHistory(disk, place);
-  if (ownHistory.conflict !== undefined) damage.push(ownHistory.conflict);
   return {
     memberId,
     clusterId,
@@ -127,24 +115,17 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
     log,
     state,
     members: cluster?.members() ?? [],
-    voters: memberships.map(({ index, cluster }) => ({ index, ids: votersOf(cluster.members()) })),
+    voters: memberships.map(({ index, cluster }) => ({ index, ids: confStateOf(cluster.members()).voters })),
     isRemoved: memberId !== undefined && cluster?.isRemoved(memberId) === true,
-    damage,
+    damage: [store.damage, damageOfLog(look, store, place), ownHistory.conflict].filter((what) => what !== undefined),
   };
 }
 
-function damageOf(store: Store, look: WalLook | undefined, walDir: string): string[] {
-  const damage: string[] = [];
-  if (store.kind === "damaged") damage.push(store.why);
-  if (look === undefined) damage.push(`there is no log in ${walDir}. If it is elsewhere, ${WITH_WAL_DIR}`);
-  else if (look.damage !== undefined) damage.push(look.damage.message);
-  else if (look.content !== undefined && store.kind !== "damaged") {
-    const { appliedIndex: index, appliedTerm: term } =
-      store.kind === "read" ? store.state : { appliedIndex: 0, appliedTerm: 0 };
-    const mismatch = mismatchOf(look.content.index, { index, term }, look.tornBytes);
-    if (mismatch !== undefined) damage.push(`state store and log do not belong together: ${mismatch.what}`);
-  }
-  return damage;
+function damageOfLog(look: WalLook | undefined, { applied }: Store, { walDir }: DataDirs): string | undefined {
+  if (look === undefined) return `there is no log in ${walDir}. If it is elsewhere, ${WITH_WAL_DIR}`;
+  if (look.damage !== undefined) return look.damage.message;
+  const mismatch = look.content && applied && mismatchOf(look.content.index, applied, look.tornBytes);
+  return mismatch && `state store and log do not belong together: ${mismatch.what}`;
 }
 
 async function lookAtEtcd(etcd: EtcdData, walDir: string, disk: Disk): Promise<Partial<Inspected>> {
@@ -164,28 +145,24 @@ export function logOf({ content, tornBytes }: WalLook): InspectedLog | undefined
   return { firstIndex, lastIndex, lastTerm: index.termAt(lastIndex) ?? 0, tornBytes, ...hardState };
 }
 
-type Store =
-  | { readonly kind: "missing"; readonly cluster: ClusterState }
-  | { readonly kind: "damaged"; readonly why: string }
-  | { readonly kind: "read"; readonly state: InspectedState; readonly cluster: ClusterState };
+/** A damaged store has only `damage`. A missing one has no `state`. */
+type Store = Partial<{ damage: string; applied: LogPoint; cluster: ClusterState; state: InspectedState }>;
 
 async function readStore(path: string, openStore: InspectionDeps["openStore"]): Promise<Store> {
   let backend: Backend | undefined;
   try {
     backend = await openStore(path);
-    if (backend === undefined) return { kind: "missing", cluster: scratchCluster([], [], NO_LIMIT) };
+    if (backend === undefined) return { applied: { index: 0, term: 0 }, cluster: scratchCluster([], [], NO_LIMIT) };
     const { mvcc } = await restoreMvcc(backend);
-    const rows = backend.snapshot();
-    const all = (bucket: Bucket) => rows.range(bucket, "", undefined, 100_000);
-    const cluster = new ClusterState(backend, NO_LIMIT, await all("members"), await all("members_removed"));
-    await rows.close();
+    const { members = [], members_removed: removed = [] } = await rowsBesideKeys(backend);
+    const cluster = new ClusterState(backend, NO_LIMIT, members, removed);
     const { index: appliedIndex, term: appliedTerm } = storedPoint(backend);
     const state = { appliedIndex, appliedTerm, revision: mvcc.currentRevision, keys: mvcc.keyCount };
-    return { kind: "read", state, cluster };
+    return { applied: storedPoint(backend), state, cluster };
   } catch (error) {
     if (isCopyFailure(error)) throw error;
     // Any other cause is reported to the user.
-    return { kind: "damaged", why: error instanceof Error ? error.message : String(error) };
+    return { damage: error instanceof Error ? error.message : String(error) };
   } finally {
     await backend?.close();
   }
@@ -208,21 +185,16 @@ function compareLogs(a: InspectedLog, b: InspectedLog): number {
 
 export function judge(inspected: readonly Inspected[]): Judgement {
   const remarks: string[] = [];
+  const none = (...why: string[]): Judgement => ({ best: undefined, hasQuorum: false, remarks: [...remarks, ...why] });
   for (const member of inspected) {
     const { dataDir, isRunning, etcd } = member;
     if (isRunning) remarks.push(`a member is running on ${dataDir}: stop it first, or inspect a copy of the directory`);
     if (etcd !== undefined) remarks.push(importAdvice(etcd, member));
   }
   const clusters = new Set(inspected.flatMap(({ clusterId }) => (clusterId === undefined ? [] : [clusterId])));
-  if (clusters.size > 1) {
-    remarks.push("these are members of different clusters: inspect one cluster at a time");
-    return { best: undefined, hasQuorum: false, remarks };
-  }
+  if (clusters.size > 1) return none("these are members of different clusters: inspect one cluster at a time");
   const histories = historiesOf(inspected);
-  if (histories.length > 1) {
-    remarks.push(...histories, HISTORY_ADVICE);
-    return { best: undefined, hasQuorum: false, hasSeveralHistories: true, remarks };
-  }
+  if (histories.length > 1) return { ...none(...histories, HISTORY_ADVICE), hasSeveralHistories: true };
   const usable = inspected.filter((member) => member.damage.length === 0 && isMember(member));
   const [best] = [...usable].sort((a, b) => compareLogs(logIn(b), logIn(a)));
   for (const member of inspected) {
@@ -236,16 +208,15 @@ export function judge(inspected: readonly Inspected[]): Judgement {
       );
     }
   }
-  if (best === undefined) return { best, hasQuorum: false, remarks };
+  if (best === undefined) return none();
   const commit = Math.max(...usable.map((member) => logIn(member).commit));
   // Within one history, the most recent log has all committed entries.
   if (commit > logIn(best).lastIndex) {
     const longer = usable.find((member) => logIn(member).commit === commit);
-    remarks.push(
+    return none(
       `${longer?.dataDir} has committed entries up to ${commit}, which ${best.dataDir} lacks despite its later term. One of them ` +
         "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one history at a time",
     );
-    return { best: undefined, hasQuorum: false, remarks };
   }
   const hasQuorum = notOutdated(best.voters, commit).every(({ ids }) => {
     const here = ids.filter((id) => usable.some(({ memberId }) => memberId === id));
@@ -272,10 +243,6 @@ function historiesOf(inspected: readonly Inspected[]): string[] {
     const side = newestFirst.filter(({ history }) => history?.id === id);
     return `${side.map(({ dataDir }) => dataDir).join(", ")}: ${historyText({ history: side[0]?.history, ...side[0]?.state })}`;
   });
-}
-
-function votersOf(members: readonly ClusterMember[]): bigint[] {
-  return members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
 }
 
 function isMember({ memberId, members, log }: Inspected): boolean {

@@ -88,20 +88,16 @@ export class StoreFileError extends Error {
 
 /** Stages the segments of `input` in an empty store, and writes its bbolt file to `file`. Rejects with StoreFileError. */
 export async function saveStore(input: ChunkReader, backend: Backend, file: DiskFile): Promise<void> {
-  await adoptSegments(input, backend);
+  if (await input.skip(Buffer.from(SEGMENTS_FORMAT))) {
+    const check = (value: Uint8Array) => orStoreFileError(() => indexedFields(value));
+    await backend.loadFiles(input, check).catch((error: unknown) => {
+      throw error instanceof DamageError || error instanceof DecodeError ? new StoreFileError(error.message) : error;
+    });
+  }
   const memory = Buffer.allocUnsafeSlow(WRITE_BYTES);
   for (let bytes = 0, read = WRITE_BYTES; read === WRITE_BYTES; bytes += read) {
     read = await input.read(memory);
     if (read > 0) await file.write(memory.subarray(0, read), bytes);
-  }
-}
-
-async function adoptSegments(input: ChunkReader, backend: Backend): Promise<void> {
-  if (!(await input.skip(Buffer.from(SEGMENTS_FORMAT)))) return;
-  try {
-    await backend.loadFiles(input, (value) => orStoreFileError(() => indexedFields(value)));
-  } catch (error) {
-    throw error instanceof DamageError || error instanceof DecodeError ? new StoreFileError(error.message) : error;
   }
 }
 

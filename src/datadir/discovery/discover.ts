@@ -19,9 +19,6 @@ export async function discover(config: Config, deps: DiscoverDeps): Promise<Conf
     );
   }
   const registry = deps.openRegistry(discovery);
-  try {
-    return { ...config, initialCluster: await clusterInRegistry(config, discovery.token, registry, deps) };
-  } finally {
-    registry.close();
-  }
+  const found = clusterInRegistry(config, discovery.token, registry, deps);
+  return { ...config, initialCluster: await found.finally(() => registry.close()) };
 }

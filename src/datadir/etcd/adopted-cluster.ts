@@ -5,7 +5,8 @@
  * database, where a member that was promoted can still be a learner, and a member that was removed can still be present.
  * etcd 3.7 takes them from the database.
  */
-import type { ConfState, Entry } from "../../../raft/types.ts";
+
+import { type ConfState, ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { CLUSTER_VERSION, CONF_STATE, DOWNGRADE, memberKey, REMOVED_MEMBER } from "../../../storage/schema.ts";
 import { scratchStore } from "../../../storage/store/memory-store.ts";
@@ -50,15 +51,11 @@ export function clusterAfter(known: KnownCluster, entries: readonly Entry[], max
   if (known.version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(known.version));
   if (known.downgrade !== undefined) backend.put("cluster", DOWNGRADE, Buffer.from(known.downgrade));
   const cluster = scratchCluster(known.members, known.removed, maxLearners, backend);
-  for (const entry of entries) applyToCluster(cluster, entry);
+  for (const { type, data } of entries) (type === ENTRY_NORMAL ? applyCommand : applyConfChange)(cluster, data);
   return cluster;
 }
 
-function applyToCluster(cluster: ClusterState, { type, data }: Entry): void {
-  if (type !== 0) {
-    applyConfChange(cluster, data);
-    return;
-  }
+function applyCommand(cluster: ClusterState, data: Uint8Array): void {
   const command = decodeCommand(data);
   if (command.kind !== "command") return;
   const { clusterMemberAttrSet, clusterVersionSet } = command.request;
@@ -96,7 +93,7 @@ export async function correctMembers(
   await backend.flush();
 }
 
-function confStateOf(members: readonly ClusterMember[]): ConfState {
+export function confStateOf(members: readonly ClusterMember[]): ConfState {
   return {
     voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
     learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),

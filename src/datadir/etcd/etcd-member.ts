@@ -5,7 +5,8 @@
  * The database has the state after some entry of the log. After a kill it can be far behind the end of the log. It can
  * also be ahead of the stored commit index, because etcd applies an entry before it stores that index.
  */
-import { resolve } from "node:path";
+
+import { posix, resolve } from "node:path";
 import { assert } from "../../../raft/assert.ts";
 import type { Entry } from "../../../raft/types.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
@@ -13,6 +14,7 @@ import { BoltError } from "../../../storage/bbolt/format.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import type { DiskUsage } from "../../../storage/disk/disk-usage.ts";
+import { hex16 } from "../../../storage/disk/files.ts";
 import {
   AUTH_ENABLED,
   CLUSTER_VERSION,
@@ -24,7 +26,7 @@ import {
 } from "../../../storage/schema.ts";
 import { parseMemberJson } from "../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
-import { lookAtWal, mismatchOf, type WalLook } from "../../../storage/wal/wal-look.ts";
+import { lookAtWal, mismatchOf } from "../../../storage/wal/wal-look.ts";
 import type { LogContent } from "../../../storage/wal/wal-replay.ts";
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
@@ -35,7 +37,7 @@ import { type InspectedLog, logOf } from "../inspection.ts";
 import { type DataDirs, logFilesIn } from "../state-files.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
-import { type EtcdSnapshot, readSnapFile, receivedDatabase, snapFilesIn } from "./etcd-snap-files.ts";
+import { type EtcdSnapshot, newestSnapshot } from "./etcd-snap-files.ts";
 import { parseV2Store } from "./v2-store.ts";
 
 export interface EtcdReaderDeps {
@@ -51,7 +53,6 @@ export interface EtcdReaderDeps {
 export interface EtcdMember extends WalMetadata {
   /** The database to read. */
   readonly database: string;
-  readonly databaseBytes: number;
   /** The size of all pages that are in use. Its content can take much less, because pages are not full. */
   readonly usedBytes: number;
   readonly rows: number;
@@ -89,11 +90,15 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
   await refuseInUse(place, deps);
   const main = await readHead(deps.disk, found.database.path);
   const snapshot = await newestSnapshot(deps.disk, place.walDir, snapDir);
-  const database = await databaseFor(main, snapshot, snapDir, deps.disk);
+  const database = snapshot && snapshot.index > main.index ? await readReceived(deps.disk, main, snapshot) : main;
   const isListed = isAtLeast(database.version, MEMBERS_IN_DATABASE);
-  const from = snapshot === undefined || isListed ? undefined : snapshot;
-  const { content, log } = await readLog(place, deps, from?.index ?? (isListed ? database.index : 0));
-  const applied = appliedIn(database, content, log.tornBytes, place);
+  const from = isListed ? undefined : snapshot;
+  const { content, log, applied } = await readLog(
+    place,
+    deps,
+    database,
+    isListed ? database.index : (from?.index ?? 0),
+  );
   const known = isListed ? database.listed : clusterBefore(from, content, database, place);
   const before = known === database.listed ? applied.index : (from?.index ?? 0);
   const obstacles: string[] = [];
@@ -148,31 +153,18 @@ async function refuseInUse({ dataDir, walDir }: DataDirs, { disk, usage }: EtcdR
 }
 
 /** Throws ObstacleError if an etcd runs on the directory, or has changed the database since the member was read. */
-export async function refuseChanged(
-  { database, applied }: EtcdMember,
-  place: DataDirs,
-  deps: EtcdReaderDeps,
-): Promise<void> {
+export async function refuseChanged(member: EtcdMember, place: DataDirs, deps: EtcdReaderDeps): Promise<void> {
   await refuseInUse(place, deps);
-  const { index } = await readHead(deps.disk, database);
-  if (index === applied.index) return;
+  if ((await readHead(deps.disk, member.database)).index === member.applied.index) return;
   throw new ObstacleError(
     `an etcd ran on ${place.dataDir} while its data was read: stop it, and start this member again`,
   );
 }
 
-interface DatabaseHead {
-  readonly path: string;
-  readonly index: number;
-  /** 0 if the database does not contain it. */
-  readonly term: number;
-  readonly version: string | undefined;
-  readonly downgrade: string | undefined;
-  readonly isAuthEnabled: boolean;
-  readonly listed: KnownCluster;
-}
+type DatabaseHead = Awaited<ReturnType<typeof readHead>>;
 
-async function readHead(disk: Disk, path: string): Promise<DatabaseHead> {
+/** `term` is 0 if the database does not contain it. */
+async function readHead(disk: Disk, path: string) {
   return await withDatabase(disk, path, async (file) => {
     const bolt = await openBolt(file);
     const number = (value: Buffer | undefined): number => (value === undefined ? 0 : decodeUint64(value));
@@ -211,43 +203,20 @@ export async function withDatabase<T>(disk: Disk, path: string, read: (file: Dis
   }
 }
 
-/** Returns the newest snapshot file to which the log refers. etcd ignores the others, too. */
-async function newestSnapshot(disk: Disk, walDir: string, snapDir: string): Promise<EtcdSnapshot | undefined> {
-  const files = await snapFilesIn(disk, snapDir);
-  if (files.length === 0) return undefined;
-  const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
-  const points = look?.content?.snapshots ?? [];
-  for (const path of files) {
-    const snapshot = await readSnapFile(disk, path);
-    if (snapshot === undefined) continue;
-    if (points.some(({ index, term }) => index === snapshot.index && term === snapshot.term)) return snapshot;
-  }
-  return undefined;
-}
-
 /** If etcd was killed after it had received a snapshot, the database of that snapshot is not in its place yet. */
-async function databaseFor(
-  main: DatabaseHead,
-  snapshot: EtcdSnapshot | undefined,
-  snapDir: string,
-  disk: Disk,
-): Promise<DatabaseHead> {
-  if (snapshot === undefined || snapshot.index <= main.index) return main;
-  const path = receivedDatabase(snapDir, snapshot);
-  const received = (await disk.list(snapDir)).some((name) => path.endsWith(`/${name}`));
-  if (received) return await readHead(disk, path);
+async function readReceived(disk: Disk, main: DatabaseHead, snapshot: LogPoint): Promise<DatabaseHead> {
+  const [snapDir, name] = [posix.dirname(main.path), `${hex16(snapshot.index)}.snap.db`];
+  const path = posix.join(snapDir, name);
+  if ((await disk.list(snapDir)).includes(name)) return await readHead(disk, path);
   throw new ObstacleError(
     `${main.path} is at entry ${main.index}, but the newest snapshot is at entry ${snapshot.index}, and its database ` +
       `${path} is missing. etcd cannot start on this directory either: ${REPLACE}`,
   );
 }
 
-async function readLog(
-  { walDir }: DataDirs,
-  { disk, onProgress }: EtcdReaderDeps,
-  keepAfter: number,
-): Promise<{ readonly content: LogContent; readonly log: InspectedLog }> {
-  const look: WalLook | undefined = await lookAtWal(disk, walDir, keepAfter, {
+/** Also returns the last entry in the database, which must be in the log. */
+async function readLog({ walDir }: DataDirs, { disk, onProgress }: EtcdReaderDeps, head: DatabaseHead, after: number) {
+  const look = await lookAtWal(disk, walDir, after, {
     isDataKept: (entry) => !isKeyValueEntry(entry),
     onProgress: (done, total) => onProgress?.("reading the log", done, total),
   });
@@ -256,20 +225,15 @@ async function readLog(
   if (look?.content === undefined || log === undefined) {
     throw new ObstacleError(`there is no log of an etcd in ${walDir}: set the --wal-dir of that etcd`);
   }
-  return { content: look.content, log };
-}
-
-/** Returns the last entry in the database, which must be in the log. */
-function appliedIn({ path, ...head }: DatabaseHead, content: LogContent, tornBytes: number, place: DataDirs): LogPoint {
-  const term = head.term || (content.index.termAt(head.index) ?? 0);
-  const applied = { index: head.index, term };
+  const { content, tornBytes } = look;
+  const applied = { index: head.index, term: head.term || (content.index.termAt(head.index) ?? 0) };
   const mismatch = mismatchOf(content.index, applied, tornBytes);
-  if (mismatch === undefined) return applied;
+  if (mismatch === undefined) return { content, log, applied };
   const advice = mismatch.isStoreLost
     ? `set the --wal-dir of this etcd, or ${RUN_ETCD_AGAIN}`
     : `set the --wal-dir of this etcd. If this is its log, a crash of the machine has destroyed its end: ${REPLACE}`;
   throw new ObstacleError(
-    `${path} is at entry ${head.index}, and the log in ${resolve(place.walDir)} does not belong to it: ${mismatch.what}. ` +
+    `${head.path} is at entry ${head.index}, and the log in ${resolve(walDir)} does not belong to it: ${mismatch.what}. ` +
       `What to do: ${advice}`,
   );
 }
@@ -326,10 +290,7 @@ function isAtLeast(version: string | undefined, least: string): boolean {
 }
 
 /** Checks all pages of the database. */
-async function measure(
-  path: string,
-  { disk, onProgress }: EtcdReaderDeps,
-): Promise<Pick<EtcdMember, "databaseBytes" | "usedBytes" | "rows">> {
+async function measure(path: string, { disk, onProgress }: EtcdReaderDeps) {
   return await withDatabase(disk, path, async (file) => {
     const databaseBytes = await file.size();
     let pages = 0;
@@ -339,7 +300,7 @@ async function measure(
     });
     const usedBytes = (checked.pages - checked.freePages) * checked.pageBytes;
     assert(usedBytes >= 0, "a database with more free pages than pages");
-    return { databaseBytes, usedBytes, rows: [...checked.rows.values()].reduce((sum, count) => sum + count, 0) };
+    return { usedBytes, rows: [...checked.rows.values()].reduce((sum, count) => sum + count, 0) };
   });
 }
 

@@ -21,20 +21,15 @@ export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> 
   const newFlags = `--data-dir ${quoted(target.dataDir)}${target.walDir === undefined ? "" : ` --wal-dir ${quoted(target.walDir)}`}`;
   const sentences = [
     `${place} holds the data of an etcd, and a member of Quorate does not start on it. Nothing was changed.`,
-    ...(found.database === undefined
-      ? []
-      : [
-          "To continue as this member of its cluster, stop that etcd and start with --adopt-etcd (in a configuration file: " +
-            "adopt-etcd: true).",
-        ]),
+    found.database &&
+      "To continue as this member of its cluster, stop that etcd and start with --adopt-etcd (in a configuration file: " +
+        "adopt-etcd: true).",
     `For a new cluster, import the data into a new directory, then start this member with ${newFlags}.`,
+    config.initialCluster.length > 1 && "Import the same directory of an etcd for every member of the new cluster.",
+    ...preparations(found, config),
+    `The command: ${importCommand(found, config, target, identityFlags(config))}`,
   ];
-  if (config.initialCluster.length > 1) {
-    sentences.push("Import the same directory of an etcd for every member of the new cluster.");
-  }
-  sentences.push(...preparations(found, config));
-  sentences.push(`The command: ${importCommand(found, config, target, identityFlags(config))}`);
-  throw new ConfigError(sentences.join(" "));
+  throw new ConfigError(sentences.filter(Boolean).join(" "));
 }
 
 /** What the user has to do before the command works. */
@@ -67,7 +62,7 @@ function importCommand(found: EtcdData, place: DataDirs, target: Target, flags: 
   return [...words, ...flags].map(quoted).join(" ");
 }
 
-function isLogApart({ dataDir, walDir }: DataDirs): boolean {
+export function isLogApart({ dataDir, walDir }: DataDirs): boolean {
   return resolve(walDir) !== resolve(dataDir, "member/wal");
 }
 

@@ -14,6 +14,7 @@ import { crc32c } from "../../../storage/crc32c.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { hex16, readWholeFile } from "../../../storage/disk/files.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
+import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { v2StoreJson } from "./v2-store.ts";
 
@@ -47,9 +48,16 @@ export async function readSnapFile(disk: Disk, path: string): Promise<EtcdSnapsh
   }
 }
 
-/** The path of the database of a received snapshot. */
-export function receivedDatabase(directory: string, { index }: LogPoint): string {
-  return posix.join(directory, `${hex16(index)}.snap.db`);
+/** Returns the newest snapshot file to which the log refers. etcd ignores the others, too. */
+export async function newestSnapshot(disk: Disk, walDir: string, snapDir: string): Promise<EtcdSnapshot | undefined> {
+  const files = await snapFilesIn(disk, snapDir);
+  if (files.length === 0) return undefined;
+  const points = (await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY))?.content?.snapshots ?? [];
+  for (const path of files) {
+    const snapshot = await readSnapFile(disk, path);
+    if (points.some(({ index, term }) => index === snapshot?.index && term === snapshot.term)) return snapshot;
+  }
+  return undefined;
 }
 
 export function snapFileName({ term, index }: LogPoint): string {

@@ -22,23 +22,6 @@ export function refuseNewerCluster({ version }: ClusterVersion): void {
  */
 export function refuseLowerVersion({ etcdVersion }: Config, cluster: ClusterVersion, entries: readonly Entry[]): void {
   if (etcdVersion === undefined) return;
-  const ahead = versionAfter(cluster, entries);
-  if (mayReport(ahead, etcdVersion)) return;
-  const [major = 0, minor = 0] = (ahead.version ?? "").split(".").map(Number);
-  const isNext = etcdVersion === `${major}.${minor - 1}`;
-  throw new ConfigError(
-    `--etcd-version=${etcdVersion} is below the version of the cluster, which is ${major}.${minor}: start this member ` +
-      `without this flag, or first lower the version of the cluster with etcdctl downgrade enable ${major}.${minor - 1}` +
-      `${isNext ? "" : ", one minor version at a time"}`,
-  );
-}
-
-function mayReport({ version, downgrade }: ClusterVersion, chosen: string): boolean {
-  if (version === undefined || compareVersions(chosen, version) >= 0) return true;
-  return downgrade.enabled && compareVersions(chosen, downgrade.targetVersion) === 0;
-}
-
-function versionAfter(cluster: ClusterVersion, entries: readonly Entry[]): ClusterVersion {
   let { version, downgrade } = cluster;
   for (const { type, data } of entries) {
     const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
@@ -49,5 +32,13 @@ function versionAfter(cluster: ClusterVersion, entries: readonly Entry[]): Clust
       downgrade = { enabled: downgradeInfoSet.enabled, targetVersion: downgradeInfoSet.ver };
     }
   }
-  return { version, downgrade };
+  if (version === undefined || compareVersions(etcdVersion, version) >= 0) return;
+  if (downgrade.enabled && compareVersions(etcdVersion, downgrade.targetVersion) === 0) return;
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const isNext = etcdVersion === `${major}.${minor - 1}`;
+  throw new ConfigError(
+    `--etcd-version=${etcdVersion} is below the version of the cluster, which is ${major}.${minor}: start this member ` +
+      `without this flag, or first lower the version of the cluster with etcdctl downgrade enable ${major}.${minor - 1}` +
+      `${isNext ? "" : ", one minor version at a time"}`,
+  );
 }

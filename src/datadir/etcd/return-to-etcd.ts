@@ -18,18 +18,20 @@
 import { must } from "../../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
-import { closing, withLocks, writeNewFile } from "../../../storage/disk/files.ts";
+import { closing, writeNewFile } from "../../../storage/disk/files.ts";
 import { segmentsIn } from "../../../storage/wal/wal-segment.ts";
 import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { PeerCallError } from "../../peer/transport.ts";
+import { mib } from "../../platform/process/heap-limit.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { applyWhole } from "../apply-whole.ts";
 import { type BootDeps, bootstrap } from "../bootstrap.ts";
-import type { MemberData } from "../member-data.ts";
-import { isUndecided, memberDirOf, stateFiles } from "../state-files.ts";
+import { stage } from "../install.ts";
+import { type MemberData, release } from "../member-data.ts";
+import { isUndecided, memberDirOf, move, stateFiles, withDataLocks } from "../state-files.ts";
 import { OutgoingStore } from "../store-file.ts";
 import { findEtcdData, hasEtcdDatabase } from "./etcd-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
@@ -89,7 +91,7 @@ export async function returnToEtcd(config: Config, deps: ReturnDeps): Promise<Re
     throw new ReturnError(`there is no log of a member in ${config.walDir}: set the --wal-dir of this member`);
   }
   if (hasDatabase && (await isReturned(config, deps))) {
-    await underLock(config, disk, () => putStateAside(disk, memberDir));
+    await withDataLocks(disk, config, () => putStateAside(disk, memberDir));
     return { member: undefined, aside };
   }
   return { member: await convert(config, deps), aside };
@@ -103,58 +105,41 @@ async function isReturned(config: Config, { disk, openBackend }: ReturnDeps): Pr
   const found = await findEtcdData(disk, config);
   if (found === undefined) return false;
   const applied = found.database?.content?.appliedIndex;
-  const own = await underLock(config, disk, async () =>
+  const own = await withDataLocks(disk, config, async () =>
     closing(await openBackend(stateFiles(memberDirOf(config)).state), async (backend) => storedPoint(backend).index),
   );
   if (applied === undefined || applied < own) await refuseEtcdData(disk, config);
   return true;
 }
 
-function underLock<T>(config: Config, disk: Disk, work: () => Promise<T>): Promise<T> {
-  return withLocks(disk, [`${memberDirOf(config)}/lock`, `${config.walDir}/lock`], work);
-}
-
 async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember> {
   const { disk, signal } = deps;
   const memberDir = memberDirOf(config);
-  const { building } = stateFiles(memberDir);
   const found = await bootstrap(config, {
     ...deps,
     // Only a forced cluster asks others.
-    askPeer: async (url) => {
-      throw new PeerCallError(`${url} was not asked`, false);
-    },
+    askPeer: (url) => Promise.reject(new PeerCallError(`${url} was not asked`, false)),
     resolveHost: async (host) => host,
   });
   const data = must(found, `the data in ${config.dataDir} has vanished`);
-  const open = new Set([data.wal, data.backend]);
-  const close = async (resource: MemberData["wal"] | MemberData["backend"]): Promise<void> => {
-    if (open.delete(resource)) await resource.close();
-  };
-  try {
+  const work = async (): Promise<ReturnedMember> => {
     await applyCommitted(config, data, signal);
     const etcdVersion = etcdVersionFor(config, data);
     const { appliedIndex: index, appliedTerm: term, confState, mvcc } = data.machine;
     const point = { index, term, confState };
     await writeSnap(config, data, point, deps);
     signal.throwIfAborted();
-    await close(data.wal);
+    await data.wal.close();
     await addStartSegment(disk, config.walDir, point, { segmentBytes: config.walSegmentBytes });
-    await close(data.backend);
+    await data.backend.close();
     // Left by an etcd that was started on this directory by mistake.
     await disk.removeTree(`${memberDir}/snap`);
-    await disk.rename(building, `${memberDir}/snap`);
-    await disk.syncDirectory(memberDir);
+    await move(disk, [stateFiles(memberDir).building, `${memberDir}/snap`]);
     await putStateAside(disk, memberDir);
     const { memberId, clusterId } = data;
     return { memberId, clusterId, appliedIndex: index, revision: mvcc.currentRevision, etcdVersion };
-  } catch (error) {
-    await Promise.allSettled([...open].map(close));
-    await disk.removeTree(building).catch(() => undefined);
-    throw error;
-  } finally {
-    await data.unlock();
-  }
+  };
+  return await stage(disk, memberDir, work, deps.log).finally(() => release(data));
 }
 
 /** Returns the version of etcd that can continue. Throws ReturnError if there is none. */
@@ -208,24 +193,28 @@ async function writeSnap(
   point: SnapshotMetadata,
   { disk, signal, freeBytes, onProgress }: ReturnDeps,
 ): Promise<void> {
-  const memberDir = memberDirOf(config);
-  const { building } = stateFiles(memberDir);
+  const { building } = stateFiles(memberDirOf(config));
   await closing(new OutgoingStore(backend), async (store) => {
     const { bytes, chunks } = await store.prepare(signal);
     await refuseWithoutSpace(config, bytes + SPARE_BYTES, freeBytes);
-    await disk.removeTree(building);
+    async function* counted(): AsyncIterable<Buffer> {
+      let done = 0;
+      for await (const chunk of chunks) {
+        signal.throwIfAborted();
+        yield chunk;
+        done += chunk.length;
+        onProgress(done, bytes);
+      }
+    }
     await disk.makeDirectory(building);
-    await writeNewFile(disk, `${building}/db`, countedChunks(chunks, bytes, signal, onProgress));
+    await writeNewFile(disk, `${building}/db`, counted());
     await writeNewFile(disk, `${building}/${snapFileName(point)}`, [snapFileBytes(machine.cluster, point)]);
     await disk.syncDirectory(building);
   });
 }
 
-async function refuseWithoutSpace(
-  { dataDir, walDir, walSegmentBytes }: Config,
-  bytes: number,
-  freeBytes: ReturnDeps["freeBytes"],
-): Promise<void> {
+async function refuseWithoutSpace(config: Config, bytes: number, freeBytes: ReturnDeps["freeBytes"]): Promise<void> {
+  const { dataDir, walDir, walSegmentBytes } = config;
   const isLogApart = !walDir.startsWith(`${dataDir}/`);
   const needed = [[dataDir, bytes + (isLogApart ? 0 : walSegmentBytes)] as const];
   if (isLogApart) needed.push([walDir, walSegmentBytes]);
@@ -239,27 +228,7 @@ async function refuseWithoutSpace(
   }
 }
 
-function mib(bytes: number): number {
-  return Math.ceil(bytes / (1 << 20));
-}
-
-async function* countedChunks(
-  chunks: AsyncIterable<Buffer>,
-  total: number,
-  signal: AbortSignal,
-  onProgress: ReturnDeps["onProgress"],
-): AsyncIterable<Buffer> {
-  let done = 0;
-  for await (const chunk of chunks) {
-    signal.throwIfAborted();
-    yield chunk;
-    done += chunk.length;
-    onProgress(done, total);
-  }
-}
-
 async function putStateAside(disk: Disk, memberDir: string): Promise<void> {
   await disk.removeTree(`${memberDir}/${ASIDE}`);
-  await disk.rename(stateFiles(memberDir).state, `${memberDir}/${ASIDE}`);
-  await disk.syncDirectory(memberDir);
+  await move(disk, [stateFiles(memberDir).state, `${memberDir}/${ASIDE}`]);
 }
