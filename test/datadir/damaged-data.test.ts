@@ -14,7 +14,7 @@ async function receive(disk: MemoryDisk): Promise<void> {
   await writeFile(disk, `/a/incoming/${nameOf(POINT)}/rows`, "received");
 }
 
-test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a/member/other"]]])(
+test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a"]], [["--wal-dir=/a/member/other"]]])(
   "a crash at any step leaves the old data, the new data, or a refusal, and deletes nothing: %j",
   async (flags) => {
     const config = configWith(...flags);

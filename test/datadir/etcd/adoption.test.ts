@@ -148,7 +148,15 @@ test("after a power failure at any operation, etcd or Quorate can start", async 
   await writeLog(machine.disk, [LOG]);
   const before = contentOf(machine);
   const seen = new Set<string>();
-  for await (const { survivor } of machine.powerFailures(1, (copy) => copy.start("--adopt-etcd"))) {
+  /** The power also fails during the next adoption, if the first one has put its store in place. */
+  async function* survivorsOf(origin: Machine): AsyncGenerator<Machine> {
+    for await (const { survivor } of origin.powerFailures(1, (copy) => copy.start("--adopt-etcd"))) {
+      const isFirst = origin === machine && !seen.has("both");
+      if (isFirst && (await survivor.disk.list("/a/member")).includes("state")) yield* survivorsOf(survivor);
+      yield survivor;
+    }
+  }
+  for await (const survivor of survivorsOf(machine)) {
     if (await hasEtcdDatabase(survivor.disk, "/a/member")) {
       // etcd finds all of its files. Quorate does not start on them without the flag.
       expect(contentOf(survivor)).toEqual(before);
