@@ -11,7 +11,6 @@ import { Observer as Measurements } from "../../src/platform/metrics/observer.ts
 import { DEFAULT_SLICE } from "../../src/services/read-pace.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
-import { isAboutBranches } from "./checkers/branches.ts";
 import type { Counter } from "./collections.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
@@ -327,8 +326,6 @@ export class Life implements Owner {
     const say =
       (level: string) =>
       (fields: object, message: string): void => {
-        if (isAboutBranches(message))
-          this.end({ kind: "fatal", error: new Error(`${message} ${JSON.stringify(fields)}`) });
         this.#deps.onLogged?.(this, message);
         if (verbose) world.trace.say(world.now, this.name, level, `${message} ${JSON.stringify(fields)}`);
       };

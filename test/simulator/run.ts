@@ -1,5 +1,6 @@
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { ArchiveChecker } from "./checkers/archive.ts";
+import { isAboutBranches } from "./checkers/branches.ts";
 import { checkAnswers, createPermissions } from "./checkers/permissions.ts";
 import { Cluster } from "./cluster.ts";
 import { Counter } from "./collections.ts";
@@ -159,7 +160,10 @@ class Run {
       storeSnapshots: new Set(),
       verbose: onLine !== undefined || recorder !== undefined,
       onOpened: (life, data) => this.#supervisor.opened(life, data),
-      onLogged: (life, message) => this.#faults.repairTraps.logged(life, message),
+      onLogged: (life, message) => {
+        if (isAboutBranches(message)) fail("branches", `${life.name} logs: ${message}`);
+        this.#faults.repairTraps.logged(life, message);
+      },
       archiveOf: (life) => this.#archive?.archive.seenBy(life, this.#archive.eventsOf(life)),
       onStore: (life, activity) => this.#faults.storeTraps.began(life, activity),
       onSlice: (life) => this.#faults.longEntries.sliced(life),

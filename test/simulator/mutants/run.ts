@@ -93,6 +93,8 @@ async function huntFor(mutant: Mutant, control: Control, options: MutantsOptions
 /** Other checkers that may report the same violation. */
 const ALSO: Readonly<Partial<Record<Checker, readonly string[]>>> = {
   durability: ["commit"],
+  histories: ["branches"],
+  "log-matching": ["branches"],
   linearizability: ["general-linearizability"],
   liveness: ["progress"],
   member: ["uncaught", "internal error", "process", "hang"],
