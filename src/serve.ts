@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { codeOf } from "../storage/is-error.ts";
+import { codeOf, isError, messageOf } from "../storage/is-error.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
@@ -40,6 +40,23 @@ const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
   Give it the flags, variables or --config-file with which any member starts.
   quorate --help lists them.
 `;
+
+const NOT_WRITABLE = "this member needs a directory of its own that it may write to: see --data-dir and --wal-dir";
+const ROOM = "this member needs room for its state, and 64 MB at a time for its log";
+/** For a start that has failed with this code. */
+const ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: "another process listens there: stop it, or choose another address for the --listen-...-urls",
+  EADDRNOTAVAIL: "this machine has no such address: choose one of its own for the --listen-...-urls",
+  EACCES:
+    "start this member (or its container) as the user who owns its data, or choose a directory that it may write to: " +
+    "see --data-dir and --wal-dir",
+  EPERM: NOT_WRITABLE,
+  EROFS: NOT_WRITABLE,
+  ENOTDIR: NOT_WRITABLE,
+  EMFILE: "raise the limit of open files (ulimit -n)",
+  EDQUOT: `the quota of the file system is used up: ${ROOM}`,
+  ENOSPC: `the disk is full: ${ROOM}`,
+};
 
 const asksForHelp = (words: readonly string[]): boolean => words.some((word) => /^--?h(elp)?$/.test(word));
 
@@ -111,7 +128,7 @@ async function runWithLog(words: readonly string[], run: Run, failure: string): 
       endProcess(ending);
     });
   } catch (error) {
-    log.fatal({ error: messageOf(error), advice: adviceFor(error) }, failure);
+    log.fatal({ error: messageOf(error), advice: ADVICE[codeOf(error) ?? ""] }, failure);
     await log.flush(LOG_FLUSH_MS);
     process.exit(1);
   }
@@ -133,7 +150,10 @@ async function runMember(
   const onFatal = (reason: unknown): void => {
     if (hasEnded) return;
     hasEnded = true;
-    fatal({ error: messageOf(reason), stack: stackOf(reason) }, "this member cannot go on and stops");
+    fatal(
+      { error: messageOf(reason), stack: isError(reason) ? reason.stack : undefined },
+      "this member cannot go on and stops",
+    );
     void exit(1);
   };
   const stop = async (ending: Ending): Promise<void> => {
@@ -176,38 +196,4 @@ async function runMember(
   if (isStopping) return;
   await member.start();
   if (!isStopping && !hasEnded) await serviceManager.ready();
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
-function adviceFor(error: unknown): string | undefined {
-  switch (codeOf(error)) {
-    case "EADDRINUSE":
-      return "another process listens there: stop it, or choose another address for the --listen-...-urls";
-    case "EADDRNOTAVAIL":
-      return "this machine has no such address: choose one of its own for the --listen-...-urls";
-    case "EACCES":
-      return (
-        "start this member (or its container) as the user who owns its data, or choose a directory that it may write to: " +
-        "see --data-dir and --wal-dir"
-      );
-    case "EPERM":
-    case "EROFS":
-    case "ENOTDIR":
-      return "this member needs a directory of its own that it may write to: see --data-dir and --wal-dir";
-    case "EMFILE":
-      return "raise the limit of open files (ulimit -n)";
-    case "EDQUOT":
-      return "the quota of the file system is used up: this member needs room for its state, and 64 MB at a time for its log";
-    case "ENOSPC":
-      return "the disk is full: this member needs room for its state, and 64 MB at a time for its log";
-    default:
-      return undefined;
-  }
-}
-
-function stackOf(error: unknown): string | undefined {
-  return error instanceof Error ? error.stack : undefined;
 }

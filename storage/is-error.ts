@@ -6,6 +6,10 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
 }
 
+export function messageOf(error: unknown): string {
+  return isError(error) ? error.message : String(error);
+}
+
 /** Returns the code of an error of Node or LevelDB, such as ENOENT. */
 export function codeOf(error: unknown): string | undefined {
   if (!isError(error)) return undefined;

@@ -24,18 +24,17 @@
  * list, they can depose it as soon as it is not the only voter.
  */
 
-import { encode } from "../../proto/codec.ts";
-import { ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
-import { ENTRY_CONF_CHANGE, type Entry, type HardState } from "../../raft/types.ts";
+import { ConfChangeType } from "../../proto/generated/raftpb.ts";
+import { ENTRY_CONF_CHANGE, type HardState } from "../../raft/types.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
-import type { LogPoint } from "../../storage/wal/wal.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import type { Cluster, ClusterMember } from "../state/machine.ts";
+import type { Cluster } from "../state/machine.ts";
+import { entriesOf } from "./founding.ts";
 import { writeHistoryFile } from "./history-file.ts";
-import { askMembers, type JoinDeps } from "./join.ts";
+import { askMembers, type JoinDeps, OPENING } from "./join.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "./members-ahead.ts";
 import { drawHistory, type HistoryDeps, writeOwnHistory } from "./own-history.ts";
@@ -57,20 +56,20 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
   const own = cluster.member(memberId);
   if (own === undefined) throw refusal(config, memberId, cluster);
   const others = cluster.members().filter(({ id }) => id !== memberId);
-  const end = endOf(restored);
+  const end = restored.entries.at(-1) ?? restored.before;
   if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
     return opened;
   }
-  const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
-  const possible = notOutdated(memberships, restored.hardState.commit).map((membership) => membership.cluster);
-  await refuseWithQuorum(deps, clusterId, memberId, possible);
+  await refuseWithQuorum(config, deps, opened);
   // The start of a large store has skipped its values. No other member could repair them after this.
   await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
 
   const term = restored.hardState.term + TERM_LEAP;
-  const changes = [...(own.isLearner ? [promotionOf(own.id)] : []), ...others.map(({ id }) => removalOf(id))];
-  const entries = entriesOf(changes, term, end.index + 1);
+  const context = Buffer.from(`{"id":${memberId},"peerURLs":null,"isPromote":true}`);
+  const promotion = own.isLearner ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
+  const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
+  const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
   const history = drawHistory(deps.env, "forced");
   deps.log.warn(
@@ -96,7 +95,7 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
     history: { history },
     isFounding: false,
-    forcedBehind: end,
+    forcedBehind: { index: end.index, term: end.term },
   };
 }
 
@@ -136,29 +135,6 @@ function isAlone(memberId: bigint, cluster: Cluster): boolean {
   return others.length === 0 && first?.id === memberId && !first.isLearner;
 }
 
-function endOf({ entries, before }: MemberData["restored"]): LogPoint {
-  const { index, term } = entries.at(-1) ?? before;
-  return { index, term };
-}
-
-function entriesOf(changes: readonly Partial<ConfChange>[], term: number, firstIndex: number): Entry[] {
-  return changes.map((change, place) => ({
-    type: ENTRY_CONF_CHANGE,
-    term,
-    index: firstIndex + place,
-    data: encode(ConfChange, ConfChange.create(change)),
-  }));
-}
-
-function promotionOf(id: bigint): Partial<ConfChange> {
-  const context = Buffer.from(`{"id":${id},"peerURLs":null,"isPromote":true}`);
-  return { type: ConfChangeType.ConfChangeAddNode, nodeId: id, context };
-}
-
-function removalOf(id: bigint): Partial<ConfChange> {
-  return { type: ConfChangeType.ConfChangeRemoveNode, nodeId: id };
-}
-
 function refusal(config: Config, memberId: bigint, cluster: Cluster): ConfigError {
   const why = cluster.isRemoved(memberId)
     ? "it was removed from its cluster"
@@ -174,20 +150,22 @@ function refusal(config: Config, memberId: bigint, cluster: Cluster): ConfigErro
  * left in a start script. The log may end in membership changes that were not committed, so a quorum of any membership
  * that may be in force counts.
  */
-async function refuseWithQuorum(
-  deps: JoinDeps,
-  clusterId: bigint,
-  memberId: bigint,
-  memberships: readonly Cluster[],
-): Promise<void> {
-  const voters = memberships.map((cluster) => cluster.members().filter(({ isLearner }) => !isLearner));
-  const others = new Map(voters.flat().map((member) => [member.id, member]));
-  others.delete(memberId);
+async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: Opened): Promise<void> {
+  const { clusterId, memberId, machine, restored } = opened;
+  const possible = notOutdated(
+    membershipsOf(machine.cluster, restored.entries, config.maxLearners),
+    restored.hardState.commit,
+  );
+  const voters = possible.map(({ cluster }) => cluster.members().filter(({ isLearner }) => !isLearner));
   const running = new Set<bigint>();
+  const ask = async (id: bigint, url: string): Promise<void> => {
+    const found = await askMembers(url, ASK_MS, deps);
+    // After a power failure, all members start at once. `quorate force-new-cluster` has already made sure of its peers.
+    if ("error" in found ? found.error === OPENING && config.forceNewCluster : found.clusterId === clusterId)
+      running.add(id);
+  };
   await Promise.all(
-    [...others.values()].map(async (member) => {
-      if (await answersFor(deps, clusterId, member)) running.add(member.id);
-    }),
+    voters.flat().flatMap(({ id, peerURLs }) => (id === memberId ? [] : peerURLs.map((url) => ask(id, url)))),
   );
   for (const all of voters) {
     const answering = all.filter(({ id }) => running.has(id));
@@ -198,10 +176,4 @@ async function refuseWithQuorum(
         `${all.length} voting members answer. Start this one without the flag. To give up their data, stop them first`,
     );
   }
-}
-
-async function answersFor(deps: JoinDeps, clusterId: bigint, { peerURLs }: ClusterMember): Promise<boolean> {
-  // An error is the expected case: the member is down.
-  const responses = await Promise.all(peerURLs.map((url) => askMembers(url, ASK_MS, deps)));
-  return responses.some((found) => "clusterId" in found && found.clusterId === clusterId);
 }

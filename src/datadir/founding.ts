@@ -6,17 +6,6 @@ import { clusterIdOf, memberIdOf } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 
-/** The start of a new cluster. It is the same on all members. */
-export interface Founding {
-  readonly memberId: bigint;
-  /** The ids of all members, in ascending order. */
-  readonly memberIds: readonly bigint[];
-  /**
-   * The entries that add the members. Each member starts with them in its log, as if they had been committed in term 1.
-   */
-  readonly entries: readonly Entry[];
-}
-
 /** What a member without data needs to create its log. */
 export interface FirstStart {
   readonly memberId: bigint;
@@ -24,11 +13,6 @@ export interface FirstStart {
   /** A founder has the founding entries. A member that was added has the current members instead, and gets the log from the leader. */
   readonly entries: readonly Entry[];
   readonly joined: readonly MemberRecord[];
-}
-
-export function firstStartOf(config: Config): FirstStart {
-  const { memberId, memberIds, entries } = foundingOf(config);
-  return { memberId, clusterId: clusterIdOf(memberIds), entries, joined: [] };
 }
 
 /** Returns the settings with which a member of --join founds the cluster. Throws ConfigError. */
@@ -44,8 +28,8 @@ export function asFounder(config: Config): Config {
   return { ...config, initialCluster, advertisePeerUrls: [own] };
 }
 
-/** Throws ConfigError. */
-export function foundingOf(config: Config): Founding {
+/** All founders start with the same entries, which add them, as if those had been committed in term 1. Throws ConfigError. */
+export function foundingOf(config: Config): FirstStart & { readonly memberIds: readonly bigint[] } {
   const members = config.initialCluster
     .map((peer) => ({ id: memberIdOf(peer.urls, config.initialClusterToken), name: peer.name, urls: peer.urls }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -54,20 +38,24 @@ export function foundingOf(config: Config): Founding {
   // SRV records and --join have no names. The entries must be the same on all members, so each one announces its name later.
   const nameOf = ({ name }: { readonly name: string }): string =>
     config.discovery?.kind === "srv" || config.join ? "" : name;
-  const entries: Entry[] = members.map((member, position) => ({
-    type: ENTRY_CONF_CHANGE,
-    term: 1,
-    index: position + 1,
-    data: encode(
-      ConfChange,
-      ConfChange.create({
-        type: ConfChangeType.ConfChangeAddNode,
-        nodeId: member.id,
-        context: Buffer.from(
-          memberJson({ id: member.id, name: nameOf(member), peerURLs: member.urls, clientURLs: [], isLearner: false }),
-        ),
-      }),
+  const additions = members.map((member) => ({
+    type: ConfChangeType.ConfChangeAddNode,
+    nodeId: member.id,
+    context: Buffer.from(
+      memberJson({ id: member.id, name: nameOf(member), peerURLs: member.urls, clientURLs: [], isLearner: false }),
     ),
   }));
-  return { memberId: own.id, memberIds: members.map(({ id }) => id), entries };
+  const memberIds = members.map(({ id }) => id);
+  return {
+    memberId: own.id,
+    clusterId: clusterIdOf(memberIds),
+    memberIds,
+    entries: entriesOf(additions, 1, 1),
+    joined: [],
+  };
+}
+
+export function entriesOf(changes: readonly Partial<ConfChange>[], term: number, firstIndex: number): Entry[] {
+  const encoded = changes.map((change) => encode(ConfChange, ConfChange.create(change)));
+  return encoded.map((data, place) => ({ type: ENTRY_CONF_CHANGE, term, index: firstIndex + place, data }));
 }

@@ -8,6 +8,7 @@ import { ConfigError } from "../config/flag-values.ts";
 import { HISTORY_HEADER } from "../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../peer/transport.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import { stateText } from "../platform/metrics/member-state.ts";
 import { formatUrl, parseAddress } from "../platform/network/address.ts";
 import { HEAL_ADVICE, LostDataError } from "./damaged-data.ts";
 import type { FirstStart } from "./founding.ts";
@@ -23,6 +24,8 @@ export interface JoinDeps extends ResolveDeps {
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
 }
 
+/** The answer of a peer that reads its data. */
+export const OPENING = stateText({ name: "opening" });
 const ASK_MS = 10_000;
 const OLDEST_CLUSTER = "3.0";
 
@@ -158,14 +161,13 @@ export function refuseFoundedCluster(
  */
 export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstStart, deps: JoinDeps): Promise<void> {
   const members = start.joined.filter(({ id }) => id !== start.memberId);
-  const clusters = await Promise.all(members.map((member) => clusterVersionOf(member, deps)));
-  const known = clusters.flatMap((version) =>
-    version !== undefined && /^\d+\.\d+\.\d+/.test(version) ? [version] : [],
-  );
+  const askAll = (path: string) => Promise.all(members.map((member) => askAny(member, path, deps)));
+  const clusters = await askAll("/version");
+  const known = clusters.flatMap((answer = "") => /"etcdcluster":\s*"(\d+\.\d+\.\d+[^"]*)"/.exec(answer)?.[1] ?? []);
   // `/downgrade/enabled` needs a majority. A cluster of one that has added this member has none, and takes no writes while it waits.
   const isAbove = etcdVersion !== undefined && known.some((version) => compareVersions(version, etcdVersion) > 0);
-  const downgrading = isAbove ? await Promise.all(members.map((member) => isDowngrading(member, deps))) : [];
-  const newest = etcdVersion === undefined || downgrading.includes(true) ? NEWEST_ETCD_VERSION : etcdVersion;
+  const isDowngrading = isAbove && (await askAll("/downgrade/enabled")).includes("true");
+  const newest = etcdVersion === undefined || isDowngrading ? NEWEST_ETCD_VERSION : etcdVersion;
   const fits = (version: string): boolean =>
     compareVersions(version, OLDEST_CLUSTER) >= 0 && compareVersions(version, newest) <= 0;
   if (known.length > 0 && known.every(fits)) return;
@@ -176,31 +178,11 @@ export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstS
   );
 }
 
-async function clusterVersionOf(member: MemberRecord, deps: JoinDeps): Promise<string | undefined> {
-  const answer = await askAny(member, "/version", deps);
-  if (answer === undefined) return undefined;
-  try {
-    const { etcdcluster } = JSON.parse(answer) as { readonly etcdcluster?: unknown };
-    return typeof etcdcluster === "string" ? etcdcluster : undefined;
-  } catch {
-    // The response is not from a member.
-    return undefined;
-  }
-}
-
-async function isDowngrading(member: MemberRecord, deps: JoinDeps): Promise<boolean> {
-  return (await askAny(member, "/downgrade/enabled", deps))?.trim() === "true";
-}
-
-async function askAny(
-  { id, peerURLs }: MemberRecord,
-  path: string,
-  { askPeer, log }: JoinDeps,
-): Promise<string | undefined> {
+async function askAny({ id, peerURLs }: MemberRecord, path: string, { askPeer, log }: JoinDeps) {
   for (const url of peerURLs) {
     try {
       const { status, body } = await askPeer(url, path, ASK_MS);
-      if (status === 200) return body.toString("utf8");
+      if (status === 200) return body.toString("utf8").trim();
     } catch (error) {
       if (!(error instanceof PeerCallError)) throw error;
       log.warn({ "remote-peer-id": hexId(id), url, path, error: error.message }, "failed to ask a member");

@@ -204,6 +204,12 @@ describe("--force-new-cluster", () => {
     await release(await force());
   });
 
+  test("is refused while the others still read their data", async () => {
+    await ran();
+    const askPeer = async () => ({ status: 503, headers: {}, body: Buffer.from("the member is starting\n") });
+    await expect(start(["--force-new-cluster"], { askPeer })).rejects.toThrow("the quorum is not lost");
+  });
+
   test("is refused while a quorum responds of the members before or after an uncommitted change", async () => {
     const { memberId, clusterId, ahead } = await ran();
     const others = ahead.cluster.members().filter(({ id }) => id !== memberId);

@@ -2,13 +2,14 @@
  * What a member does next, in every situation. Pure. runner.ts executes the action and asks again, and README.md explains why
  * these rules let at most one cluster serve.
  */
+import { must } from "../../../raft/assert.ts";
 import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import { hexId, memberIdOf } from "../../api/ids.ts";
 import { type Config, checkInitialCluster } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { HEAL_ADVICE, LostDataError } from "../../datadir/damaged-data.ts";
-import { asFounder, type FirstStart, firstStartOf } from "../../datadir/founding.ts";
+import { asFounder, type FirstStart, foundingOf } from "../../datadir/founding.ts";
 import { addedMember, refuseFoundedCluster, refuseLostDisk } from "../../datadir/join.ts";
 import type { StateName } from "../../platform/metrics/member-state.ts";
 import type { Damaged, Finding, Intact } from "./inspect.ts";
@@ -30,7 +31,8 @@ const QUIET_ROUNDS = 4;
 
 export interface Situation {
   readonly config: Config;
-  readonly state: StateName;
+  /** An earlier round has shown that this member has run before. */
+  readonly isHealing: boolean;
   readonly mayHeal: boolean;
   readonly finding: Finding;
   readonly survey: Survey;
@@ -42,8 +44,8 @@ export interface Situation {
 export type Witness = MemberList & { readonly own: MemberRecord };
 
 export type Action =
-  /** Starts an incarnation. With `isBehind`, it must hear from a leader before it can become one. */
-  | { readonly kind: "run"; readonly isBehind: boolean }
+  /** Starts an incarnation. With `isBehind`, it must hear from a leader before it can become one. With `withdrawal`, it only serves backups. */
+  | { readonly kind: "run"; readonly isBehind: boolean; readonly withdrawal?: string }
   /** Creates the log of a founder, or the empty log of a member that was added. */
   | { readonly kind: "found" | "enter"; readonly start: FirstStart }
   /** Converts the data of an etcd; finds the other founders by --discovery; creates data from the archive. */
@@ -52,8 +54,8 @@ export type Action =
   | { readonly kind: "apply"; readonly url: string }
   /** Moves the data of a removed member to `removed-N`. */
   | { readonly kind: "setAside" }
-  /** The data is an older copy. The member withdraws if its log has entries that this peer lacks, and heals otherwise. */
-  | { readonly kind: "distrust"; readonly url: string; readonly reason: string }
+  /** The data is an older copy. Marks it as damaged, so that the member heals. */
+  | { readonly kind: "distrust"; readonly reason: string }
   | Fetch
   | { readonly kind: "wait" | "readArchive"; readonly state: StateName; readonly reason: string }
   | { readonly kind: "refuse"; readonly error: ConfigError };
@@ -68,6 +70,7 @@ export interface Fetch {
   readonly hasMetOtherHistory: boolean;
 }
 
+const knowsNoPeer = ({ lists, failures }: Survey): boolean => lists.length + failures.length === 0;
 const refuse = (reason: string): Action => ({ kind: "refuse", error: new ConfigError(reason) });
 
 export function decide(situation: Situation): Action {
@@ -79,14 +82,15 @@ export function decide(situation: Situation): Action {
       return withDamage(situation, finding);
     case "etcd":
       return { kind: "adopt" };
-    case "empty":
     case "removed":
+      return withJoin(situation, must(join, "a removed member without --join exits"));
+    case "empty":
       if (join !== undefined) return withJoin(situation, join);
       return config.discovery && !config.isDiscovered ? { kind: "discover" } : withInitialCluster(situation);
   }
 }
 
-/** Intact data runs, unless a peer shows that it is a clone, an older copy, or a second cluster. Silent peers delay nothing. */
+/** Intact data runs, unless a peer shows that it is a clone, an older copy, or a second cluster. It needs no answers. */
 function withData({ config, mayHeal, survey, join }: Situation, data: Intact): Action {
   const { ids, historyId, isOnlyVoter } = data;
   const listedName = data.members.find(({ id }) => id === ids.nodeID)?.name;
@@ -106,13 +110,23 @@ function withData({ config, mayHeal, survey, join }: Situation, data: Intact): A
     }
   }
   const isNew = ({ id, isLearner }: MemberRecord): boolean =>
-    !data.otherIds.includes(id) && !(isLearner && data.learnerIds.includes(id));
-  const later = survey.lists.find(({ claim, members }) => historyId && claim === historyId && members.some(isNew));
+    !data.voterIds.includes(id) && !(isLearner && data.learnerIds.includes(id));
+  const grown = survey.lists.filter(({ claim, members }) => historyId && claim === historyId && members.some(isNew));
+  const later = grown.find(({ lacksLog }) => lacksLog) ?? grown[0];
   // No change of the members is committed without the only voter. So its log once had that change.
   if (later !== undefined && isOnlyVoter) {
     const reason = `the data in ${config.dataDir} is an older copy: it has only one voter, but the cluster has grown, as ${later.url} shows`;
-    if (mayHeal) return { kind: "distrust", url: later.url, reason };
+    if (later.lacksLog === undefined) return { kind: "wait", state: "waiting", reason };
+    if (later.lacksLog) return { kind: "run", isBehind: true, withdrawal: reason };
+    if (mayHeal) return { kind: "distrust", reason };
     return refuse(`${reason}. Give this member its newest data back, or ${HEAL_ADVICE}; nothing was changed`);
+  }
+  if (isOnlyVoter && survey.isPeerOpening) {
+    return {
+      kind: "wait",
+      state: "waiting",
+      reason: "it is the only voter in its data, and a peer that is starting may know more",
+    };
   }
   if (isOnlyVoter && join?.hasListened === false) {
     return { kind: "wait", state: "opening", reason: "it listens for members that its data may not have" };
@@ -131,26 +145,27 @@ function withDamage(situation: Situation, { cause, ids, formerCopies, isTried }:
   }
   const action = fromPeers(situation);
   if (action.kind === "fetch" && (action.witnesses.length > 0 || !isTried)) return action;
-  const isAlone = survey.lists.length + survey.failures.length === 0;
+  const isAlone = knowsNoPeer(survey);
   if (isAlone && (join === undefined || config.join?.size === 1)) {
     return refuse(
       `this member cannot heal, because ${config.join ? "--join" : "--initial-cluster"} names no other member: add their peer ` +
         `URLs, or restore a backup if there is none; nothing was changed. The reason to heal: ${cause}`,
     );
   }
+  // There is no witness, so a list of its own cluster is one without it.
   const isUnlisted = survey.lists.some((list) => conflictWith(finding, list) === undefined);
   return join !== undefined && (ids === undefined || isAlone || isUnlisted) ? withJoin(situation, join) : action;
 }
 
 /** An empty disk, with etcd's flags: the member founds or enters a cluster. If it has run before, it must heal instead. */
 function withInitialCluster(situation: Situation): Action {
-  const { config, state, mayHeal, survey } = situation;
+  const { config, isHealing, mayHeal, survey } = situation;
   const healing = fromPeers(situation);
-  if (state === "healing") return healing;
+  if (isHealing) return healing;
   const isAdded = config.initialClusterState === "existing";
   try {
     checkInitialCluster(config);
-    const start = isAdded ? addedMember(survey.lists) : firstStartOf(config);
+    const start = isAdded ? addedMember(survey.lists) : foundingOf(config);
     for (const { members } of survey.lists) refuseLostDisk(config, members, start.memberId);
     if (!isAdded) for (const list of survey.lists) refuseFoundedCluster(config, list, start);
     return { kind: isAdded ? "enter" : "found", start };
@@ -159,7 +174,8 @@ function withInitialCluster(situation: Situation): Action {
     // The members may have changed since --initial-cluster was written. A peer then knows this one only by its address.
     const isKnown = healing.kind === "fetch" && healing.witnesses.some(({ own }) => hasRun(own));
     if (mayHeal && (isKnown || error instanceof LostDataError)) return healing;
-    const mayAnswerSoon = isAdded && survey.quietRounds <= QUIET_ROUNDS && healing.kind === "wait" && healing.reason;
+    const mayAnswerSoon =
+      isAdded && !knowsNoPeer(survey) && survey.quietRounds <= QUIET_ROUNDS && healing.kind === "wait";
     return mayHeal && mayAnswerSoon ? { ...healing, state: "waiting" } : { kind: "refuse", error };
   }
 }
@@ -168,10 +184,11 @@ function withInitialCluster(situation: Situation): Action {
 function withJoin(situation: Situation, join: JoinSurvey): Action {
   const { config, finding, survey } = situation;
   const { own, answers, granted } = join;
+  const cause = finding.kind === "damaged" ? `. The reason to heal: ${finding.cause}` : "";
   const wait = (reason: string): Action => ({
     kind: "wait",
     state: finding.kind === "removed" ? "removed" : "waiting",
-    reason: finding.kind === "empty" ? reason : `it cannot run with the data on its disk; ${reason}`,
+    reason: finding.kind === "empty" ? reason : `it cannot run with the data on its disk; ${reason}${cause}`,
   });
   if (granted !== undefined) {
     if (finding.ids !== undefined && finding.ids.nodeID !== granted.ids.nodeID) return { kind: "setAside" };
@@ -231,7 +248,7 @@ function withEmptyFounders(config: Config, { own, answers }: JoinSurvey): Action
   });
   if (user === undefined) {
     if (unsure !== undefined) return wait(`and ${unsure.name} has not read the archive yet`);
-    return { kind: "found", start: firstStartOf(asFounder(config)) };
+    return { kind: "found", start: foundingOf(asFounder(config)) };
   }
   if (!config.archive?.restores) {
     return wait(

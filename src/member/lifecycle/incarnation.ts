@@ -41,7 +41,7 @@ interface Restart extends Pick<RunOptions, "continuesAlone"> {
   readonly finding?: Finding;
 }
 
-type Events = RunnerEvents & { readonly enter: (state: StateName, reason?: string) => void };
+type Events = RunnerEvents & { readonly setState: (state: StateName, reason?: string) => void };
 
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
 export class Incarnation {
@@ -57,8 +57,9 @@ export class Incarnation {
   #entryDeaths: EntryDeaths | undefined;
   /** They may still be opening at the end. The next incarnation needs their addresses. */
   #ports: Promise<AttachedPorts> | undefined;
-  /** Resolves the result of `run`. Undefined before that call. */
+  /** Resolves the result of `run`. */
   #finish: ((restart?: Restart) => void) | undefined;
+  #isOpen = false;
   #marking: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
 
@@ -70,7 +71,7 @@ export class Incarnation {
   }
 
   /** See `bootstrap`. */
-  open(start?: FirstStart): Promise<MemberData | undefined> {
+  async open(start?: FirstStart): Promise<MemberData | undefined> {
     const host = this.#host;
     const { env, log, observer, dataWatch } = host;
     const onWalSync = () => {
@@ -89,7 +90,10 @@ export class Incarnation {
       observer.logBytes += bytes;
     };
     const openBackend = (path: string) => host.openBackend(path, this.#fail);
-    return bootstrap(this.#config, { ...host, openBackend, onWalSync, onWalWrite }, start);
+    this.#isOpen = false;
+    const data = await bootstrap(this.#config, { ...host, openBackend, onWalSync, onWalWrite }, start);
+    this.#isOpen = true;
+    return data;
   }
 
   /** Takes over the data, and runs until `end` is called or the member needs a restart. The caller must then call `end`. */
@@ -183,7 +187,7 @@ export class Incarnation {
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
       onWithdrawn: (reason) => {
         this.autopilot = undefined;
-        this.#events.enter("withdrawn", reason);
+        this.#events.setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
       ...(channel && {
@@ -215,7 +219,7 @@ export class Incarnation {
       return;
     }
     if (signal.aborted) return;
-    if (this.#host.observer.state.name !== "withdrawn") this.#events.enter("serving");
+    if (this.#host.observer.state.name !== "withdrawn") this.#events.setState("serving");
     ports.ready();
     if (!disarms) return;
     const alarm = {
@@ -240,7 +244,7 @@ export class Incarnation {
       const finding = { kind: "removed", ...identity, wasRunning: this.autopilot.phase !== "starting" } as const;
       this.#restart({ why: "without its seat in the cluster", finding });
     } else if (this.#config.join === undefined) {
-      this.#events.enter("removed");
+      this.#events.setState("removed");
       this.#events.onRemoved();
     }
   }
@@ -250,7 +254,7 @@ export class Incarnation {
     this.#entryDeaths?.failed(error);
     const isHealable = this.heals && isDamage(error);
     // While the data is opened, `open` rejects with the same error.
-    if (isHealable && this.#finish === undefined) return;
+    if (isHealable && !this.#isOpen) return;
     // Damage of the store needs no mark, because the next start checks that segment.
     if (!isHealable || isStoreDamage(error)) this.#exit(error);
     else

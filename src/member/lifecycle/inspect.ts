@@ -24,9 +24,9 @@ export interface Intact extends Identity {
   readonly ids: WalMetadata;
   readonly members: readonly MemberRecord[];
   readonly isOnlyVoter: boolean;
-  /** The learners at the end of the log, and all other members that the log has ever had. */
+  /** The learners at the end of the log, and its voters together with all removed members. */
   readonly learnerIds: readonly bigint[];
-  readonly otherIds: readonly bigint[];
+  readonly voterIds: readonly bigint[];
 }
 
 export interface Damaged extends Identity {
@@ -57,13 +57,16 @@ export interface InspectDeps {
   readonly disk: Disk;
   /** Resolves with undefined if there is no data. */
   readonly open: () => Promise<MemberData | undefined>;
+  /** The loop has decided that `open` creates or adopts the data. */
+  readonly creates: boolean;
   /** Reads what is left of damaged data. Undefined if the member must not heal. */
   readonly salvage: ((cause: string) => Promise<Inspection>) | undefined;
 }
 
 /** Rejects if the member can neither run with its data nor heal it. The error says what to do. */
-export async function inspect(config: Config, { disk, open, salvage }: InspectDeps): Promise<Inspection> {
-  if (config.adoptEtcd && (await findEtcdData(disk, config))?.database) return { finding: { kind: "etcd" } };
+export async function inspect(config: Config, { disk, open, creates, salvage }: InspectDeps): Promise<Inspection> {
+  if (!creates && config.adoptEtcd && (await findEtcdData(disk, config))?.database)
+    return { finding: { kind: "etcd" } };
   for (const mark of [MARKS.lostEntries, MARKS.damagedLog]) {
     if (salvage && (await hasMark(disk, config, mark))) {
       return await salvage("it found its data damaged or incomplete while it ran");
@@ -81,7 +84,7 @@ export async function inspect(config: Config, { disk, open, salvage }: InspectDe
   return await salvage("the alarm CORRUPT names it");
 }
 
-export function inspectionOf({ maxLearners }: Config, data: MemberData | undefined): Inspection {
+function inspectionOf({ maxLearners }: Config, data: MemberData | undefined): Inspection {
   if (data === undefined) return { finding: { kind: "empty" } };
   const idsOf = (members: readonly MemberRecord[], areLearners: boolean): bigint[] =>
     members.filter(({ isLearner }) => isLearner === areLearners).map(({ id }) => id);
@@ -94,7 +97,7 @@ export function inspectionOf({ maxLearners }: Config, data: MemberData | undefin
     members,
     isOnlyVoter: idsOf(members, false).join() === String(data.memberId),
     learnerIds: idsOf(latest.members(), true),
-    otherIds: [...idsOf(latest.members(), false), ...latest.removed()],
+    voterIds: [...idsOf(latest.members(), false), ...latest.removed()],
   };
   return { finding, data };
 }

@@ -7,7 +7,7 @@ import { setRemovedAside } from "../../datadir/damaged-data.ts";
 import type { FirstStart } from "../../datadir/founding.ts";
 import { refuseOtherVersions } from "../../datadir/join.ts";
 import { MARKS, setMark } from "../../datadir/markers.ts";
-import { type MemberData, release } from "../../datadir/member-data.ts";
+import { release } from "../../datadir/member-data.ts";
 import { JOIN_PATH } from "../../peer/history-claim.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { type StateName, stateText } from "../../platform/metrics/member-state.ts";
@@ -17,12 +17,12 @@ import { type Action, decide, type Fetch, type Situation } from "./decide.ts";
 import { Healing } from "./healing/healing.ts";
 import type { Host, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
-import { type Finding, type Inspection, inspect, inspectionOf } from "./inspect.ts";
+import { type Finding, type Inspection, inspect } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster } from "./joining/messages.ts";
 import { runningMembers } from "./joining/presences.ts";
-import { differsFrom, Surveyor } from "./survey.ts";
+import { NO_SURVEY, Surveyor } from "./survey.ts";
 import { Waiting } from "./waiting.ts";
 
 /** The time for running client calls when the member stops, and when it restarts within its process. */
@@ -59,32 +59,34 @@ export class MemberRunner {
   #loop: Promise<void> | undefined;
   #onServing = (): void => undefined;
   #hasRestarted = false;
-  /** Undefined when the disk must be read. */
+  /** Undefined when the disk must be read, and while an incarnation has the data. */
   #inspection: Inspection | undefined;
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
   /** The incarnation that runs or comes next, and what lasts until its start. */
-  #next: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
+  #current: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#config = config;
     this.#host = host;
     this.#events = events;
     this.#archived = host.archive && new ArchivedCluster(config, host, host.archive);
-    this.#next = this.#prepare();
-    host.answerPeers?.(async (_method, path, body, _headers, address) =>
-      path === JOIN_PATH
-        ? this.#endpoint?.answer(body, address)
-        : { status: 503, body: `${stateText({ name: this.#state })}\n` },
-    );
+    this.#current = this.#prepare();
+    host.answerPeers?.(async (_method, path, body, _headers, address) => {
+      const name = this.#state;
+      if (path === JOIN_PATH && !config.join) return undefined;
+      // For the others, a member that has withdrawn is down.
+      const endpoint = path === JOIN_PATH && name !== "withdrawn" ? this.#endpoint : undefined;
+      return endpoint?.answer(body, address) ?? { status: 503, body: `${stateText({ name })}\n` };
+    });
   }
 
   /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
   start(): Promise<void> {
     const progress = () => ({
       finding: this.#inspection?.finding,
-      autopilot: this.#next.incarnation.autopilot,
+      autopilot: this.#current.incarnation.autopilot,
       archive: this.#archived?.finding,
     });
     this.#endpoint = this.#config.join && new JoinEndpoint(this.#config, this.#host, progress);
@@ -105,14 +107,14 @@ export class MemberRunner {
 
   /** Undefined unless an incarnation runs. */
   get member(): Member | undefined {
-    return this.#next.incarnation.member;
+    return this.#current.incarnation.member;
   }
 
   /** Sends the clients on, transfers the leadership if possible, and stops. Resolves when all data is on disk. Rejects if the disk hangs. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#next.incarnation.autopilot?.waitForTurn();
-    this.#enter("stopping");
+    await this.#current.incarnation.autopilot?.waitForTurn();
+    this.#setState("stopping");
     await this.#host.sendClientsOn?.();
     await this.member?.handOver();
     await this.kill(STOP_GRACE_MS);
@@ -121,8 +123,8 @@ export class MemberRunner {
   /** Like `stop`, but keeps the leadership until the end, and breaks off the calls of clients. */
   async kill(graceMs = 0): Promise<void> {
     this.#stopping.abort();
-    this.#enter("stopping");
-    await this.#next.incarnation.end(graceMs);
+    this.#setState("stopping");
+    await this.#current.incarnation.end(graceMs);
   }
 
   /** Resolves when an action that a stop has interrupted no longer uses the data. `stop` does not wait for that. */
@@ -136,11 +138,11 @@ export class MemberRunner {
     await openPorts?.().catch((error: unknown) => this.#host.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
       while (!signal.aborted && !isDone()) {
-        this.#inspection ??= await this.#inspect();
-        const { finding } = this.#inspection;
+        if (this.#inspection === undefined) await this.#inspect();
+        const { finding } = must(this.#inspection, "an inspection");
         if (finding.kind !== "etcd" && !signal.aborted) await openPorts?.();
         const situation = await this.#survey(finding);
-        if (!signal.aborted) await this.#execute(decide(situation), situation);
+        if (!signal.aborted) await this.#execute(this.#healing?.unfinished ?? decide(situation), situation);
       }
     } catch (error) {
       if (!signal.aborted || error !== signal.reason) throw error;
@@ -149,28 +151,37 @@ export class MemberRunner {
     }
   }
 
-  #inspect(): Promise<Inspection> {
-    if (this.#state !== "joining") this.#enter("opening");
-    const open = () => this.#next.incarnation.open();
-    return inspect(this.#config, { disk: this.#host.disk, open, salvage: this.#mayHeal ? this.#salvage : undefined });
+  /** With `creation`, the data is first created from that start, or else from the data of an etcd. */
+  async #inspect(creation?: { readonly start?: FirstStart }): Promise<void> {
+    if (this.#state !== "joining") this.#setState("opening");
+    await this.#closeHealing();
+    const open = () => this.#current.incarnation.open(creation?.start);
+    const salvage = this.#mayHeal ? this.#salvage : undefined;
+    this.#inspection = await inspect(this.#config, { ...this.#host, open, salvage, creates: creation !== undefined });
+    this.#isOriginal ||= creation?.start !== undefined && this.#inspection.finding.historyId === undefined;
   }
 
   readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
-    const { surveyor, waiting } = this.#next;
+    const { surveyor, waiting } = this.#current;
     const deps = { ...this.#host, waiting, urls: surveyor.urls, signal: this.#stopping.signal, cause, isRequested };
     this.#healing = new Healing(this.#config, deps);
     return { finding: await this.#healing.open() };
   };
 
   async #survey(finding: Finding): Promise<Situation> {
-    const [config, state] = [this.#config, this.#state];
-    const known = { config, state, mayHeal: this.#mayHeal, finding };
+    const [config, isHealing] = [this.#config, this.#state === "healing"];
+    const known = { config, isHealing, mayHeal: this.#mayHeal, finding };
     if (finding.kind === "etcd" || (finding.kind === "intact" && this.#isOriginal)) {
-      return { ...known, survey: { lists: [], failures: [], quietRounds: 0 }, join: undefined };
+      return { ...known, survey: NO_SURVEY, join: undefined };
     }
-    const isFirstStart = finding.kind === "empty" && state !== "healing";
+    const isFirstStart = finding.kind === "empty" && !isHealing;
     const [survey, join] = await Promise.all([
-      this.#next.surveyor.survey(config, finding, this.#endpoint?.heardOf ?? [], isFirstStart),
+      this.#current.surveyor.survey(
+        config,
+        { ...this.#inspection, finding },
+        this.#endpoint?.heardOf ?? [],
+        isFirstStart,
+      ),
       this.#endpoint?.survey(finding),
     ]);
     return { ...known, survey, join };
@@ -189,13 +200,13 @@ export class MemberRunner {
         refuseUnprotectedFounding(config.protectionGaps);
         if (config.join)
           host.log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
-        return await this.#create(action.start);
+        return await this.#inspect(action);
       case "enter":
         await refuseOtherVersions(config, action.start, host);
-        this.#enter("joining");
-        return await this.#create(action.start);
+        this.#setState("joining");
+        return await this.#inspect(action);
       case "adopt":
-        return await this.#create(undefined);
+        return await this.#inspect({});
       case "discover":
         // A member can register only once.
         if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
@@ -212,11 +223,12 @@ export class MemberRunner {
         const fields = { "former-id": hexId(finding.ids?.nodeID ?? 0n), "former-data": aside };
         return host.log.warn(fields, "set the data of a removed member aside");
       }
-      case "distrust":
-        host.log.error({ reason: action.reason }, "the data of this member was set back");
-        if (await differsFrom(action.url, this.#data, host)) return await this.#run({ withdrawal: action.reason });
+      case "distrust": {
+        const advice = "if it has served clients since, their writes are only in the data that now moves to damaged-N";
+        host.log.error({ reason: action.reason, advice }, "the data of this member was set back");
         await setMark(host.disk, config, MARKS.lostEntries);
         return await this.#closeData();
+      }
       case "fetch":
         return await this.#fetch(action, finding);
       case "restore":
@@ -232,41 +244,38 @@ export class MemberRunner {
 
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
   async #run(options: RunOptions): Promise<void> {
-    const { incarnation } = this.#next;
-    const data = this.#data;
+    const { incarnation } = this.#current;
+    const data = must(this.#inspection?.data, "open data");
     this.#inspection = undefined;
     this.#isOriginal = true;
     this.#endpoint?.forget();
-    if (this.#state !== "joining") this.#enter("starting");
-    const restart = await incarnation.run(data, { ...this.#next, ...options }, this.#endpoint?.channel);
+    if (this.#state !== "joining") this.#setState("starting");
+    const restart = await incarnation.run(data, { ...this.#current, ...options }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#host.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
-    if (this.#state !== "joining" || restart.finding) this.#enter(restart.finding ? "removed" : "opening");
+    if (this.#state !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.
     this.#config = { ...this.#config, forceNewCluster: false };
-    this.#next = { ...this.#prepare(), continuesAlone: restart.continuesAlone };
+    this.#current = { ...this.#prepare(), continuesAlone: restart.continuesAlone };
     this.#inspection = restart.finding && { finding: restart.finding };
   }
 
-  async #create(start: FirstStart | undefined): Promise<void> {
-    await this.#closeHealing();
-    this.#isOriginal = start !== undefined;
-    this.#inspection = inspectionOf(this.#config, await this.#next.incarnation.open(start));
-  }
-
   async #fetch(action: Fetch, { kind }: Finding): Promise<void> {
-    if (this.#healing === undefined) await this.#salvage("it has run before, and has no data");
+    const found = this.#healing ?? (await this.#salvage("it has run before, and has no data"));
+    // The operator has put the data back since the inspection.
+    if (kind === "empty" && found.finding.ids !== undefined) return await this.#closeData();
     const healing = must(this.#healing, "a healing");
-    if (this.#state !== action.state) this.#enter(action.state);
+    if (this.#state !== action.state) this.#setState(action.state);
     const outcome = await healing.attempt(action);
     if (outcome === undefined) {
       if (kind === "damaged") this.#inspection = { finding: healing.finding };
       return;
     }
-    this.#next.repairs = outcome === "patched" ? this.#next.repairs + 1 : MAX_REPAIRS;
-    this.#next.hasNewStore = outcome === "replaced";
+    // Another repair of a store that was just replaced or kept would have the same result.
+    this.#current.repairs = outcome === "patched" ? this.#current.repairs + 1 : MAX_REPAIRS;
+    this.#current.hasNewStore = outcome === "replaced";
     this.#isOriginal ||= kind === "empty";
     await this.#closeData();
   }
@@ -282,27 +291,29 @@ export class MemberRunner {
         await this.#wait("restoring", "reason" in action ? action.reason : action.kind).then(confirm);
     };
     await this.#closeHealing();
-    const failure = await archived.restore(this.#stopping.signal, (line) => this.#enter("restoring", line), confirm);
+    const failure = await archived.restore(this.#stopping.signal, (line) => this.#setState("restoring", line), confirm);
     if (failure !== undefined) return await this.#wait("waiting", failure);
     this.#isOriginal = true;
     await this.#closeData();
   }
 
   #wait(state: StateName, reason: string): Promise<void> {
-    const { waiting } = this.#next;
-    this.#enter(state, reason);
-    if (state === "healing") this.#healing?.announce();
-    return state === "healing" || !this.#endpoint ? waiting.forPeers(reason, "witness") : waiting.toJoin(reason);
+    const { waiting } = this.#current;
+    this.#setState(state, reason);
+    const finding = this.#inspection?.finding;
+    if (state === "healing" || finding?.ids || finding?.members?.length) this.#healing?.announce();
+    const isToHeal = state === "healing" || (!this.#config.join && finding?.kind === "empty");
+    return isToHeal ? waiting.forPeers(reason, "witness") : waiting.toJoin(reason);
   }
 
   #prepare() {
     const [config, host] = [this.#config, this.#host];
-    const incarnation = new Incarnation(config, host, { ...this.#events, enter: this.#enter });
-    const waiting = new Waiting(config, host, this.#stopping.signal, (reason) => this.#enter(this.#state, reason));
+    const incarnation = new Incarnation(config, host, { ...this.#events, setState: this.#setState });
+    const waiting = new Waiting(config, host, this.#stopping.signal, (reason) => this.#setState(this.#state, reason));
     return { incarnation, surveyor: new Surveyor(host), waiting, repairs: 0 };
   }
 
-  readonly #enter = (name: StateName, reason?: string): void => {
+  readonly #setState = (name: StateName, reason?: string): void => {
     const former = this.#state;
     if (former === "stopping") return;
     // The probes of a member that heals without --join have a fixed text.
@@ -315,12 +326,8 @@ export class MemberRunner {
     return this.#host.observer.state.name;
   }
 
-  get #data(): MemberData {
-    return must(this.#inspection?.data, "open data");
-  }
-
   get #mayHeal(): boolean {
-    return this.#next.incarnation.heals && this.#next.repairs < MAX_REPAIRS;
+    return this.#current.incarnation.heals && this.#current.repairs < MAX_REPAIRS;
   }
 
   async #closeData(): Promise<void> {

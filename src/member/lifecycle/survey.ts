@@ -4,16 +4,18 @@ import { crc32c } from "../../../storage/crc32c.ts";
 import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
-import { askMembers, assignedId, type Found, type JoinDeps, resolvedUrls } from "../../datadir/join.ts";
+import { askMembers, assignedId, type Found, OPENING, resolvedUrls } from "../../datadir/join.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
 import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
 import { PeerCallError } from "../../peer/transport.ts";
 import { asReport, type Report } from "./history/report.ts";
 import type { Host } from "./host.ts";
-import type { Finding, Identity } from "./inspect.ts";
+import type { Identity, Inspection } from "./inspect.ts";
 
 /** A member with intact data does not wait long, because some peers may be down. One that was added cannot start without an answer. */
 export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
+/** The disk of a peer may hang, so its start is awaited only for this many surveys. */
+const OPENING_ROUNDS = 120;
 /** Peers may name any number of URLs. */
 export const MAX_URLS = 128;
 
@@ -23,6 +25,8 @@ export interface MemberList extends Found {
   readonly own?: MemberRecord | undefined;
   /** For a member that was added: its id if the list has the members of --initial-cluster, or else the difference. */
   readonly assigned?: bigint | string | undefined;
+  /** For an only voter: whether this peer lacks the end of its log. Undefined if the peer has not said. */
+  readonly lacksLog?: boolean | undefined;
 }
 
 export interface Survey {
@@ -31,7 +35,11 @@ export interface Survey {
   readonly failures: readonly string[];
   /** The number of surveys in a row in which no peer was starting or healing. */
   readonly quietRounds: number;
+  /** A peer is reading its data, and has not done so for too long. */
+  readonly isPeerOpening: boolean;
 }
+
+export const NO_SURVEY: Survey = { lists: [], failures: [], quietRounds: 0, isPeerOpening: false };
 
 /** Returns why the data of a peer must not mix with this member's. `isKnownThere`: the peer knows that this member has run. */
 export function historyConflict(own: Identity, claim: string | undefined, isKnownThere: boolean): string | undefined {
@@ -63,15 +71,21 @@ export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Ide
 /** Asks the members in the settings and in the data, and from then on also those that these have named. */
 export class Surveyor {
   readonly urls = new Set<string>();
-  readonly #deps: JoinDeps;
+  readonly #deps: Host;
+  #rounds = 0;
   #quietRounds = 0;
 
-  constructor(deps: JoinDeps) {
+  constructor(deps: Host) {
     this.#deps = deps;
   }
 
   /** `isFirstStart`: nothing has shown yet that this member has run before. */
-  async survey(config: Config, finding: Finding, heardOf: readonly string[], isFirstStart: boolean): Promise<Survey> {
+  async survey(
+    config: Config,
+    { finding, data }: Inspection,
+    heardOf: readonly string[],
+    isFirstStart: boolean,
+  ): Promise<Survey> {
     const deps = this.#deps;
     const learn = (urls: readonly string[]): void => {
       for (const url of urls)
@@ -95,13 +109,15 @@ export class Surveyor {
       const list = { ...found, url, own, assigned: isAdded ? await assignedId(config, members, deps) : undefined };
       if (conflictWith(finding, list) === undefined)
         learn(members.flatMap((each) => (each === own ? [] : each.peerURLs)));
-      return list;
+      const compares = data && finding.kind === "intact" && finding.isOnlyVoter && found.claim === finding.historyId;
+      return compares ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;
     };
     const answers = await Promise.all([...this.urls].map(ask));
     return {
       lists: answers.filter((answer) => typeof answer !== "string"),
       failures: answers.filter((answer) => typeof answer === "string"),
       quietRounds: this.#quietRounds,
+      isPeerOpening: this.#rounds++ < OPENING_ROUNDS && answers.some((answer) => String(answer).endsWith(OPENING)),
     };
   }
 
@@ -127,12 +143,12 @@ export async function reportAt(url: string, { askPeer }: Host, question?: Buffer
   }
 }
 
-/** For a peer that has an entry which this log lacks: whether it shows that the log has also gone on without that entry. */
-export async function differsFrom(url: string, { wal, memberId }: MemberData, host: Host): Promise<boolean> {
+/** False also if one of the logs no longer has that entry. */
+async function lacksLog(url: string, { wal, memberId }: MemberData, host: Host) {
   const { lastIndex } = wal;
   const report = await reportAt(url, host, Buffer.from(`${memberId} ${lastIndex}`));
-  if (report !== undefined && report.index <= lastIndex) return true;
-  const [, term, checksum] = report?.entries.find(([index]) => index === lastIndex) ?? [];
+  if (report === undefined || report.index < lastIndex) return report && true;
+  const [, term, checksum] = report.entries.find(([index]) => index === lastIndex) ?? [];
   const last = term && (await wal.read(lastIndex, lastIndex, 0))?.entries[0];
   return typeof last === "object" && (last.term !== term || crc32c(last.data) !== checksum);
 }

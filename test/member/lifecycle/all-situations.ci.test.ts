@@ -27,7 +27,7 @@ const hasArchivedData = ({ config, join, peers }: Case): boolean =>
 
 const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   "at most one cluster serves"(action, given) {
-    const { own, peers, finding, join, state } = given;
+    const { own, peers, finding, join, isHealing } = given;
     const { lists } = given.survey;
     const areAllEmpty = peers.every(isEmpty) && join?.hasListened === true;
     const isKnownAs = (memberId: bigint) => lists.some((list) => list.own?.id === memberId && hasRun(list.own));
@@ -36,7 +36,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         if (action.start.clusterId !== CLUSTER) return false;
         // etcd's flags cannot wait for silent peers.
         if (join) return areAllEmpty && !hasArchivedData(given);
-        return state !== "healing" && !lists.some((list) => list.clusterId === CLUSTER && list.members.some(hasRun));
+        return !isHealing && !lists.some((list) => list.clusterId === CLUSTER && list.members.some(hasRun));
       case "restore":
         return areAllEmpty && own === 1 && join?.own.archive === "used";
       case "enter":
@@ -45,9 +45,10 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         return lists.some(({ url, clusterId }) => url === action.url && clusterId === CLUSTER);
       case "run":
         if (finding.kind !== "intact" || (join && peers.includes("is its clone"))) return false;
+        if (action.withdrawal) return peers.includes("lacks its last entry");
         if (!finding.isOnlyVoter) return action.isBehind || !peers.includes("has grown");
         if (join && (!join.hasListened || peers.includes("has another history"))) return false;
-        return lists.every(({ claim }) => claim !== HISTORY);
+        return !peers.includes("opens") && lists.every(({ claim }) => claim !== HISTORY);
       default:
         return true;
     }
@@ -64,8 +65,9 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
       case "fetch":
         if (!mayHeal || kind === "intact" || kind === "etcd") return false;
         return action.witnesses.every((each) => fits(each) && each.own.id === (finding.ids?.nodeID ?? each.own.id));
-      case "apply":
       case "distrust":
+        return mayHeal && survey.lists.some(({ claim, lacksLog }) => claim === historyId && lacksLog === false);
+      case "apply":
         return mayHeal && survey.lists.some((list) => list.url === action.url && fits(list));
       case "setAside":
         return kind !== "intact" && join?.granted?.ids.nodeID === NEW_ID;
@@ -88,7 +90,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
 };
 
 function memoriesOf({ join, archive }: Config, own: number): Memory[] {
-  if (!join) return [0, 9].flatMap((quietRounds) => [{ quietRounds }, { quietRounds, state: "healing" } as const]);
+  if (!join) return [0, 9].flatMap((quietRounds) => [{ quietRounds }, { quietRounds, isHealing: true }]);
   const findings = archive ? (["unknown", "empty", "used"] as const) : [undefined];
   return findings.flatMap((finding) =>
     [undefined, id(own), NEW_ID].flatMap((granted) =>
@@ -104,10 +106,10 @@ function* casesOf(own: number): Generator<[name: () => string, given: Case]> {
     for (const [disk, finding] of Object.entries(disksOf(own))) {
       // `inspect` rejects damage without --heal, and a removed member without --join exits.
       if ((finding.kind === "damaged" && !config.heal) || (finding.kind === "removed" && !config.join)) continue;
-      for (const memory of memoriesOf(config, own).filter(({ state }) => config.heal || !state)) {
+      for (const memory of memoriesOf(config, own).filter(({ isHealing }) => config.heal || !isHealing)) {
         for (const [[a, one], [b, other]] of pairs) {
           const given = { ...situationOf(own, config, finding, [one, other], memory), own, peers: [a, b] };
-          yield [() => [settings, disk, a, b, memory.granted, memory.state].join("; "), given];
+          yield [() => [settings, disk, a, b, memory.granted, memory.isHealing].join("; "), given];
         }
       }
     }
@@ -125,7 +127,7 @@ test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeou
       if (!holds(action, given)) expect.fail(`${action.kind} breaks "${invariant}": ${name()}`);
     }
   }
-  expect(count).toBe(183_388);
+  expect(count).toBe(224_028);
   const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");
   expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));
 });

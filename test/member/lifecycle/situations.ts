@@ -24,10 +24,15 @@ export const unstarted = (n: number) => ({ ...record(n), name: "", clientURLs: [
 
 export interface Peer {
   readonly presence: Presence | string;
-  readonly list?: { clusterId: bigint; claim: string | undefined; members: ReturnType<typeof record>[] };
+  readonly list?: {
+    clusterId: bigint;
+    claim: string | undefined;
+    members: ReturnType<typeof record>[];
+    lacksLog?: boolean | undefined;
+  };
 }
 
-export function process(n: number, more: Partial<Presence> = {}): Peer & { presence: Presence } {
+export function process(n: number, more: Partial<Presence> = {}): { presence: Presence } {
   const founders = FOUNDERS.map(url);
   return { presence: { processId: `p${n}`, name: `m${n}`, urls: [url(n)], founders, phase: "empty", ...more } };
 }
@@ -47,7 +52,10 @@ export function running(
     lastIndex: 9,
   };
   const phase = claim === "new" ? "empty" : "running";
-  return { ...process(n, { phase, view, founders: founders.map(url) }), list: { clusterId, claim, members } };
+  return {
+    ...process(n, { phase, view, founders: founders.map(url) }),
+    list: { clusterId, claim, members, lacksLog: false },
+  };
 }
 
 /** What founder `own` can meet at the address of founder `n`. */
@@ -62,9 +70,11 @@ export function peersAt(n: number, own: number) {
     "has just founded": running(n, { leader: 0, members: FOUNDERS.map(unstarted), claim: "new" }),
     "has another --join": process(n, { founders: [url(n)] }),
     "is another machine": process(4),
-    "opens or heals": process(n, { phase: "starting" }),
+    opens: process(n, { phase: "starting" }),
     "waits with remains": process(n, { phase: "waiting" }),
     leads: running(n),
+    "lacks its last entry": { ...running(n), list: { ...running(n).list, lacksLog: true } },
+    "does not tell its log": { ...running(n), list: { ...running(n).list, lacksLog: undefined } },
     "has no leader": running(n, { leader: 0 }),
     "has grown": running(n, { members: [1, 2, 3, 4].map(record) }),
     "has removed it": running(n, { members: rest }),
@@ -84,13 +94,13 @@ export function peersAt(n: number, own: number) {
 
 export function disksOf(own: number) {
   const known = { ids: { nodeID: id(own), clusterID: CLUSTER }, historyId: HISTORY, members: FOUNDERS.map(record) };
-  const intact = { ...known, kind: "intact", isOnlyVoter: false, learnerIds: [], otherIds: FOUNDERS.map(id) } as const;
+  const intact = { ...known, kind: "intact", isOnlyVoter: false, learnerIds: [], voterIds: FOUNDERS.map(id) } as const;
   const damaged = { kind: "damaged", cause: "a cause", formerCopies: 0, isTried: false } as const;
   return {
     empty: { kind: "empty" },
     etcd: { kind: "etcd" },
     intact,
-    "only voter": { ...intact, isOnlyVoter: true, members: [record(own)], otherIds: [id(own)] },
+    "only voter": { ...intact, isOnlyVoter: true, members: [record(own)], voterIds: [id(own)] },
     damaged: { ...known, ...damaged },
     "still damaged": { ...known, ...damaged, isTried: true },
     "often damaged": { ...known, ...damaged, formerCopies: 10 },
@@ -121,7 +131,7 @@ export interface Memory {
   readonly own?: Partial<Presence>;
   readonly hasListened?: boolean;
   readonly granted?: bigint | undefined;
-  readonly state?: Situation["state"];
+  readonly isHealing?: boolean;
   readonly quietRounds?: number;
 }
 
@@ -133,13 +143,14 @@ export function situationOf(
   peers: readonly Peer[],
   memory: Memory = {},
 ): Situation {
-  const { hasListened = true, granted, state = "opening", quietRounds = 0 } = memory;
+  const { hasListened = true, granted, isHealing = false, quietRounds = 0 } = memory;
   const asked = peers.map((peer, place) => ({ ...peer, url: url(place + (place + 1 < own ? 1 : 2)) }));
   const lists = asked.flatMap(({ list, url: at }) => {
     const found = list?.members.find(({ peerURLs }) => peerURLs.includes(url(own)));
     const assigned = (list?.members.length === 3 && found?.id) || "member count is unequal";
     return list ? { ...list, url: at, own: found, assigned } : [];
   });
+  const isPeerOpening = peers.some(({ presence }) => typeof presence !== "string" && presence.phase === "starting");
   const failures = asked.flatMap((peer) => (peer.list ? [] : `${peer.url}: no list of members`));
   const { presence } = process(own, {
     phase: finding.kind === "empty" && hasListened ? "empty" : "waiting",
@@ -154,5 +165,12 @@ export function situationOf(
     hasListened,
     granted: granted === undefined ? undefined : { ids: { nodeID: granted, clusterID: CLUSTER }, historyId: HISTORY },
   };
-  return { config, state, mayHeal: config.heal, finding, survey: { lists, failures, quietRounds }, join };
+  return {
+    config,
+    isHealing,
+    mayHeal: config.heal,
+    finding,
+    survey: { lists, failures, quietRounds, isPeerOpening },
+    join,
+  };
 }

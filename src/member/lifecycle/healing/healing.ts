@@ -64,8 +64,9 @@ export class Healing {
   readonly #aside: string[] = [];
   #repair: Repair | undefined;
   #session: Session | undefined;
-  /** Those of the latest survey that had any. */
-  #witnesses: readonly Witness[] = [];
+  /** The latest action that had witnesses. */
+  #witnessed: Fetch | undefined;
+  #hasPatched = false;
   #isAnnounced = false;
   #donors = 0;
 
@@ -81,34 +82,44 @@ export class Healing {
     const { disk, isRequested } = this.#deps;
     await refuseEtcdData(disk, this.#config);
     await this.#lock(false);
-    const repair = await this.#examine();
-    // Data without visible damage may be an older copy.
-    if (isWhole(repair)) repair.distrustLog();
+    await this.#examine();
     if (!isRequested) this.finding = { ...this.finding, formerCopies: (await asideNumbers(disk, this.#config)).length };
     return this.finding;
   }
 
   /** Operators alert on this line, so a member that only joins does not log it. */
   announce(): void {
-    const { log, cause } = this.#deps;
-    if (!this.#isAnnounced) log.warn({ cause, "data-dir": this.#config.dataDir }, "healing this member");
+    const { log, cause, urls, isRequested } = this.#deps;
+    const { dataDir, join } = this.#config;
+    if (this.#isAnnounced) return;
     this.#isAnnounced = true;
+    log.warn({ cause, "data-dir": dataDir }, "healing this member");
+    if (urls.size > 0 || isRequested || !join || join.size === 1) return;
+    const advice = "if the cluster has no other member, restore a backup";
+    log.error({ cause, advice }, "this member knows no other one, and waits for a call");
+  }
+
+  /** The action whose state has begun to arrive after its attempt had ended. It goes on, whatever a later survey says. */
+  get unfinished(): Fetch | undefined {
+    return this.#session?.intake.hasNews ? this.#witnessed : undefined;
   }
 
   /** Asks the peers once. If that does not end the healing, it pauses and returns undefined. */
   async attempt(fetch: Fetch): Promise<Outcome | undefined> {
     if (fetch.state === "healing") this.announce();
-    if (fetch.witnesses.length > 0) this.#witnesses = fetch.witnesses;
+    if (fetch.witnesses.length > 0) this.#witnessed = fetch;
     this.finding = { ...this.finding, isTried: true };
     const { nodeID, clusterID } = this.#session?.ids ?? fetch.ids;
     if (nodeID !== fetch.ids.nodeID || clusterID !== fetch.ids.clusterID) await this.disconnect();
     try {
-      this.#session ??= await this.#connect(must(this.#repair, "an open repair"), fetch.ids);
+      const repair = must(this.#repair, "an open repair");
+      if (repair.store && isWhole(repair)) return this.#done(fetch.ids, storedPoint(repair.store), "damaged parts");
+      this.#session ??= await this.#connect(repair, fetch.ids);
       return await (this.#session.intake.hasNews ? this.#receive(this.#session) : this.#request(this.#session, fetch));
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       await this.#deps.waiting.forRoom(String(error));
-      if (this.#session === undefined) await this.open();
+      if (this.#session === undefined) await this.#examine();
       return undefined;
     }
   }
@@ -138,7 +149,7 @@ export class Healing {
     }
   }
 
-  async #examine(): Promise<Repair> {
+  async #examine(): Promise<void> {
     const { disk, signal, openBackend } = this.#deps;
     await this.disconnect();
     await this.#repair?.close();
@@ -148,12 +159,13 @@ export class Healing {
       openStore: (path) => openBackend(path, undefined, true),
     });
     this.#repair = repair;
+    // Data without visible damage may be an older copy.
+    if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
     if (repair.isDisputed) await repair.protectOwnData();
     const { ids, members, history, hardState } = repair;
     const own = members.find(({ id, name }) => (ids === undefined ? name === this.#config.name : id === ids.nodeID));
     const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !history.history && !history.candidate;
-    this.finding = { ...this.finding, ids, members, historyId: history.history?.id, isUnnamed };
-    return repair;
+    this.finding = { ...this.finding, ids, members, historyId: history.history?.id, isUnnamed, isTried: false };
   }
 
   async #connect(repair: Repair, ids: WalMetadata): Promise<Session> {
@@ -165,7 +177,7 @@ export class Healing {
     const peers = () => [...deps.urls].map(this.#peerAt);
     // The settings may still have the addresses of former members, so they count only without any member list.
     const members = (): AskPeer[] => {
-      const urls = storedUrls(config, { ids, members: this.#witnesses.at(-1)?.members ?? repair.members });
+      const urls = storedUrls(config, { ids, members: this.#witnessed?.witnesses.at(-1)?.members ?? repair.members });
       return urls.length > 0 ? urls.map(this.#peerAt) : peers();
     };
     const copies = new Copies({ ...deps, config, clusterId, integrity, members, peers });
@@ -192,7 +204,7 @@ export class Healing {
     (url: string): AskPeer =>
     async (path, timeoutMs) => {
       const response = await this.#deps.askPeer(url, path, timeoutMs);
-      const isKnownThere = this.#witnesses.some((witness) => witness.url === url && hasRun(witness.own));
+      const isKnownThere = !!this.#witnessed?.witnesses.some((witness) => witness.url === url && hasRun(witness.own));
       const conflict = historyConflict(this.finding, response.headers[HISTORY_HEADER]?.toString(), isKnownThere);
       if (conflict !== undefined) throw new PeerCallError(`${url}: ${conflict}`, true);
       return response;
@@ -201,16 +213,13 @@ export class Healing {
   /** Asks for copies of the damaged parts, and for a whole state if they are not enough. */
   async #request(session: Session, { witnesses, reasons, hasMetOtherHistory }: Fetch): Promise<Outcome | undefined> {
     const { env, waiting, urls } = this.#deps;
-    const { repair, ids } = session;
+    const { repair } = session;
     const startedAt = env.now();
     const damage = await this.#patch(session);
     const patchMs = env.now() - startedAt;
     if (damage === undefined) {
-      const patched = await this.#examine();
-      this.finding = { ...this.finding, isTried: false };
-      return patched.store && isWhole(patched)
-        ? this.#done(ids, storedPoint(patched.store), "damaged parts")
-        : undefined;
+      this.#hasPatched = true;
+      return void (await this.#examine());
     }
     if (urls.size === 0) return undefined;
     if (

@@ -1,4 +1,5 @@
 /** Keeps empty founders from starting an empty cluster while their archive has the data, and restores that. */
+import { messageOf } from "../../../../storage/is-error.ts";
 import type { Archive } from "../../../archive/archive.ts";
 import { hasObjects, NEWEST } from "../../../archive/catalog.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
@@ -43,7 +44,7 @@ export class ArchivedCluster {
     onProgress: (line: string) => void,
     confirm: () => Promise<void>,
   ): Promise<string | undefined> {
-    const { env, log, disk, openBackend } = this.#host;
+    const { env, log } = this.#host;
     const archive = this.#archive;
     if (env.now() < this.#failure.until) return this.#failure.reason;
     const { name, advertisePeerUrls: urls } = asFounder(this.#config);
@@ -54,20 +55,9 @@ export class ArchivedCluster {
     };
     report("all founders are empty");
     try {
-      const deps = {
-        archive,
-        config,
-        disk,
-        openBackend,
-        signal,
-        confirm,
-        wallClock: env.wallClock,
-        mayHaveOtherFiles: true,
-      };
-      const { revision, keys, alarms } = await restoreArchive(
-        { moment: NEWEST },
-        { ...deps, progress: createProgress(report, env.now) },
-      );
+      const progress = createProgress(report, env.now);
+      const deps = { ...this.#host, archive, config, signal, confirm, progress, wallClock: env.wallClock };
+      const { revision, keys, alarms } = await restoreArchive({ moment: NEWEST }, { ...deps, mayHaveOtherFiles: true });
       log.warn(
         { archive: archive.url, revision, keys, alarms },
         "restored the archive; the other members join this one",
@@ -81,5 +71,3 @@ export class ArchivedCluster {
     }
   }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

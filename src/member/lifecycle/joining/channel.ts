@@ -58,7 +58,7 @@ export class Channel {
     if (status === 401) return OTHER_TOKEN;
     if (status === 404) return "runs without --join, or is no peer URL";
     if (status === 413) return TOO_LARGE;
-    if (status === 503) return "is starting";
+    if (status === 503) return body.includes("withdrawn") ? "has withdrawn" : "is starting";
     const reply = status === 200 ? this.#open(macOf(sent), body) : undefined;
     return isJoinReply(reply) ? reply : `does not answer like a member (status ${status})`;
   }
