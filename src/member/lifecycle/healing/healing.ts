@@ -247,7 +247,8 @@ export class Healing {
     if (point === undefined && objection === undefined) return void (await waiting.afterTransfer(intake.takeFailure()));
     if (point !== undefined && (await repair.hasOtherBranch(point, copies.fetchEntries))) {
       log.warn({}, "the log of a peer differs from this member's, so this log moves aside with the damaged store");
-      return void (await this.#examine()).distrustLog();
+      await this.#examine();
+      return void this.#repair?.distrustLog();
     }
     // The donor gets its response first. Otherwise it would report a failure.
     await nextTurn(env);
