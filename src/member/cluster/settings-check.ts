@@ -59,8 +59,9 @@ export class SettingsCheck implements Part {
     if (env.now() < this.#checkAt) return;
     this.#checkAt = env.now() + CHECK_MS;
     for (const id of this.#peers.keys()) if (machine.cluster.member(id) === undefined) this.#peers.delete(id);
-    for (const { id } of machine.cluster.members()) {
-      if (id === memberId) continue;
+    for (const { id, name } of machine.cluster.members()) {
+      // The log needs the name, which a new member announces later.
+      if (id === memberId || name === "") continue;
       const activeSince = transport.activeSince(id);
       const last = this.#peers.get(id) ?? { nextAt: 0, logged: new Set() };
       // With a new record, a late answer of the peer's former process is not reported.

@@ -45,7 +45,10 @@ function setUp() {
 
 test("a difference is logged once, is unknown while the peer is down, and ends with its restart", async () => {
   const { lines, members, differingAfter } = setUp();
-  expect(await differingAfter(30, { archive: "b" })).toEqual(["archive"]);
+  members[1] = memberOf(2n, { name: "" });
+  await differingAfter(1, { archive: "b" });
+  members[1] = memberOf(2n);
+  expect(await differingAfter(30)).toEqual(["archive"]);
   expect(await differingAfter(1, { since: 0 })).toBeUndefined();
   expect(await differingAfter(1, { since: 2, archive: "a" })).toEqual([]);
   expect(lines).toMatchObject([
