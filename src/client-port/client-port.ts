@@ -22,7 +22,7 @@ import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { createRoutes, withState } from "./routes.ts";
-import { type Http2Options, Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
+import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
 import { StreamShare } from "./rpc/stream-share.ts";
 import { UnreadResponses } from "./unread-responses.ts";
@@ -36,7 +36,6 @@ export interface ClientPortOptions {
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
-  readonly onSentAway: Http2Options["onSentAway"];
 }
 
 interface Stage {
@@ -109,7 +108,7 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   routes: PlainHandler,
-  { env, logger, observer, pressure, onSentAway, auditLog }: ClientPortOptions,
+  { env, logger, observer, pressure, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
@@ -162,7 +161,6 @@ function serversOf(
       pressure,
       unread,
       streamShare,
-      onSentAway,
       env,
       logger,
       observer,

@@ -17,7 +17,7 @@ const ABSENT_GRACE_MS = 500;
 /** A round trip to a distant client. An idle client delays every stop by this time. */
 const SEND_ON_MS = 250;
 
-export interface MemberPortsOptions extends Omit<ClientPortOptions, "onSentAway"> {
+export interface MemberPortsOptions extends ClientPortOptions {
   readonly maxConnections: { readonly clients: number; readonly metrics: number };
 }
 
@@ -29,7 +29,7 @@ interface Listeners {
 /** The ports for clients and metrics. They are open before, between and during the incarnations of a member. */
 export class MemberPorts {
   readonly #config: Config;
-  readonly #options: MemberPortsOptions & ClientPortOptions;
+  readonly #options: MemberPortsOptions;
   readonly #room: WaitingRoom;
   #listeners: Listeners | undefined;
   #isStopping = false;
@@ -37,7 +37,7 @@ export class MemberPorts {
   constructor(config: Config, options: MemberPortsOptions) {
     this.#config = config;
     this.#room = new WaitingRoom(options.env);
-    this.#options = { ...options, onSentAway: this.#room.sentAway };
+    this.#options = options;
   }
 
   /** Does nothing if they are open. No port is open if it rejects. */

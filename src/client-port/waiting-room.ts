@@ -2,12 +2,13 @@ import type { Socket } from "node:net";
 import type { Env } from "../platform/env.ts";
 import { FrameType, PREFACE } from "./rpc/http2/protocol.ts";
 
-/** Each gRPC connection waits at least this long, so a client that dials several members uses a ready one first. */
 const CHECK_MS = 250;
+/** Each gRPC connection waits at least this long. A client dials its next address after 250 ms, so it uses a ready member first. */
+const MIN_WAIT_MS = 400;
+/** Refused clients return at once, so a crowd waits longer, or it would slow down the start. Commands dial for 2 s. */
+const CROWD = { connections: 20, waitMs: 1_200 };
 /** gRPC clients give up a connection after this time. */
 const MAX_WAIT_MS = 20_000;
-/** A client that was sent away connects again within this time. */
-const RETURN_MS = 1_000;
 /** With the buffers of their sockets, this many connections need less than 200 MB. */
 const MAX_WAITING = 1_000;
 const MAX_READ_BYTES = 4_096;
@@ -17,15 +18,10 @@ const PROBE = /^GET \/(livez|readyz|health|metrics)/;
 /** What the member can serve: no gRPC method, only its status and member list, or everything. */
 type Offer = "nothing" | "status" | "everything";
 
-interface SentAway {
-  readonly source: string | undefined;
-  readonly until: number;
-  readonly waits: boolean;
-}
-
 /**
  * Delays the connections to a member that is not ready. A gRPC client uses a connection only after the server's SETTINGS, so it
- * sends its calls to other members meanwhile. Probes do not wait for SETTINGS, and are served at once.
+ * sends its calls to other members meanwhile. Probes do not wait for SETTINGS, and are served at once. A connection must get in
+ * to ask for the status. Any other call ends it (`Http2Server.sendAway`), and the next connection waits here again.
  */
 export class WaitingRoom {
   readonly #env: Env;
@@ -33,7 +29,6 @@ export class WaitingRoom {
   readonly #waiting = new Map<Socket, () => void>();
   #offer: Offer = "nothing";
   #expectedUntil = 0;
-  #sentAway: SentAway[] = [];
 
   constructor(env: Env) {
     this.#env = env;
@@ -53,16 +48,6 @@ export class WaitingRoom {
     this.#expectedUntil = Math.max(this.#expectedUntil, this.#env.now() + withinMs);
   }
 
-  /**
-   * gRPC repeats a refused call only once, so the client's next connection must not get in. Go's client of etcd uses all
-   * members in turn, and its calls wait for a connection: that connection waits. Other clients try their next address when it
-   * is closed. A client is only known by its address, so if another one connects from there first, its call fails as unavailable.
-   */
-  readonly sentAway = (source: string | undefined, userAgent: string): void => {
-    this.#sentAway.push({ source, until: this.#env.now() + RETURN_MS, waits: userAgent.includes("grpc-go") });
-    if (this.#sentAway.length > MAX_WAITING) this.#sentAway.shift();
-  };
-
   /** Calls `serve` now or later, or closes the connection. The socket is paused, and has all its bytes then. */
   admit(socket: Socket, isHttp2: boolean, serve: () => void): void {
     if (this.isReady() || (!isHttp2 && !this.#isExpected)) serve();
@@ -75,8 +60,7 @@ export class WaitingRoom {
 
   #hold(socket: Socket, isHttp2: boolean, serve: () => void): void {
     const env = this.#env;
-    const endAt = env.now() + MAX_WAIT_MS;
-    const returned = isHttp2 ? this.#takeSentAway(socket.remoteAddress) : undefined;
+    const since = env.now();
     let seen: Buffer = Buffer.alloc(0);
     const leave = (): void => {
       timer.cancel();
@@ -95,8 +79,11 @@ export class WaitingRoom {
       else if (seen.length > MAX_READ_BYTES) socket.pause();
     };
     const check = (): void => {
-      if ((this.#isExpected || returned?.waits) && env.now() < endAt) timer = env.setTimer(check, CHECK_MS);
-      else if (!isHttp2 || (this.#offer === "status" && returned === undefined)) enter();
+      const hasAnswer = !isHttp2 || this.#offer === "status";
+      const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
+      const waitMs = this.#isExpected ? MAX_WAIT_MS : hasAnswer ? leastMs : 0;
+      if (env.now() < since + waitMs) timer = env.setTimer(check, CHECK_MS);
+      else if (hasAnswer) enter();
       else socket.destroy();
     };
     let timer = env.setTimer(check, CHECK_MS);
@@ -106,13 +93,6 @@ export class WaitingRoom {
     if (oldest === undefined || this.#waiting.size <= MAX_WAITING) return;
     this.#waiting.delete(oldest);
     oldest.destroy();
-  }
-
-  #takeSentAway(source: string | undefined): SentAway | undefined {
-    const now = this.#env.now();
-    this.#sentAway = this.#sentAway.filter(({ until }) => now < until);
-    const at = this.#sentAway.findIndex((client) => client.source === source);
-    return at < 0 ? undefined : this.#sentAway.splice(at, 1)[0];
   }
 }
 

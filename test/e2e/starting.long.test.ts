@@ -1,8 +1,12 @@
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, createServer } from "node:net";
+import { Client, credentials } from "@grpc/grpc-js";
+import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
-import { MemberProcess, quorate } from "../support/cluster.ts";
+import { rpcs } from "../../proto/generated/services.ts";
+import { callUnary } from "../../src/client/grpc-client.ts";
+import { type Cluster, MemberProcess, quorate } from "../support/cluster.ts";
 import { etcdBinary, etcdctl, patient, run } from "../support/etcdctl.ts";
 import { createForTest, forTest, startForTest } from "../support/fixtures.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
@@ -14,6 +18,10 @@ import { until } from "../support/until.ts";
 async function ask(port: number, path: string): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: path.startsWith("/v3") ? "POST" : "GET" });
   return `${response.status} ${await response.text()}`;
+}
+
+async function refused(starting: MemberProcess, method: string): Promise<number> {
+  return sumOf(await metricsOf(starting), "grpc_server_handled_total", { grpc_method: method });
 }
 
 test("all ports are open, and /livez answers, before the member has any data", async () => {
@@ -59,7 +67,7 @@ test("/livez answers over HTTP/2 with TLS without a leader", async () => {
   expect(headers[":status"]).toBe(200);
 });
 
-test("the first member tells its status while it is alone, and a put waits for the second", async () => {
+test("the first member tells its status while it is alone, and the writes of many clients wait for the second", async () => {
   const cluster = await createForTest(2);
   const first = cluster.member(0);
   first.start();
@@ -69,49 +77,68 @@ test("the first member tells its status while it is alone, and a put waits for t
   for (const path of ["/readyz", "/health", "/version", "/v3/kv/range", "/v3/maintenance/snapshot"]) {
     expect(await ask(first.clientPort, path), path).toMatch(/^503 /);
   }
-  const puts = [];
-  // Start them in turn. The member identifies a refused client only by its address.
-  for (const [program, command, method] of [
-    [quorate, "del", "DeleteRange"],
-    ["etcdctl", "put", "Put"],
-  ] as const) {
-    puts.push(run(program, [command, "k", "v", `--endpoints=${first.endpoint}`, ...patient]));
-    await until(
-      `${method} was refused`,
-      async () => sumOf(await metricsOf(first), "grpc_server_handled_total", { grpc_method: method }) > 0,
-    );
-  }
+  const write = (program: string, command: string) =>
+    run(program, [command, "k", "v", `--endpoints=${first.endpoint}`, ...patient]);
+  const writes = [write(quorate, "del"), ...Array.from({ length: 120 }, () => write("etcdctl", "put"))];
+  // gRPC itself repeats a call only once.
+  const wereRefused = async () => (await refused(first, "DeleteRange")) > 0 && (await refused(first, "Put")) > 2 * 120;
+  await until("the writes were refused several times", wereRefused, 40_000);
+  expect(await etcdctl([first.endpoint], "endpoint", "status")).toContain("etcdserver: no leader");
   cluster.member(1).start();
-  expect(await Promise.all(puts)).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect((await Promise.all(writes)).flatMap(({ code, stderr }) => (code === 0 ? [] : stderr.slice(-200)))).toEqual([]);
 });
 
-test("Go's client loses no write to an endpoint that is not ready", async () => {
+/** Each returns a function that writes the key k. */
+const WRITERS: Record<string, (endpoints: string[], cluster: Cluster) => Promise<() => Promise<unknown>>> = {
+  async Go(endpoints, cluster) {
+    // etcd's proxy has one such client, which uses its endpoints in turn.
+    const port = await freePort();
+    const flags = [
+      `--endpoints=${endpoints}`,
+      `--listen-addr=127.0.0.1:${port}`,
+      `--advertise-client-url=127.0.0.1:${port}`,
+    ];
+    const proxy = new MemberProcess("proxy", "", port, 0, ["grpc-proxy", "start", ...flags], etcdBinary);
+    cluster.include(proxy);
+    proxy.start();
+    const client = cluster.client(proxy);
+    await client.connected();
+    return () => client.put("k", "v");
+  },
+  async "grpc-js"(endpoints) {
+    const options = { "grpc.service_config": JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }) };
+    const client = new Client(`ipv4:${endpoints}`, credentials.createInsecure(), options);
+    onTestFinished(() => client.close());
+    return () => callUnary(client, rpcs.KVPut, { key: "k" }, { timeoutMs: 60_000 });
+  },
+  async etcd3(hosts) {
+    const client = new Etcd3({ hosts });
+    onTestFinished(() => client.close());
+    return () => client.put("k").value("v").exec();
+  },
+};
+
+test.each(Object.entries(WRITERS))("the client %s loses no write to an endpoint that is not ready", async (_, open) => {
   const cluster = await startForTest(1);
   const starting = (await createForTest(2)).member(0);
   starting.start();
   await etcdctl([starting.endpoint], "endpoint", "status");
-  // etcd's proxy has one such client, which uses its endpoints in turn.
-  const port = await freePort();
-  const flags = [
-    `--endpoints=${cluster.endpoints},${starting.endpoint}`,
-    `--listen-addr=127.0.0.1:${port}`,
-    `--advertise-client-url=127.0.0.1:${port}`,
-  ];
-  const proxy = new MemberProcess("proxy", "", port, 0, ["grpc-proxy", "start", ...flags], etcdBinary);
-  cluster.include(proxy);
-  proxy.start();
-  const client = cluster.client(proxy);
-  await client.connected();
+  const put = await open([starting.endpoint, ...cluster.endpoints], cluster);
   let puts = 0;
   const failures: unknown[] = [];
-  await until("the starting member has refused a put", async () => {
+  await until("the starting member has refused several puts", async () => {
     await Promise.all(
-      [1, 2, 3, 4, 5, 6].map(() => client.put("k", `${puts++}`).catch((error) => failures.push(error))),
+      [1, 2, 3, 4, 5, 6].map(() =>
+        put().then(
+          () => puts++,
+          (error) => failures.push(error),
+        ),
+      ),
     );
-    return sumOf(await metricsOf(starting), "grpc_server_handled_total", { grpc_method: "Put" }) > 0;
+    return (await refused(starting, "Put")) > 5;
   });
   expect(failures).toEqual([]);
-  expect((await client.get("k"))?.version).toBe(puts);
+  expect((await cluster.client().get("k"))?.version).toBe(puts);
 });
 
 test("a member that starts again without a majority serves no backup, because its store may be old", async () => {

@@ -112,9 +112,7 @@ export class Connection {
   }
 
   /** §8.7: a refused stream had no effect, so gRPC repeats its call. After GOAWAY, it uses another connection for that. */
-  sendAway(stream: Http2Stream, onFirst: (source: string | undefined) => void): void {
-    if (this.#goaway === "none") onFirst(this.#socket.remoteAddress);
-    this.drain();
+  refuse(stream: Http2Stream): void {
     this.#streamFrames.refuse(stream);
   }
 

@@ -34,8 +34,6 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly plain?: PlainHandler;
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
-  /** Called once for a connection that ends because the member is not ready. */
-  readonly onSentAway?: ((source: string | undefined, userAgent: string) => void) | undefined;
   readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
@@ -43,6 +41,9 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   /** Counts the calls and their messages. */
   readonly observer: Observer;
 }
+
+/** etcd's Go client compares this text, and concludes that no member has seen the call. */
+const NO_CONNECTION = "there is no connection available";
 
 export const http2Defaults = { ...rpcDefaults, limits: DEFAULT_HTTP2_LIMITS } as const;
 
@@ -187,15 +188,22 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   // CallHost
 
-  /** Only Quorate's own clients repeat a write after an error. They keep the connection, to ask for the status. */
-  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, { code, message }: NotReady): void {
-    const userAgent = head.metadata.get("user-agent") ?? "";
-    if (userAgent.startsWith("quorate")) {
+  /**
+   * Refuses a call so that its client repeats it, even if it is a write. The answer depends only on what the call declares:
+   * - Quorate's clients know the trailer of a refusal, and choose another member. They keep the connection, to ask for the status.
+   * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
+   * - Every gRPC client repeats a refused stream, but only once.
+   */
+  sendAway(client: ClientAccount, stream: Http2Stream, { metadata }: CallHead, { code, message }: NotReady): void {
+    if (metadata.get("user-agent")?.startsWith("quorate")) {
       stream.fail(code, message, true);
       return;
     }
     const connection = [...this.#connections].find((each) => each.client === client);
-    connection?.sendAway(stream, (source) => this.options.onSentAway?.(source, userAgent));
+    // The connection stays open for calls that are on their way. They must get the same answer.
+    connection?.sendOn();
+    if (metadata.has("client-api-version")) stream.fail(code, NO_CONNECTION, true);
+    else connection?.refuse(stream);
   }
 
   over(call: GrpcCall): void {

@@ -186,10 +186,14 @@ describe("frames that RFC 9113 allows", () => {
     await client.until(() => client.of(FrameType.goaway).length > 0);
     const ofLibrary = Buffer.concat([requestBlock(KVRange.path), block([["user-agent", "quorate"]])]);
     client.send(headers(5, ofLibrary), data(5, range("key"), Flag.endStream));
-    client.send(call(7), data(1, range("key"), Flag.endStream));
+    const ofEtcd = Buffer.concat([requestBlock(KVRange.path), block([["client-api-version", "3.5"]])]);
+    client.send(call(7), headers(9, ofEtcd), data(9, range("key"), Flag.endStream));
+    client.send(data(1, range("key"), Flag.endStream));
     expect(await answer(client, 1)).toEqual({ status: "0", count: 3 });
     expect(await answer(client, 5)).toEqual({ status: "14", count: -1 });
     expect(client.fieldsOf(5)).toMatchObject({ "grpc-message": errors.stopped.message, "quorate-refused": "true" });
+    expect(await answer(client, 9)).toEqual({ status: "14", count: -1 });
+    expect(client.fieldsOf(9)["grpc-message"]).toBe("there is no connection available");
     // Other clients repeat a write only after this.
     const reset = client.of(FrameType.rstStream).find(({ streamId }) => streamId === 7);
     expect(reset?.payload.readUInt32BE(0)).toBe(ErrorCode.refusedStream);
