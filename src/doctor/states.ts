@@ -61,7 +61,7 @@ export const STATE_WORDS = {
     does: "has withdrawn from the cluster",
     meaning: "Its log differs from the log of the other members, so it accepts no writes and does not vote.",
     nextStep: `${BRANCH_ADVICE}.`,
-    manual: "repair.md#a-member-has-another-branch",
+    manual: "repair.md#a-disk-that-was-set-back-or-cloned",
   },
   removed: {
     does: "was removed from the cluster",

@@ -90,12 +90,9 @@ export class Shrinking {
       const phase =
         told?.phase ?? (isConnected ? conditionOfConnected(record.urls.map((url) => answers.get(url))) : undefined);
       const since = this.#silentSince.get(record.id) ?? askedAt;
-      if (phase === undefined || phase === "slow") this.#silentSince.set(record.id, since);
+      if (phase === undefined) this.#silentSince.set(record.id, since);
       else this.#silentSince.delete(record.id);
-      const isLongAgo = (time = Number.NEGATIVE_INFINITY): boolean =>
-        env.now() - time >= DOWN_ELECTIONS * config.electionMs;
-      const stays = phase === "slow" && isLongAgo(since) && isLongAgo(call?.at);
-      conditions.set(record.id, stays ? "running" : (phase ?? (isLongAgo(since) ? "down" : "silent")));
+      conditions.set(record.id, phase ?? (env.now() - since >= DOWN_ELECTIONS * config.electionMs ? "down" : "silent"));
     }
     return { presences, conditionOf: ({ id }: MemberRecord): Condition => conditions.get(id) ?? "silent" };
   }

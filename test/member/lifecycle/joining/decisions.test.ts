@@ -156,7 +156,7 @@ test.for([true, false])(
     const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
     expect(await shrinking.isNeeded()).toBe(true);
     now = 3_000;
-    shrinking.heard({ ...member(2), phase: stops ? "stopping" : "running" });
+    shrinking.heard({ ...member(2, { leaderId: "1" }), phase: stops ? "stopping" : "running" });
     expect(await shrinking.isNeeded()).toBe(stops);
   },
 );
