@@ -36,6 +36,7 @@ export interface ClientPortOptions {
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
+  readonly holdNext?: () => void;
 }
 
 interface Stage {
@@ -108,7 +109,7 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   routes: PlainHandler,
-  { env, logger, observer, pressure, auditLog }: ClientPortOptions,
+  { env, logger, observer, pressure, holdNext, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
@@ -161,6 +162,7 @@ function serversOf(
       pressure,
       unread,
       streamShare,
+      holdNext,
       env,
       logger,
       observer,

@@ -37,7 +37,7 @@ export class MemberPorts {
   constructor(config: Config, options: MemberPortsOptions) {
     this.#config = config;
     this.#room = new WaitingRoom(options.env);
-    this.#options = options;
+    this.#options = { ...options, holdNext: this.#room.holdNext };
   }
 
   /** Does nothing if they are open. No port is open if it rejects. */

@@ -9,6 +9,8 @@ const MIN_WAIT_MS = 400;
 const CROWD = { connections: 20, waitMs: 1_200 };
 /** gRPC clients give up a connection after this time. */
 const MAX_WAIT_MS = 20_000;
+/** A refused client connects again within this time. */
+const RETURN_MS = 500;
 /** With the buffers of their sockets, this many connections need less than 200 MB. */
 const MAX_WAITING = 1_000;
 const MAX_READ_BYTES = 4_096;
@@ -29,6 +31,7 @@ export class WaitingRoom {
   readonly #waiting = new Map<Socket, () => void>();
   #offer: Offer = "nothing";
   #expectedUntil = 0;
+  #holdsUntil = 0;
 
   constructor(env: Env) {
     this.#env = env;
@@ -48,6 +51,11 @@ export class WaitingRoom {
     this.#expectedUntil = Math.max(this.#expectedUntil, this.#env.now() + withinMs);
   }
 
+  /** For a client that repeats its call only once. Any of the next connections may be its own, so all wait until the member is ready. */
+  readonly holdNext = (): void => {
+    this.#holdsUntil = this.#env.now() + RETURN_MS;
+  };
+
   /** Calls `serve` now or later, or closes the connection. The socket is paused, and has all its bytes then. */
   admit(socket: Socket, isHttp2: boolean, serve: () => void): void {
     if (this.isReady() || (!isHttp2 && !this.#isExpected)) serve();
@@ -61,6 +69,7 @@ export class WaitingRoom {
   #hold(socket: Socket, isHttp2: boolean, serve: () => void): void {
     const env = this.#env;
     const since = env.now();
+    const isHeld = since < this.#holdsUntil;
     let seen: Buffer = Buffer.alloc(0);
     const leave = (): void => {
       timer.cancel();
@@ -81,7 +90,7 @@ export class WaitingRoom {
     const check = (): void => {
       const hasAnswer = !isHttp2 || this.#offer === "status";
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
-      const waitMs = this.#isExpected ? MAX_WAIT_MS : hasAnswer ? leastMs : 0;
+      const waitMs = isHeld || this.#isExpected ? MAX_WAIT_MS : hasAnswer ? leastMs : 0;
       if (env.now() < since + waitMs) timer = env.setTimer(check, CHECK_MS);
       else if (hasAnswer) enter();
       else socket.destroy();

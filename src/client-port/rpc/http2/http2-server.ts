@@ -34,6 +34,8 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly plain?: PlainHandler;
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
+  /** See WaitingRoom.holdNext. */
+  readonly holdNext?: (() => void) | undefined;
   readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
@@ -192,7 +194,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
    * Refuses a call so that its client repeats it, even if it is a write. The answer depends only on what the call declares:
    * - Quorate's clients know the trailer of a refusal, and choose another member. They keep the connection, to ask for the status.
    * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
-   * - Every gRPC client repeats a refused stream, but only once.
+   * - Every gRPC client repeats a refused stream, but only once. grpc-go waits for its next connection meanwhile.
    */
   sendAway(client: ClientAccount, stream: Http2Stream, { metadata }: CallHead, { code, message }: NotReady): void {
     if (metadata.get("user-agent")?.startsWith("quorate")) {
@@ -203,7 +205,10 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     // The connection stays open for calls that are on their way. They must get the same answer.
     connection?.sendOn();
     if (metadata.has("client-api-version")) stream.fail(code, NO_CONNECTION, true);
-    else connection?.refuse(stream);
+    else {
+      if (metadata.get("user-agent")?.includes("grpc-go")) this.options.holdNext?.();
+      connection?.refuse(stream);
+    }
   }
 
   over(call: GrpcCall): void {
