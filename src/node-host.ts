@@ -18,8 +18,7 @@ import { readJoinToken } from "./config/join.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/data-watch.ts";
 import { EntryDeaths } from "./datadir/entry-deaths.ts";
-import { openRootPassword } from "./datadir/first-password.ts";
-import { NextStart } from "./datadir/next-start.ts";
+import { nextStartCheck } from "./datadir/next-start.ts";
 import { waitForPredecessor } from "./datadir/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/lifecycle/host.ts";
@@ -74,7 +73,7 @@ export async function createNodeHost(
   readConfig = (): Config => config,
 ): Promise<NodeHost> {
   const env = createNodeEnv();
-  const rootPassword = await openRootPassword(config, nodeDisk, log);
+  const rootPassword = await openRootPassword(config, log);
   const { clientTls, peerTls } = config;
   const peers = await openTlsFiles(peerTls, env, log);
   const clients = clientTls && (await openTlsFiles(clientTls, env, log));
@@ -101,25 +100,21 @@ export async function createNodeHost(
     clients ? [clients, peers] : [peers],
   );
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
+  const common = { env, logger: log, auditLog };
   const ports = new MemberPorts(config, {
-    env,
-    logger: log,
+    ...common,
     tls: clients,
-    auditLog,
     observer,
     pressure,
     processMetrics,
     maxConnections,
   });
   const passwords = createPasswords(config.bcryptCost, passwordThreads(limits.passwordThreads));
-  const { listenPeerUrls, sharesPorts } = config;
   const listener = new PeerListener({
-    env,
-    logger: log,
-    listenUrls: listenPeerUrls,
-    sharesPorts,
+    ...common,
+    listenUrls: config.listenPeerUrls,
+    sharesPorts: config.sharesPorts,
     tls: peers,
-    auditLog,
     limits: {
       ...timeoutsFor(config.electionMs),
       connections: room.peers,
@@ -132,6 +127,8 @@ export async function createNodeHost(
     await listener.open();
     await ports.open();
   };
+  // Shared ports would take connections away from the predecessor.
+  const checkAddresses = config.sharesPorts ? async () => undefined : openPorts;
   const dataWatch = new DataWatch(config, env);
   const disk = dataWatch.guard(nodeDisk);
   return {
@@ -142,20 +139,12 @@ export async function createNodeHost(
     dataWatch,
     openEntryDeaths: (data) => EntryDeaths.open(config, data, log),
     sharedSettings: () => sharedSettings(config, clients, peers),
-    checkNextStart: new NextStart(config, { log, readConfig, openTokenSigner }).check,
+    checkNextStart: nextStartCheck(config, { log, readConfig, openTokenSigner }),
     heapBytes: heapLimitBytes(),
     adoption: { usage: nodeDiskUsage, now: env.now, checkAddresses: openPorts },
     passwords,
     rootPassword,
-    waitForPredecessor: () =>
-      waitForPredecessor(config, {
-        env,
-        log,
-        lockHolder,
-        hasOpenFilesIn,
-        // Shared ports would take connections away from the predecessor.
-        checkAddresses: sharesPorts ? async () => undefined : openPorts,
-      }),
+    waitForPredecessor: () => waitForPredecessor(config, { env, log, lockHolder, hasOpenFilesIn, checkAddresses }),
     watchMemory() {
       const memory = processMemory(log);
       if (memory === undefined) return;
@@ -218,14 +207,29 @@ export function peerAccess(config: Config, env: Env, tls: TlsFiles): Pick<Host, 
       const dialer = new PeerDialer(names, tls, config.ownAddress);
       const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
       const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
-      const request = {
-        method: path === JOIN_PATH ? "POST" : "GET",
-        path,
-        timeoutMs: forDistance(timeoutMs, config.electionMs),
-      };
+      const method = path === JOIN_PATH ? "POST" : "GET";
+      const request = { method, path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
       return await client.call(url, body ? { ...request, body } : request).finally(() => client.close());
     },
   };
+}
+
+/**
+ * Reads the password of root once, because its file may be a pipe. A bad one stops a new member before it creates data. A member
+ * with data seldom needs it, and fails only then.
+ */
+async function openRootPassword(config: Config, log: Logger): Promise<Host["rootPassword"]> {
+  try {
+    const password = config.rootPassword?.();
+    return password === undefined ? undefined : () => password;
+  } catch (error) {
+    const hasLog = (await nodeDisk.list(config.walDir)).some((name) => name.endsWith(".wal"));
+    if (!hasLog || !(error instanceof ConfigError)) throw error;
+    log.warn({ error: error.message }, "the root password cannot be used; only a new member needs it");
+    return () => {
+      throw error;
+    };
+  }
 }
 
 /** Rejects if a key is invalid. An archive that is away does not prevent a start. */
@@ -248,11 +252,8 @@ async function openTlsFiles(config: TlsConfig, env: Env, log: Logger): Promise<T
 
 /** Divides the connections that the limit of open files allows. Throws if that is too low for a member. */
 function roomForConnections({ limits }: Config, log: Logger): ConnectionRoom {
-  const wanted = {
-    clients: limits.clientConnections,
-    peers: DEFAULT_PEER_LIMITS.connections,
-    calls: DEFAULT_PEER_LIMITS.callSockets,
-  };
+  const { connections: peers, callSockets: calls } = DEFAULT_PEER_LIMITS;
+  const wanted = { clients: limits.clientConnections, peers, calls };
   const openFiles = openFilesLimit();
   const room = connectionRoom(openFiles, wanted);
   if (room.clients < wanted.clients) {

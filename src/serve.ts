@@ -104,9 +104,13 @@ export async function forceOnce(words: readonly string[]): Promise<void> {
       say: (line) => process.stdout.write(`${line}\n`),
     });
   } catch (error) {
-    process.stderr.write(`Error: ${messageOf(error)}\n`);
-    process.exitCode = 1;
+    failWith(`Error: ${messageOf(error)}`);
   }
+}
+
+function failWith(line: string): void {
+  process.stderr.write(`${line}\n`);
+  process.exitCode = 1;
 }
 
 type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;
@@ -114,14 +118,8 @@ type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;
 async function runWithLog(words: readonly string[], run: Run, failure: string): Promise<void> {
   const config = configOf(words, readFileSync);
   if (config === undefined) return;
-  let log: PinoLog;
-  try {
-    log = await openLog(config.log);
-  } catch (error) {
-    process.stderr.write(`${messageOf(error)}\n`);
-    process.exitCode = 1;
-    return;
-  }
+  const log = await openLog(config.log).catch((error: unknown) => failWith(messageOf(error)));
+  if (log === undefined) return;
   try {
     await run(config, log, async (ending) => {
       await log.flush(LOG_FLUSH_MS);
@@ -137,12 +135,8 @@ async function runWithLog(words: readonly string[], run: Run, failure: string): 
 type Exit = (ending: Ending) => Promise<void>;
 
 /** Resolves when the member has started. `exit` is called when it has stopped or failed. */
-async function runMember(
-  config: Config,
-  { logger: log, fatal }: PinoLog,
-  exit: Exit,
-  words: readonly string[],
-): Promise<void> {
+async function runMember(config: Config, pino: PinoLog, exit: Exit, words: readonly string[]): Promise<void> {
+  const { logger: log, fatal } = pino;
   logStart(config, log);
   const serviceManager = new ServiceManager(process.env, log);
   let hasEnded = false;
@@ -174,14 +168,8 @@ async function runMember(
     endExtension();
     return data;
   };
-  const member = new MemberRunner(
-    config,
-    { ...host, onOpened },
-    {
-      onFatal,
-      onRemoved: () => void stop(0).catch(onFatal),
-    },
-  );
+  const onRemoved = () => void stop(0).catch(onFatal);
+  const member = new MemberRunner(config, { ...host, onOpened }, { onFatal, onRemoved });
   const onSignal = (signal: NodeJS.Signals): void => {
     if (!isStopping) log.info({ signal }, "received signal; shutting down");
     stop(signal).catch(onFatal);

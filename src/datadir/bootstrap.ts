@@ -1,14 +1,12 @@
 import { must } from "../../raft/assert.ts";
-import type { ConfState, Restored } from "../../raft/types.ts";
+import type { Restored } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { MvccRestore } from "../../storage/mvcc/restore.ts";
-import type { WalOptions } from "../../storage/wal/wal.ts";
+import type { Wal, WalOptions } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
-import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import type { Env } from "../platform/env.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
 import { type AdoptionDeps, adoptEtcd } from "./etcd/adoption.ts";
@@ -22,20 +20,15 @@ import type { JoinDeps } from "./join.ts";
 import { hasMark, MARKS, openNospaceNote } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
-import { forgetHistory, openHistory, refuseForeignLog } from "./own-history.ts";
+import { forgetHistory, type HistoryDeps, openHistory, refuseForeignLog } from "./own-history.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { StartResources } from "./start-resources.ts";
-import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
+import { createAndLock, hasLog, isUndecided, type Locks, memberDirOf, releaseAll, stateFiles } from "./state-files.ts";
 
 /** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
 
-const NO_MEMBERS: ConfState = { voters: [], learners: [] };
-
-export interface BootDeps extends JoinDeps {
-  readonly env: Pick<Env, "random" | "wallClock">;
-  readonly disk: Disk;
+export interface BootDeps extends JoinDeps, HistoryDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly onWalSync?: WalOptions["onSync"];
   readonly onWalWrite?: WalOptions["onWrite"];
@@ -50,7 +43,7 @@ export interface BootDeps extends JoinDeps {
  * rebuilds existing data: if it cannot be read, the error says so.
  */
 export async function bootstrap(config: Config, deps: BootDeps, start?: FirstStart): Promise<MemberData | undefined> {
-  const { disk, log } = deps;
+  const { disk } = deps;
   await refuseHalfHealed(disk, config);
   const adopted = config.adoptEtcd
     ? await adoptEtcd(config, { ...deps, adoption: must(deps.adoption, "the host can adopt an etcd") })
@@ -67,81 +60,76 @@ export async function bootstrap(config: Config, deps: BootDeps, start?: FirstSta
   const { state } = stateFiles(memberDirOf(config));
   const isFirst = !isLogThere && (await disk.list(state)).length === 0;
   if (isFirst) await refuseLonePlaceholder(disk, config);
-  if (isFirst && start === undefined) return undefined;
-
-  const resources = new StartResources(disk);
-  try {
-    const opened = await openData(config, deps, start, resources, adopted);
-    if (opened === undefined) return void (await resources.discard(log));
-    const isForced = mustForce(config, opened);
-    await ensurePlaceholder(disk, memberDirOf(config), log);
-    const { unlock } = resources;
-    return { ...(isForced ? await forceNewCluster(config, deps, opened) : opened), unlock };
-  } catch (error) {
-    await resources.discard(log);
-    throw error;
-  }
+  return isFirst && start === undefined ? undefined : await openData(config, deps, start, adopted);
 }
 
-async function openData(
-  config: Config,
-  deps: BootDeps,
-  start: FirstStart | undefined,
-  resources: StartResources,
-  adopted: MvccRestore | undefined,
-): Promise<Omit<MemberData, "unlock"> | undefined> {
+/** Unless it returns the data, it closes all that it has opened, and removes a state store that it has created. */
+async function openData(config: Config, deps: BootDeps, start?: FirstStart, adopted?: MvccRestore) {
   const { disk, log } = deps;
   const memberDir = memberDirOf(config);
   const { state } = stateFiles(memberDir);
-  await disk.makeDirectory(memberDir);
-  await resources.lock(`${memberDir}/lock`);
-  // Another member may have the same --wal-dir. Two members that append to one log would destroy it.
-  const isLogThere = await hasLog(disk, config);
-  if (isLogThere) await resources.lock(`${config.walDir}/lock`);
-  else await refuseUnfinished(disk, config);
-  await refuseForeignLog(disk, config);
-  const walOptions = walOptionsOf(config, deps);
-  const installed = await settleState(disk, config, walOptions);
-  if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
-
-  const isNew = (await disk.list(state)).length === 0;
-  if (isNew && isLogThere && (await hasMark(disk, config, MARKS.rebuilt))) {
-    throw new LostDataError(
-      `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
-        `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,
-    );
-  }
-  const backend = await deps.openBackend(state);
-  resources.backend = backend;
-  if (isNew) resources.newState = state;
-  const machine = await restoreMachine(backend, config, log, deps.heapBytes, adopted);
-  refuseNewerCluster(machine.cluster);
-  if (!isLogThere) {
-    refuseLostLog(config, machine);
-    if (start === undefined) return undefined;
-    await disk.makeDirectory(config.walDir);
-    await resources.lock(`${config.walDir}/lock`);
-    await forgetHistory(disk, config);
-  }
-  const opened =
-    (await openLog(config, deps, machine)) ??
-    (await createLog(config, deps, must(start, `the log in ${config.walDir} has vanished`)));
-  resources.wal = opened.wal;
-  const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
-  const { hardState, entries } = opened.restored;
-  const committed = entries.filter(({ index }) => index <= hardState.commit);
-  return {
-    ...opened,
-    memberId,
-    clusterId,
-    backend,
-    machine,
-    isFounding: isFounding(opened.restored),
-    ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
-    forcedBehind: undefined,
-    history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
-    nospaceNote: await openNospaceNote(disk, memberDir),
+  const locks: Locks = new Map();
+  const unlock = () => releaseAll(locks);
+  const held: { backend?: Backend; wal?: Wal; isNew?: boolean } = {};
+  const discard = async (): Promise<void> => {
+    await Promise.all([held.wal?.close(), held.backend?.close()])
+      .then(() => (held.isNew ? disk.removeTree(state) : undefined))
+      .finally(unlock)
+      .catch((error: unknown) => log.warn({ error: String(error) }, "could not clean up"));
   };
+  try {
+    await createAndLock(disk, memberDir, locks);
+    // Another member may have the same --wal-dir. Two members that append to one log would destroy it.
+    const isLogThere = await hasLog(disk, config);
+    if (isLogThere) locks.set(config.walDir, await disk.lock(`${config.walDir}/lock`));
+    else await refuseUnfinished(disk, config);
+    await refuseForeignLog(disk, config);
+    const installed = await settleState(disk, config, walOptionsOf(config, deps));
+    if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
+
+    const isNew = (await disk.list(state)).length === 0;
+    if (isNew && isLogThere && (await hasMark(disk, config, MARKS.rebuilt))) {
+      throw new LostDataError(
+        `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
+          `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,
+      );
+    }
+    held.backend = await deps.openBackend(state);
+    held.isNew = isNew;
+    const machine = await restoreMachine(held.backend, config, log, deps.heapBytes, adopted);
+    refuseNewerCluster(machine.cluster);
+    if (!isLogThere) {
+      refuseLostLog(config, machine);
+      if (start === undefined) return void (await discard());
+      await createAndLock(disk, config.walDir, locks);
+      await forgetHistory(disk, config);
+    }
+    const opened =
+      (await openLog(config, deps, machine)) ??
+      (await createLog(config, deps, must(start, `the log in ${config.walDir} has vanished`)));
+    held.wal = opened.wal;
+    const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
+    const { hardState, entries } = opened.restored;
+    const committed = entries.filter(({ index }) => index <= hardState.commit);
+    const data: MemberData = {
+      ...opened,
+      memberId,
+      clusterId,
+      backend: held.backend,
+      machine,
+      isFounding: isFounding(opened.restored),
+      ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
+      history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
+      nospaceNote: await openNospaceNote(disk, memberDir),
+      unlock,
+    };
+    const isForced = mustForce(config, data);
+    await ensurePlaceholder(disk, memberDir, log);
+    return isForced ? await forceNewCluster(config, deps, data) : data;
+  } catch (error) {
+    await discard();
+    throw error;
+  }
 }
 
 function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
@@ -153,10 +141,6 @@ function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
     ...(deps.onWalSync === undefined ? {} : { onSync: deps.onWalSync }),
     ...(deps.onWalWrite === undefined ? {} : { onWrite: deps.onWalWrite }),
   };
-}
-
-async function hasLog(disk: Disk, config: Config): Promise<boolean> {
-  return (await segmentsIn(disk, config.walDir)).length > 0;
 }
 
 /** A new member creates its log before its state. So a state without a log is left from an interrupted restore. */
@@ -221,7 +205,8 @@ async function createLog(config: Config, deps: BootDeps, start: FirstStart): Pro
   const batch = { hardState: isFounder ? hardState : undefined, entries, mustSync: true };
   const wal = await createWal(deps.disk, config.walDir, metadata, batch, walOptionsOf(config, deps));
   const before = { index: 0, term: 0 };
-  const restored = { hardState, confState: NO_MEMBERS, applied: 0, before, entries, storedFrom: 1 };
+  const confState = { voters: [], learners: [] };
+  const restored = { hardState, confState, applied: 0, before, entries, storedFrom: 1 };
   return { wal, restored, joined: start.joined };
 }
 

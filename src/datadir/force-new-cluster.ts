@@ -5,7 +5,7 @@
  * belong to that majority without having learned that the write was committed.
  *
  * After the log come entries that promote this member if it is a learner, and remove all other members. These are
- * ordinary membership changes. So the removed members stay removed, this member refuses their messages (admission.ts),
+ * ordinary membership changes. So the removed members stay removed, this member refuses their messages (peer-inbox.ts),
  * and members that are added later learn of the removals.
  *
  * These entries, the term, the vote and the commit index are one write with one sync, before Raft starts. If a crash
@@ -47,14 +47,20 @@ import { memberDirOf } from "./state-files.ts";
 const TERM_LEAP = 1_000;
 const ASK_MS = 2_000;
 
-type Opened = Omit<MemberData, "unlock">;
-
 /** Writes the changes to the log. Throws ConfigError if this member must not become a cluster of its own. */
-export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDeps, opened: Opened): Promise<Opened> {
+export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDeps, opened: MemberData) {
   const { memberId, clusterId, machine, restored, wal } = opened;
   const cluster = membersAfter(machine.cluster, restored.entries, config.maxLearners);
   const own = cluster.member(memberId);
-  if (own === undefined) throw refusal(config, memberId, cluster);
+  if (own === undefined) {
+    const why = cluster.isRemoved(memberId)
+      ? "it was removed from its cluster"
+      : "its log does not reach its own addition to the cluster yet";
+    throw new ConfigError(
+      `--force-new-cluster: ${hexId(memberId)} in ${config.dataDir} is not a member according to its own log: ${why}. Use ` +
+        "the data of another member; quorate inspect DATA-DIR... shows which has the most recent data",
+    );
+  }
   const others = cluster.members().filter(({ id }) => id !== memberId);
   const end = restored.entries.at(-1) ?? restored.before;
   if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
@@ -107,10 +113,7 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
  * change. A member may also receive these entries from the forced member, because it joined later. It is not a member
  * yet according to the entries before them, and a torn write in its log is handled as usual.
  */
-export function mustForce(
-  config: Config,
-  { memberId, machine, restored }: Pick<Opened, "memberId" | "machine" | "restored">,
-): boolean {
+export function mustForce(config: Config, { memberId, machine, restored }: MemberData): boolean {
   if (config.forceNewCluster) return true;
   const { hardState, before, entries } = restored;
   let term = before.term;
@@ -135,27 +138,15 @@ function isAlone(memberId: bigint, cluster: Cluster): boolean {
   return others.length === 0 && first?.id === memberId && !first.isLearner;
 }
 
-function refusal(config: Config, memberId: bigint, cluster: Cluster): ConfigError {
-  const why = cluster.isRemoved(memberId)
-    ? "it was removed from its cluster"
-    : "its log does not reach its own addition to the cluster yet";
-  return new ConfigError(
-    `--force-new-cluster: ${hexId(memberId)} in ${config.dataDir} is not a member according to its own log: ${why}. Use ` +
-      "the data of another member; quorate inspect DATA-DIR... shows which has the most recent data",
-  );
-}
-
 /**
  * Throws ConfigError if a quorum still runs. The flag is only for a quorum that is lost for good, but it may have been
  * left in a start script. The log may end in membership changes that were not committed, so a quorum of any membership
  * that may be in force counts.
  */
-async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: Opened): Promise<void> {
+async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberData): Promise<void> {
   const { clusterId, memberId, machine, restored } = opened;
-  const possible = notOutdated(
-    membershipsOf(machine.cluster, restored.entries, config.maxLearners),
-    restored.hardState.commit,
-  );
+  const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
+  const possible = notOutdated(memberships, restored.hardState.commit);
   const voters = possible.map(({ cluster }) => cluster.members().filter(({ isLearner }) => !isLearner));
   const running = new Set<bigint>();
   const ask = async (id: bigint, url: string): Promise<void> => {

@@ -36,23 +36,14 @@ export function foundingOf(config: Config): FirstStart & { readonly memberIds: r
   const own = members.find((member) => member.name === config.name);
   if (own === undefined) throw new ConfigError(`--initial-cluster has no member "${config.name}"`);
   // SRV records and --join have no names. The entries must be the same on all members, so each one announces its name later.
-  const nameOf = ({ name }: { readonly name: string }): string =>
-    config.discovery?.kind === "srv" || config.join ? "" : name;
-  const additions = members.map((member) => ({
-    type: ConfChangeType.ConfChangeAddNode,
-    nodeId: member.id,
-    context: Buffer.from(
-      memberJson({ id: member.id, name: nameOf(member), peerURLs: member.urls, clientURLs: [], isLearner: false }),
-    ),
-  }));
+  const hasNames = config.discovery?.kind !== "srv" && !config.join;
+  const additions = members.map(({ id, name, urls }) => {
+    const json = memberJson({ id, name: hasNames ? name : "", peerURLs: urls, clientURLs: [], isLearner: false });
+    return { type: ConfChangeType.ConfChangeAddNode, nodeId: id, context: Buffer.from(json) };
+  });
   const memberIds = members.map(({ id }) => id);
-  return {
-    memberId: own.id,
-    clusterId: clusterIdOf(memberIds),
-    memberIds,
-    entries: entriesOf(additions, 1, 1),
-    joined: [],
-  };
+  const entries = entriesOf(additions, 1, 1);
+  return { memberId: own.id, clusterId: clusterIdOf(memberIds), memberIds, entries, joined: [] };
 }
 
 export function entriesOf(changes: readonly Partial<ConfChange>[], term: number, firstIndex: number): Entry[] {

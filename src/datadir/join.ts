@@ -35,6 +35,8 @@ export interface Found {
   readonly members: readonly MemberRecord[];
   /** See src/peer/history-claim.ts. */
   readonly claim: string | undefined;
+  /** For a member that was added: its id if the list has the members of --initial-cluster, or else the difference. */
+  readonly assigned?: bigint | string | undefined;
 }
 
 /** `isBusy` means that a process is there, and may answer later. */
@@ -54,9 +56,7 @@ export async function askMembers(
 }
 
 /** Finds a member that was added. Some peers may not have applied its addition yet. Throws ConfigError if none has. */
-export function addedMember(
-  lists: readonly (Found & { readonly assigned?: bigint | string | undefined })[],
-): FirstStart {
+export function addedMember(lists: readonly Found[]): FirstStart {
   let failure = "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs";
   for (const list of lists) {
     const { assigned, clusterId, members } = list;
@@ -137,14 +137,10 @@ export function refuseLostDisk(config: Config, members: readonly MemberRecord[],
  * new, this member would found a cluster that no other member joins. Members publish their client URLs only after the founding entries
  * are applied, so one with client URLs shows that the list is complete.
  */
-export function refuseFoundedCluster(
-  { advertisePeerUrls }: Config,
-  { clusterId, members }: Found,
-  own: FirstStart,
-): void {
+export function refuseFoundedCluster(config: Config, { clusterId, members }: Found, own: FirstStart): void {
   if (!members.some(hasRun) || members.some(({ id }) => id === own.memberId)) return;
   const isAwaited = members.some(
-    (each) => !hasRun(each) && each.peerURLs.some((url) => advertisePeerUrls.includes(url)),
+    (each) => !hasRun(each) && each.peerURLs.some((url) => config.advertisePeerUrls.includes(url)),
   );
   if (!isAwaited && clusterId !== own.clusterId) return;
   throw new ConfigError(

@@ -25,7 +25,6 @@ import {
   SCHEDULED_COMPACT_REVISION,
 } from "../../storage/schema.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
-import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { clusterIdOf, hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import type { Progress } from "../platform/logging/progress.ts";
@@ -33,7 +32,7 @@ import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
 import { install, nameState, removeStaged, restartAfter } from "./install.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
+import { hasLog, isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
@@ -51,16 +50,7 @@ export interface MakeDeps {
   readonly confirm?: () => Promise<void>;
 }
 
-export interface Made {
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly members: number;
-  readonly revision: number;
-  readonly keys: number;
-  readonly leases: number;
-  readonly alarms: number;
-  readonly isAuthEnabled: boolean;
-}
+export type Made = Awaited<ReturnType<typeof create>>;
 
 /** The message says what to do. */
 export class RestoreError extends Error {
@@ -83,7 +73,7 @@ export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> 
 
 async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
   const hasState = (await disk.list(stateFiles(memberDirOf(config)).state)).length > 0;
-  if (!hasState && (await segmentsIn(disk, config.walDir)).length === 0) return;
+  if (!hasState && !(await hasLog(disk, config))) return;
   throw new RestoreError(`${config.dataDir} or ${config.walDir} has the data of a member`);
 }
 
@@ -132,7 +122,7 @@ async function firstMissing(disk: Disk, path: string): Promise<string | undefine
   return (await firstMissing(disk, parent)) ?? path;
 }
 
-async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {
+async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill) {
   const { disk, openBackend, progress, signal } = deps;
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = foundingOf(config);

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { access, constants, readdir, readFile, realpath, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { codeOf, ignoring, isError } from "../../storage/is-error.ts";
+import { codeOf, ignoring, messageOf } from "../../storage/is-error.ts";
 import { segmentsAmong } from "../../storage/wal/wal-segment.ts";
 import type { Config } from "../config/config.ts";
 import { readJoinToken } from "../config/join.ts";
@@ -37,87 +37,69 @@ export interface NextStartDeps {
 
 const USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2", any: "2.5.29.37.0" };
 
-export class NextStart {
-  readonly #running: Config;
-  readonly #deps: NextStartDeps;
-  /** Parsing keys takes milliseconds, so a check that has passed is repeated only after a change. */
-  readonly #passed = new Map<string, string>();
+/** Parsing keys takes milliseconds, so a check that has passed is repeated only after a change. */
+type Passed = Map<string, string>;
 
-  constructor(running: Config, deps: NextStartDeps) {
-    this.#running = running;
-    this.#deps = deps;
-  }
-
-  readonly check = async (place: Place): Promise<Obstacle[]> => {
-    const running = this.#running;
+export function nextStartCheck(running: Config, deps: NextStartDeps): (place: Place) => Promise<Obstacle[]> {
+  const passed: Passed = new Map();
+  return async (place) => {
     const found: Obstacle[] = [];
     let next = running;
     try {
-      next = this.#deps.readConfig();
+      next = deps.readConfig();
     } catch (error) {
-      found.push({ reason: "its --config-file is missing or invalid; its log has the error", detail: textOf(error) });
+      found.push({
+        reason: "its --config-file is missing or invalid; its log has the error",
+        detail: messageOf(error),
+      });
     }
     const checks = [
-      () =>
-        checkDirectory("data-dir", running.dataDir, next.dataDir).then(() =>
-          checkDirectory("wal-dir", running.walDir, next.walDir),
-        ),
+      () => checkDirectories(running, next),
       () => checkData(running),
-      () => checkPlace(running, next, place),
+      async () => checkPlace(running, next, place),
       () => checkJoinToken(next),
       () => checkLogFiles(next),
-      () => this.#checkTls(next.clientTls, true),
-      () => this.#checkTls(next.peerTls, place.members > 1 && next.listenPeerUrls.some(isSecureUrl)),
-      () => this.#checkTokenKeys(next),
+      () => checkTls(passed, deps.log, next.clientTls, true),
+      () => checkTls(passed, deps.log, next.peerTls, place.members > 1 && next.listenPeerUrls.some(isSecureUrl)),
+      () => checkTokenKeys(passed, deps, next),
     ];
-    for (const check of checks) {
-      try {
-        await check();
-      } catch (error) {
-        found.push({ reason: textOf(error) });
-      }
-    }
+    for (const check of checks) await check().catch((error: unknown) => found.push({ reason: messageOf(error) }));
     return found;
   };
-
-  async #checkTls(tls: TlsConfig | undefined, isUsed: boolean): Promise<void> {
-    // A start creates these certificates if they are missing.
-    if (tls === undefined || tls.selfSigned !== undefined) return;
-    const { files, endpoint, clientCertRequired } = tls;
-    const paths = Object.values(files).map((file?: NamedFile) => file?.path);
-    await this.#ifChanged(endpoint, [tls, isUsed], paths, async () => {
-      new TlsFiles(tls, this.#deps.log);
-      if (!isUsed) return;
-      await checkUsage(files.cert, "serverAuth");
-      if (endpoint === "peer" && clientCertRequired) await checkUsage(files.clientCert ?? files.cert, "clientAuth");
-    });
-  }
-
-  async #checkTokenKeys(config: Config): Promise<void> {
-    const { authToken } = config;
-    if (authToken.kind === "simple") return;
-    const paths = [authToken.privateKeyFile, authToken.publicKeyFile];
-    await this.#ifChanged("token", authToken, paths, () => this.#deps.openTokenSigner(config));
-  }
-
-  async #ifChanged(
-    name: string,
-    settings: unknown,
-    paths: readonly (string | undefined)[],
-    check: () => Promise<unknown>,
-  ): Promise<void> {
-    // `check` reports a file that cannot be read, with its flag.
-    const files = await Promise.all(
-      paths.map((path) => (path === undefined ? undefined : stat(path).catch(() => undefined))),
-    );
-    // A pipe can be read only once.
-    if (files.some((file) => file !== undefined && !file.isFile() && !file.isDirectory())) return;
-    const version = JSON.stringify([settings, files.map((file) => [file?.ino, file?.size, file?.ctimeMs])]);
-    if (this.#passed.get(name) === version) return;
-    await check();
-    this.#passed.set(name, version);
-  }
 }
+
+async function checkTls(passed: Passed, log: Logger, tls: TlsConfig | undefined, isUsed: boolean): Promise<void> {
+  // A start creates these certificates if they are missing.
+  if (tls === undefined || tls.selfSigned !== undefined) return;
+  const { files, endpoint, clientCertRequired } = tls;
+  const paths = Object.values(files).map((file?: NamedFile) => file?.path);
+  const version = await versionOf([tls, isUsed], paths);
+  if (version === undefined || passed.get(endpoint) === version) return;
+  new TlsFiles(tls, log);
+  if (isUsed) await checkUsage(files.cert, "serverAuth");
+  if (isUsed && endpoint === "peer" && clientCertRequired)
+    await checkUsage(files.clientCert ?? files.cert, "clientAuth");
+  passed.set(endpoint, version);
+}
+
+async function checkTokenKeys(passed: Passed, deps: NextStartDeps, config: Config): Promise<void> {
+  const { authToken } = config;
+  if (authToken.kind === "simple") return;
+  const version = await versionOf(authToken, [authToken.privateKeyFile, authToken.publicKeyFile]);
+  if (version === undefined || passed.get("token") === version) return;
+  await deps.openTokenSigner(config);
+  passed.set("token", version);
+}
+
+/** Returns a text that changes with the settings and the files. Undefined if one is a pipe, which can be read only once. */
+async function versionOf(settings: unknown, paths: readonly (string | undefined)[]): Promise<string | undefined> {
+  const files = await Promise.all(paths.map(statOf));
+  if (files.some((file) => file !== undefined && !file.isFile() && !file.isDirectory())) return undefined;
+  return JSON.stringify([settings, files.map((file) => [file?.ino, file?.size, file?.ctimeMs])]);
+}
+
+/** The check that reads a file reports its errors, with its flag. */
+const statOf = async (path?: string) => (path === undefined ? undefined : await stat(path).catch(() => undefined));
 
 async function checkUsage(file: NamedFile | undefined, usage: "serverAuth" | "clientAuth"): Promise<void> {
   if (file === undefined) return;
@@ -126,9 +108,12 @@ async function checkUsage(file: NamedFile | undefined, usage: "serverAuth" | "cl
   throw new Error(`--${file.flag} ${file.path} lacks the extended key usage ${usage}: issue a certificate with it`);
 }
 
-async function checkDirectory(flag: string, used: string, next: string): Promise<void> {
-  if (next === used || (await ignoring(["ENOENT"], realpath(next))) === (await realpath(used))) return;
-  throw new Error(`its --config-file now sets ${flag} to ${next}, but the data is in ${used}`);
+async function checkDirectories(running: Config, next: Config): Promise<void> {
+  for (const [flag, key] of Object.entries({ "data-dir": "dataDir", "wal-dir": "walDir" } as const)) {
+    const [used, wanted] = [running[key], next[key]];
+    if (wanted === used || (await ignoring(["ENOENT"], realpath(wanted))) === (await realpath(used))) continue;
+    throw new Error(`its --config-file now sets ${flag} to ${wanted}, but the data is in ${used}`);
+  }
 }
 
 async function checkData(config: Config): Promise<void> {
@@ -167,8 +152,8 @@ function checkPlace(running: Config, next: Config, { peerUrls, members }: Place)
 
 async function checkJoinToken({ join }: Config): Promise<void> {
   if (join?.tokenFile === undefined) return;
-  // A pipe can be read only once. `readJoinToken` reports a missing file.
-  if (!(await stat(join.tokenFile).catch(() => undefined))?.isFIFO()) readJoinToken(join);
+  // A pipe can be read only once.
+  if (!(await statOf(join.tokenFile))?.isFIFO()) readJoinToken(join);
 }
 
 function portOf(url: string): string {
@@ -191,5 +176,3 @@ async function checkLogFiles({ log, auditLog }: Config): Promise<void> {
     }
   }
 }
-
-const textOf = (error: unknown): string => (isError(error) ? error.message : String(error));

@@ -113,8 +113,12 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     if (misfit !== undefined) throw new RebuildError(misfit);
     say("creating the state store");
     await adoptStore(bolt, backend, goOn);
-    refuseLoss(await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term })));
-    return { index, term };
+    const objection = await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term }));
+    if (objection === undefined) return { index, term };
+    throw new RebuildError(
+      `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
+        "members from it. To give it up, add --discard-own-data",
+    );
   };
   await disk.makeDirectory(directory);
   return await stage(disk, directory, async () => {
@@ -126,14 +130,6 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
   }).catch((error: unknown) => {
     throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
   });
-}
-
-function refuseLoss(objection: string | undefined): void {
-  if (objection === undefined) return;
-  throw new RebuildError(
-    `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
-      "members from it. To give it up, add --discard-own-data",
-  );
 }
 
 function sourceFailed(error: Error): never {

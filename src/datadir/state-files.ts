@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { hex16, withLocks, writeNewFile } from "../../storage/disk/files.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
+import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import type { Config } from "../config/config.ts";
 
 export type DataDirs = Pick<Config, "dataDir" | "walDir">;
@@ -32,6 +33,22 @@ export function isUndecided(names: readonly string[]): boolean {
 /** The names of the segments of a log, which may be damaged. */
 export async function logFilesIn(disk: Disk, directory: string): Promise<string[]> {
   return (await disk.list(directory)).filter((name) => name.endsWith(".wal"));
+}
+
+export async function hasLog(disk: Disk, { walDir }: DataDirs): Promise<boolean> {
+  return (await segmentsIn(disk, walDir)).length > 0;
+}
+
+/** The locks that a process holds, by directory. */
+export type Locks = Map<string, { release(): Promise<void> }>;
+
+export async function createAndLock(disk: Disk, directory: string, locks: Locks): Promise<void> {
+  await disk.makeDirectory(directory);
+  locks.set(directory, await disk.lock(`${directory}/lock`));
+}
+
+export async function releaseAll(locks: Locks): Promise<void> {
+  for (const [directory, lock] of [...locks].reverse()) if (locks.delete(directory)) await lock.release();
 }
 
 export function withDataLocks<T>(disk: Disk, dirs: DataDirs, work: () => Promise<T>): Promise<T> {

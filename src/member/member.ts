@@ -17,7 +17,6 @@ import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
-import { Admission } from "../replica/admission.ts";
 import { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
@@ -115,7 +114,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
   try {
     const before = { ...data.restored.before, digest: await readDigest(data.wal, data.restored.before.index) };
     const restored = { ...data.restored, before, isBehind: data.isBehind };
-    const inbox = new PeerInbox(new Admission(data.memberId, data.machine, data.ahead));
+    const inbox = new PeerInbox(data);
     const known = new KnownHistory(deps, config, data.history);
     const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));

@@ -87,13 +87,7 @@ export class PeerListener {
 function hostLookup(names: NameLookup): HostLookup {
   return {
     addressesOf: (name) => names.addressesOf(name),
-    async namesOf(address) {
-      try {
-        return await reverse(address);
-      } catch {
-        // The address has no name, or DNS is not available. The certificate is refused in both cases.
-        return [];
-      }
-    },
+    // The address has no name, or DNS is not available. The certificate is refused in both cases.
+    namesOf: (address) => reverse(address).catch(() => []),
   };
 }

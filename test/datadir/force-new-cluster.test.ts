@@ -5,7 +5,7 @@ import { hexId } from "../../src/api/ids.ts";
 import { type BootDeps, bootstrap } from "../../src/datadir/bootstrap.ts";
 import { type MemberData, release } from "../../src/datadir/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
-import { Admission } from "../../src/replica/admission.ts";
+import { PeerInbox } from "../../src/replica/peer-inbox.ts";
 import type { ClusterMember } from "../../src/state/machine.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
@@ -289,14 +289,14 @@ describe("--force-new-cluster", () => {
     const { memberId } = await ran(5);
     const booted = await force();
     const others = booted.machine.cluster.members().filter(({ id }) => id !== memberId);
-    const admission = new Admission(memberId, booted.machine, booted.ahead);
+    const admission = new PeerInbox(booted);
     for (const { id } of others) {
       expect(booted.machine.cluster.isRemoved(id)).toBe(false);
       expect([admission.isRemoved(id), admission.admits(id)]).toEqual([true, false]);
     }
     expect([admission.isRemoved(99n), admission.admits(99n)]).toEqual([false, false]);
     // Without the flag, the cluster has three members. An unknown sender may then be a new member.
-    const plain = new Admission(memberId, booted.machine, { index: 0, cluster: booted.machine.cluster });
+    const plain = new PeerInbox({ ...booted, ahead: { index: 0, cluster: booted.machine.cluster } });
     expect([plain.isRemoved(99n), plain.admits(99n)]).toEqual([false, true]);
   });
 });

@@ -67,10 +67,8 @@ export async function clusterInRegistry(
     const found = await look();
     if (found.length !== known) {
       const fields = { "discovery-token": token, "cluster-size": size, "found-peers": found.map(({ value }) => value) };
-      deps.log.info(
-        fields,
-        found.length < size ? "waiting for peers from discovery service" : "found all needed peers",
-      );
+      const message = found.length < size ? "waiting for peers from discovery service" : "found all needed peers";
+      deps.log.info(fields, message);
     }
     if (found.length === size) return specsOf(found);
     known = found.length;
@@ -94,14 +92,13 @@ function sizeIn(sizeKey: string, pairs: readonly RegistryPair[]): number {
 
 function specsOf(found: readonly RegistryPair[]): readonly PeerSpec[] {
   const text = found.map(({ value }) => value.trim()).join();
-  let specs: readonly PeerSpec[];
   try {
-    specs = parseInitialCluster(text);
+    const specs = parseInitialCluster(text);
+    if (specs.length === found.length) return specs;
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     throw failure("invalid peer URL", `the members have registered as ${text}`);
   }
-  if (specs.length === found.length) return specs;
   throw failure("duplicate name", `each member needs a --name of its own, and they have registered as ${text}`);
 }
 
@@ -125,7 +122,5 @@ async function withRetries<Result>(request: () => Promise<Result>, { env, log }:
 }
 
 function pause(delayMs: number, env: Env): Promise<void> {
-  return new Promise((resolve) => {
-    env.setTimer(resolve, delayMs);
-  });
+  return new Promise((resolve) => env.setTimer(resolve, delayMs));
 }

@@ -3,22 +3,12 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
 import { type ResolveDeps, resolvedUrl } from "../join.ts";
 
-/** The target of an SRV record. */
-export interface ServicePlace {
-  /** A host name, possibly with a dot at its end. */
-  readonly name: string;
-  readonly port: number;
-}
-
 export interface SrvDeps extends ResolveDeps {
-  /** Returns the SRV records of a domain name. Rejects if there are none. */
-  readonly resolveService: (name: string) => Promise<readonly ServicePlace[]>;
+  /** Returns the SRV records of a domain name. Their host names may end in a dot. Rejects if there are none. */
+  readonly resolveService: (name: string) => Promise<readonly { name: string; port: number }[]>;
 }
 
-const SERVICES = [
-  { service: "_etcd-server-ssl", scheme: "https" },
-  { service: "_etcd-server", scheme: "http" },
-] as const;
+const SCHEMES = { "_etcd-server-ssl": "https", "_etcd-server": "http" };
 
 /**
  * Finds the initial cluster in SRV records. Each record is a member, except that all records of this member belong
@@ -31,7 +21,7 @@ export async function clusterInSrvRecords(
 ): Promise<Config> {
   const urls: string[] = [];
   const failures: string[] = [];
-  for (const { service, scheme } of SERVICES) {
+  for (const [service, scheme] of Object.entries(SCHEMES)) {
     const name = `${service}${serviceSuffix}._tcp.${domain}`;
     try {
       const records = await deps.resolveService(name);
@@ -53,11 +43,7 @@ export async function clusterInSrvRecords(
 }
 
 /** Throws if a URL of this member has no record. */
-async function separateOwn(
-  urls: readonly string[],
-  config: Config,
-  deps: SrvDeps,
-): Promise<{ own: string[]; others: string[] }> {
+async function separateOwn(urls: readonly string[], config: Config, deps: SrvDeps) {
   const resolve = (list: readonly string[]) =>
     Promise.all(list.map(async (url) => ({ url, resolved: await resolvedUrl(url, deps) })));
   const [found, advertised] = await Promise.all([resolve(urls), resolve(config.advertisePeerUrls)]);

@@ -20,25 +20,22 @@ import { encodeUint64, TERM } from "../../../storage/schema.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import type { Logger } from "../../platform/logging/log.ts";
 import { checkHeap } from "../../platform/process/heap-limit.ts";
 import { install, stage } from "../install.ts";
+import type { JoinDeps } from "../join.ts";
 import { MARKS } from "../markers.ts";
 import { timeLeft } from "../report-every.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../restored-machine.ts";
 import { memberDirOf, move, stateFiles } from "../state-files.ts";
 import { storeCluster } from "./adopted-cluster.ts";
 import { examineEtcd } from "./adoption-check.ts";
-import type { AskPeer } from "./authorization-bugs.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdMember, ObstacleError, refuseChanged, withDatabase } from "./etcd-member.ts";
 import { refuseLowerVersion } from "./etcd-version.ts";
 
-export interface AdoptionDeps {
+export interface AdoptionDeps extends JoinDeps {
   readonly disk: Disk;
-  readonly log: Logger;
   readonly openBackend: (path: string) => Promise<Backend>;
-  readonly askPeer: AskPeer;
   readonly heapBytes?: number;
   readonly adoption: {
     readonly usage: DiskUsage;
@@ -67,9 +64,8 @@ export async function adoptEtcd(config: Config, deps: AdoptionDeps): Promise<Mvc
   const locks = [`${memberDir}/lock`];
   if ((await disk.list(config.walDir)).length > 0) locks.push(`${config.walDir}/lock`);
   return await withLocks(disk, locks, () => adopt(config, deps)).catch((error: unknown) => {
-    throw error instanceof ObstacleError
-      ? new ConfigError(`--adopt-etcd: ${error.message}. Nothing was changed`)
-      : error;
+    if (!(error instanceof ObstacleError)) throw error;
+    throw new ConfigError(`--adopt-etcd: ${error.message}. Nothing was changed`);
   });
 }
 

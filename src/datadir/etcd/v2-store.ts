@@ -1,5 +1,6 @@
+import { posix } from "node:path";
 import { memberKey, parseMemberKey } from "../../../storage/schema.ts";
-import { type MemberRecord, stringOf, stringsOf } from "../../../storage/stored-json.ts";
+import { stringOf, stringsOf } from "../../../storage/stored-json.ts";
 import type { Cluster } from "../../state/machine.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
@@ -27,58 +28,29 @@ export function v2StoreJson(cluster: Cluster, index: number): string {
     Value: value,
     Children: null,
   });
-  const directory = (path: string, children: Readonly<Record<string, V2Node>>): V2Node => ({
+  const directory = (path: string, children: readonly V2Node[]): V2Node => ({
     ...leaf(path, ""),
-    Children: children,
+    Children: Object.fromEntries(children.map((child) => [posix.basename(child.Path), child])),
   });
-  const members: Record<string, V2Node> = {};
-  for (const { id, name, peerURLs, clientURLs, isLearner } of cluster.members()) {
+  const members = cluster.members().map(({ id, name, peerURLs, clientURLs, isLearner }) => {
     const path = `/0/members/${memberKey(id)}`;
-    const raft = JSON.stringify({ peerURLs, ...(isLearner ? { isLearner } : {}) });
-    const attributes = JSON.stringify({
-      ...(name === "" ? {} : { name }),
-      ...(clientURLs.length > 0 ? { clientURLs } : {}),
-    });
-    members[memberKey(id)] = directory(path, {
-      raftAttributes: leaf(`${path}/raftAttributes`, raft),
-      ...(name === "" ? {} : { attributes: leaf(`${path}/attributes`, attributes) }),
-    });
-  }
-  const removed: Record<string, V2Node> = {};
-  for (const id of cluster.removed()) {
-    removed[memberKey(id)] = leaf(`/0/removed_members/${memberKey(id)}`, "");
-  }
-  const root = directory("/", {
-    "0": directory("/0", {
-      members: directory("/0/members", members),
-      removed_members: directory("/0/removed_members", removed),
-      ...(cluster.version === undefined ? {} : { version: leaf("/0/version", cluster.version) }),
-    }),
-    "1": directory("/1", {}),
+    const raft = leaf(`${path}/raftAttributes`, JSON.stringify({ peerURLs, ...(isLearner && { isLearner }) }));
+    const attributes = JSON.stringify({ name, ...(clientURLs.length > 0 && { clientURLs }) });
+    return directory(path, name === "" ? [raft] : [raft, leaf(`${path}/attributes`, attributes)]);
   });
+  const removed = cluster.removed().map((id) => leaf(`/0/removed_members/${memberKey(id)}`, ""));
+  const ofCluster = [directory("/0/members", members), directory("/0/removed_members", removed)];
+  if (cluster.version !== undefined) ofCluster.push(leaf("/0/version", cluster.version));
+  const root = directory("/", [directory("/0", ofCluster), directory("/1", [])]);
   // etcd writes its next events into this list, and panics if it is shorter than its capacity.
   const events = Array.from({ length: EVENT_CAPACITY }, () => null);
   const queue = { Events: events, Size: 0, Front: 0, Back: 0, Capacity: EVENT_CAPACITY };
-  const history = { Queue: queue, StartIndex: 0, LastIndex: 0 };
-  return JSON.stringify({
-    Root: root,
-    WatcherHub: { EventHistory: history },
-    CurrentIndex: index,
-    Stats: {},
-    CurrentVersion: 2,
-  });
-}
-
-export interface V2Cluster {
-  readonly members: readonly MemberRecord[];
-  readonly removed: readonly bigint[];
-  readonly version: string | undefined;
-  /** Whether there are keys of the v2 API. */
-  readonly hasKeys: boolean;
+  const hub = { EventHistory: { Queue: queue, StartIndex: 0, LastIndex: 0 } };
+  return JSON.stringify({ Root: root, WatcherHub: hub, CurrentIndex: index, Stats: {}, CurrentVersion: 2 });
 }
 
 /** Reads what `v2StoreJson` writes, as etcd stores it in its snapshot files. Throws if the text has another format. */
-export function parseV2Store(json: string): V2Cluster {
+export function parseV2Store(json: string) {
   const { Root } = JSON.parse(json) as { readonly Root?: V2Node };
   const childrenOf = (node: V2Node | undefined): Readonly<Record<string, V2Node>> => node?.Children ?? {};
   const top = childrenOf(Root);
@@ -98,6 +70,7 @@ export function parseV2Store(json: string): V2Cluster {
     members,
     removed: Object.keys(childrenOf(cluster["removed_members"])).map(parseMemberKey),
     version: cluster["version"]?.Value,
+    /** Whether there are keys of the v2 API. */
     hasKeys: Object.entries(top).some(([name, node]) => name !== "0" && Object.keys(childrenOf(node)).length > 0),
   };
 }

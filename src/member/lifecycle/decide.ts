@@ -71,6 +71,7 @@ export interface Fetch {
 }
 
 const knowsNoPeer = ({ lists, failures }: Survey): boolean => lists.length + failures.length === 0;
+const waitFor = (reason: string, state: StateName = "waiting"): Action => ({ kind: "wait", state, reason });
 const refuse = (reason: string): Action => ({ kind: "refuse", error: new ConfigError(reason) });
 
 export function decide(situation: Situation): Action {
@@ -116,20 +117,16 @@ function withData({ config, mayHeal, survey, join }: Situation, data: Intact): A
   // No change of the members is committed without the only voter. So its log once had that change.
   if (later !== undefined && isOnlyVoter) {
     const reason = `the data in ${config.dataDir} is an older copy: it has only one voter, but the cluster has grown, as ${later.url} shows`;
-    if (later.lacksLog === undefined) return { kind: "wait", state: "waiting", reason };
+    if (later.lacksLog === undefined) return waitFor(reason);
     if (later.lacksLog) return { kind: "run", isBehind: true, withdrawal: reason };
     if (mayHeal) return { kind: "distrust", reason };
     return refuse(`${reason}. Give this member its newest data back, or ${HEAL_ADVICE}; nothing was changed`);
   }
   if (isOnlyVoter && survey.isPeerOpening) {
-    return {
-      kind: "wait",
-      state: "waiting",
-      reason: "it is the only voter in its data, and a peer that is starting may know more",
-    };
+    return waitFor("it is the only voter in its data, and a peer that is starting may know more");
   }
   if (isOnlyVoter && join?.hasListened === false) {
-    return { kind: "wait", state: "opening", reason: "it listens for members that its data may not have" };
+    return waitFor("it listens for members that its data may not have", "opening");
   }
   return { kind: "run", isBehind: later !== undefined };
 }
@@ -185,11 +182,9 @@ function withJoin(situation: Situation, join: JoinSurvey): Action {
   const { config, finding, survey } = situation;
   const { own, answers, granted } = join;
   const cause = finding.kind === "damaged" ? `. The reason to heal: ${finding.cause}` : "";
-  const wait = (reason: string): Action => ({
-    kind: "wait",
-    state: finding.kind === "removed" ? "removed" : "waiting",
-    reason: finding.kind === "empty" ? reason : `it cannot run with the data on its disk; ${reason}${cause}`,
-  });
+  const problem = finding.kind === "empty" ? "" : "it cannot run with the data on its disk; ";
+  const wait = (reason: string) =>
+    waitFor(problem + reason + cause, finding.kind === "removed" ? "removed" : "waiting");
   if (granted !== undefined) {
     if (finding.ids !== undefined && finding.ids.nodeID !== granted.ids.nodeID) return { kind: "setAside" };
     const action = fromPeers(situation);
@@ -279,7 +274,7 @@ function fromPeers({ config, finding, survey, join }: Situation): Action {
   });
   const [first] = witnesses;
   const ids = finding.ids ?? (first && { nodeID: first.own.id, clusterID: first.clusterId });
-  if (ids === undefined) return { kind: "wait", state: "healing", reason: reasons.join("; ") };
+  if (ids === undefined) return waitFor(reasons.join("; "), "healing");
   const isNew = join !== undefined && first !== undefined && !witnesses.some(({ own }) => hasRun(own));
   const hasMetOtherHistory = survey.lists.some(
     (list) => list.clusterId === ids.clusterID && conflictWith(identity, list),

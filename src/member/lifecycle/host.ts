@@ -5,6 +5,7 @@ import type { EntryDeaths } from "../../datadir/entry-deaths.ts";
 import type { AdoptionDeps } from "../../datadir/etcd/adoption.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
 import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
+import type { StateName } from "../../platform/metrics/member-state.ts";
 import type { Member, MemberDeps } from "../member.ts";
 
 export type RunnerEvents = Pick<MemberDeps, "onFatal" | "onRemoved">;
@@ -41,6 +42,13 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
   readonly adoption?: AdoptionDeps["adoption"];
   /** Called after the data directory was opened. The member starts with the data that it returns. */
   readonly onOpened?: (data: MemberData) => Promise<MemberData>;
+}
+
+/** What the loop gives to each of its parts. */
+export interface LoopDeps extends Host, RunnerEvents {
+  readonly config: Config;
+  readonly stopSignal: AbortSignal;
+  readonly setState: (state: StateName, reason?: string) => void;
 }
 
 export interface AttachedPorts {

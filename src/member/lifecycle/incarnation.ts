@@ -1,7 +1,6 @@
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { bootstrap } from "../../datadir/bootstrap.ts";
 import { isDamage, LostDataError } from "../../datadir/damaged-data.ts";
@@ -10,12 +9,11 @@ import { forceNewCluster } from "../../datadir/force-new-cluster.ts";
 import type { FirstStart } from "../../datadir/founding.ts";
 import { MARKS, setMark } from "../../datadir/markers.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
-import type { StateName } from "../../platform/metrics/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
 import { withTimeout } from "../../replica/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
-import type { AttachedPorts, Host, RunnerEvents } from "./host.ts";
+import type { AttachedPorts, LoopDeps } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
@@ -41,8 +39,6 @@ interface Restart extends Pick<RunOptions, "continuesAlone"> {
   readonly finding?: Finding;
 }
 
-type Events = RunnerEvents & { readonly setState: (state: StateName, reason?: string) => void };
-
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
 export class Incarnation {
   /** Set while it runs. The autopilot needs --join, and ends with a withdrawal. */
@@ -50,9 +46,7 @@ export class Incarnation {
   autopilot: Autopilot | undefined;
   /** A forced cluster has no other members from which it could heal. */
   readonly heals: boolean;
-  readonly #config: Config;
-  readonly #host: Host;
-  readonly #events: Events;
+  readonly #deps: LoopDeps;
   readonly #ended = new AbortController();
   #entryDeaths: EntryDeaths | undefined;
   /** They may still be opening at the end. The next incarnation needs their addresses. */
@@ -63,17 +57,14 @@ export class Incarnation {
   #marking: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
 
-  constructor(config: Config, host: Host, events: Events) {
-    this.heals = config.heal && !config.forceNewCluster;
-    this.#config = config;
-    this.#host = host;
-    this.#events = events;
+  constructor(deps: LoopDeps) {
+    this.heals = deps.config.heal && !deps.config.forceNewCluster;
+    this.#deps = deps;
   }
 
   /** See `bootstrap`. */
   async open(start?: FirstStart): Promise<MemberData | undefined> {
-    const host = this.#host;
-    const { env, log, observer, dataWatch } = host;
+    const { config, env, log, observer, dataWatch } = this.#deps;
     const onWalSync = () => {
       const startedAt = env.now();
       return (): void => {
@@ -89,9 +80,9 @@ export class Incarnation {
     const onWalWrite = (bytes: number): void => {
       observer.logBytes += bytes;
     };
-    const openBackend = (path: string) => host.openBackend(path, this.#fail);
+    const openBackend = (path: string) => this.#deps.openBackend(path, this.#fail);
     this.#isOpen = false;
-    const data = await bootstrap(this.#config, { ...host, openBackend, onWalSync, onWalWrite }, start);
+    const data = await bootstrap(config, { ...this.#deps, openBackend, onWalSync, onWalWrite }, start);
     this.#isOpen = true;
     return data;
   }
@@ -101,12 +92,12 @@ export class Incarnation {
     const finished = new Promise<Restart | undefined>((resolve) => {
       this.#finish = resolve;
     });
-    const { log, dataWatch } = this.#host;
+    const { log, dataWatch } = this.#deps;
     const data = await this.#prepare(opened, options).catch((error) =>
       release(opened).then(() => Promise.reject(error)),
     );
     const isReplayed = replayCheck(data);
-    const member = await startMember(this.#config, data, this.#depsOf(data, channel));
+    const member = await startMember(this.#deps.config, data, this.#depsOf(data, channel));
     if (this.#ended.signal.aborted) return void (await member.stop());
     this.member = member;
     if (options.withdrawal !== undefined) member.withdraw(options.withdrawal).catch(this.#exit);
@@ -139,7 +130,7 @@ export class Incarnation {
 
   /** Resolves when all data is on disk and all work has ended. See AttachedPorts.close. */
   async end(graceMs: number, isReplaced = false): Promise<void> {
-    const { env, dataWatch } = this.#host;
+    const { env, dataWatch } = this.#deps;
     const { member } = this;
     this.member = undefined;
     this.#ended.abort();
@@ -155,25 +146,25 @@ export class Incarnation {
   }
 
   async #prepare(opened: MemberData, { continuesAlone, isBehind = false }: RunOptions): Promise<MemberData> {
-    const [config, host] = [this.#config, this.#host];
+    const { config, disk, log, onOpened, openEntryDeaths, dataWatch } = this.#deps;
     let data: MemberData = { ...opened, isBehind };
     try {
-      if (continuesAlone) data = { ...data, ...(await forceNewCluster(config, host, data)) };
+      if (continuesAlone) data = await forceNewCluster(config, this.#deps, data);
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      host.log.error({ reason: error.message }, "this member does not continue alone");
+      log.error({ reason: error.message }, "this member does not continue alone");
     }
     if (this.heals && data.machine.cluster.members().length > 1 && configuredUrls(config).length === 0) {
-      host.log.warn(
+      log.warn(
         { advice: `list all members there${config.join ? "" : ", and set --initial-cluster-state=existing"}` },
         config.join
           ? "--join names no other member, so this member would found a new cluster on an empty disk if no member reaches it"
           : "--initial-cluster names no other member, so this member cannot heal, and would found a new cluster on an empty disk",
       );
     }
-    data = (await host.onOpened?.(data)) ?? data;
-    this.#entryDeaths = await host.openEntryDeaths?.(data);
-    await host.dataWatch?.record(host.disk);
+    data = (await onOpened?.(data)) ?? data;
+    this.#entryDeaths = await openEntryDeaths?.(data);
+    await dataWatch?.record(disk);
     return data;
   }
 
@@ -181,18 +172,18 @@ export class Incarnation {
     const heal = (): void => this.#restart({ why: "to heal" });
     const onForce = (): void => this.#restart({ why: "to continue alone", continuesAlone: true });
     return {
-      ...this.#host,
+      ...this.#deps,
       entryDeaths: this.#entryDeaths,
       onFatal: this.#fail,
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
       onWithdrawn: (reason) => {
         this.autopilot = undefined;
-        this.#events.setState("withdrawn", reason);
+        this.#deps.setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
       ...(channel && {
         createAutopilot: (replica, cluster) => {
-          this.autopilot = new Autopilot(replica, cluster, { channel, onFatal: this.#events.onFatal, onForce });
+          this.autopilot = new Autopilot(replica, cluster, channel, { onFatal: this.#deps.onFatal, onForce });
           return this.autopilot;
         },
       }),
@@ -201,7 +192,7 @@ export class Incarnation {
         onLostEntries: () =>
           this.#mark(new LostDataError("this member has lost log entries that it had acknowledged"), heal),
         // The alarm is in the data, so it needs no mark. The timer lets the apply of its entry end first.
-        onCorrupt: () => isNamedCorrupt(data) && this.#host.env.setTimer(heal, 0),
+        onCorrupt: () => isNamedCorrupt(data) && this.#deps.env.setTimer(heal, 0),
       }),
     };
   }
@@ -209,7 +200,7 @@ export class Incarnation {
   /** `disarms`: the alarm CORRUPT was about the former store. If the new one differs too, the next comparison raises it again. */
   async #serve(member: Member, isReplayed: () => boolean, disarms: boolean): Promise<void> {
     const { signal } = this.#ended;
-    this.#ports = this.#host.attachPorts(member, signal, isReplayed);
+    this.#ports = this.#deps.attachPorts(member, signal, isReplayed);
     const ports = await this.#ports;
     try {
       await member.ready;
@@ -219,33 +210,27 @@ export class Incarnation {
       return;
     }
     if (signal.aborted) return;
-    if (this.#host.observer.state.name !== "withdrawn") this.#events.setState("serving");
+    if (this.#deps.observer.state.name !== "withdrawn") this.#deps.setState("serving");
     ports.ready();
     if (!disarms) return;
-    const alarm = {
-      action: AlarmRequestAlarmAction.DEACTIVATE,
-      memberID: member.server.memberId,
-      alarm: AlarmType.CORRUPT,
-    };
+    const { memberId: memberID } = member.server;
+    const alarm = { action: AlarmRequestAlarmAction.DEACTIVATE, memberID, alarm: AlarmType.CORRUPT };
     await member.propose({ alarm }).catch((error: unknown) => {
       const advice = "if it stays, run etcdctl alarm disarm";
-      this.#host.log.warn({ error: String(error), advice }, "could not disarm the alarm CORRUPT");
+      this.#deps.log.warn({ error: String(error), advice }, "could not disarm the alarm CORRUPT");
     });
   }
 
   /** With --join the process goes on, because an exit would only make a supervisor start it again. */
   #removed({ wal, machine }: MemberData): void {
     if (this.autopilot !== undefined) {
-      const identity = {
-        ids: wal.metadata,
-        historyId: this.autopilot.view().historyId,
-        members: machine.cluster.members(),
-      };
+      const { historyId } = this.autopilot.view();
+      const identity = { ids: wal.metadata, historyId, members: machine.cluster.members() };
       const finding = { kind: "removed", ...identity, wasRunning: this.autopilot.phase !== "starting" } as const;
       this.#restart({ why: "without its seat in the cluster", finding });
-    } else if (this.#config.join === undefined) {
-      this.#events.setState("removed");
-      this.#events.onRemoved();
+    } else if (this.#deps.config.join === undefined) {
+      this.#deps.setState("removed");
+      this.#deps.onRemoved();
     }
   }
 
@@ -262,20 +247,19 @@ export class Incarnation {
   };
 
   #mark(error: Error, then: () => void): void {
-    const { env, disk } = this.#host;
-    const write = () =>
-      setMark(disk, this.#config, error instanceof LostDataError ? MARKS.lostEntries : MARKS.damagedLog);
+    const { env, disk, config } = this.#deps;
+    const write = () => setMark(disk, config, error instanceof LostDataError ? MARKS.lostEntries : MARKS.damagedLog);
     this.#marking ??= withTimeout(env, write(), MARK_MS, error).then(then, () => this.#exit(error));
   }
 
   /** Without its files, a process may have the last copy of the data. So it neither exits nor restarts. */
   readonly #exit = (error: unknown): void => {
-    const { dataWatch, log } = this.#host;
+    const { dataWatch, log } = this.#deps;
     if (dataWatch?.isLost()) log.warn({ error: String(error) }, "an operation failed without the data directory");
-    else this.#events.onFatal(error);
+    else this.#deps.onFatal(error);
   };
 
   #restart(restart: Restart): void {
-    if (!this.#host.dataWatch?.isLost() && this.#host.observer.state.name !== "withdrawn") this.#finish?.(restart);
+    if (!this.#deps.dataWatch?.isLost() && this.#deps.observer.state.name !== "withdrawn") this.#finish?.(restart);
   }
 }

@@ -1,14 +1,15 @@
 /** Reads the disk of a member, and says what it has. decide.ts says what follows from that. */
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
-import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import type { Config } from "../../config/config.ts";
 import { isDamage } from "../../datadir/damaged-data.ts";
+import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
 import { hasMark, MARKS } from "../../datadir/markers.ts";
 import { type MemberData, release } from "../../datadir/member-data.ts";
 import { membersAfter } from "../../datadir/members-ahead.ts";
+import type { LoopDeps } from "./host.ts";
 
 /** What the data says about its member, as far as it can be read. */
 export interface Identity {
@@ -53,8 +54,7 @@ export interface Inspection {
   readonly data?: MemberData;
 }
 
-export interface InspectDeps {
-  readonly disk: Disk;
+export interface InspectDeps extends LoopDeps {
   /** Resolves with undefined if there is no data. */
   readonly open: () => Promise<MemberData | undefined>;
   /** The loop has decided that `open` creates or adopts the data. */
@@ -64,7 +64,7 @@ export interface InspectDeps {
 }
 
 /** Rejects if the member can neither run with its data nor heal it. The error says what to do. */
-export async function inspect(config: Config, { disk, open, creates, salvage }: InspectDeps): Promise<Inspection> {
+export async function inspect({ config, disk, open, creates, salvage }: InspectDeps): Promise<Inspection> {
   if (!creates && config.adoptEtcd && (await findEtcdData(disk, config))?.database)
     return { finding: { kind: "etcd" } };
   for (const mark of [MARKS.lostEntries, MARKS.damagedLog]) {
@@ -86,18 +86,17 @@ export async function inspect(config: Config, { disk, open, creates, salvage }: 
 
 function inspectionOf({ maxLearners }: Config, data: MemberData | undefined): Inspection {
   if (data === undefined) return { finding: { kind: "empty" } };
-  const idsOf = (members: readonly MemberRecord[], areLearners: boolean): bigint[] =>
-    members.filter(({ isLearner }) => isLearner === areLearners).map(({ id }) => id);
   const members = data.ahead.cluster.members();
   const latest = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
+  const { voters, learners } = confStateOf(latest.members());
   const finding: Intact = {
     kind: "intact",
     ids: data.wal.metadata,
     historyId: data.history.history?.id,
     members,
-    isOnlyVoter: idsOf(members, false).join() === String(data.memberId),
-    learnerIds: idsOf(latest.members(), true),
-    voterIds: [...idsOf(latest.members(), false), ...latest.removed()],
+    isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
+    learnerIds: learners,
+    voterIds: [...voters, ...latest.removed()],
   };
   return { finding, data };
 }

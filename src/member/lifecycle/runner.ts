@@ -15,7 +15,7 @@ import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import type { Member } from "../member.ts";
 import { type Action, decide, type Fetch, type Situation } from "./decide.ts";
 import { Healing } from "./healing/healing.ts";
-import type { Host, RunnerEvents } from "./host.ts";
+import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { type Finding, type Inspection, inspect } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
@@ -50,11 +50,9 @@ export function logStart(config: Config, log: Logger): void {
 }
 
 export class MemberRunner {
-  readonly #host: Host;
-  readonly #events: RunnerEvents;
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
-  #config: Config;
+  #deps: LoopDeps;
   #endpoint: JoinEndpoint | undefined;
   #loop: Promise<void> | undefined;
   #onServing = (): void => undefined;
@@ -68,10 +66,8 @@ export class MemberRunner {
   #current: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
-    this.#config = config;
-    this.#host = host;
-    this.#events = events;
-    this.#archived = host.archive && new ArchivedCluster(config, host, host.archive);
+    this.#deps = { ...host, ...events, config, stopSignal: this.#stopping.signal, setState: this.#setState };
+    this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     this.#current = this.#prepare();
     host.answerPeers?.(async (_method, path, body, _headers, address) => {
       const name = this.#state;
@@ -89,11 +85,11 @@ export class MemberRunner {
       autopilot: this.#current.incarnation.autopilot,
       archive: this.#archived?.finding,
     });
-    this.#endpoint = this.#config.join && new JoinEndpoint(this.#config, this.#host, progress);
+    this.#endpoint = this.#deps.config.join && new JoinEndpoint(this.#deps, progress);
     return new Promise((resolve, reject) => {
       this.#onServing = resolve;
-      const fail = (error: unknown): void => (this.#hasRestarted ? this.#events.onFatal(error) : reject(error));
-      this.#loop = this.#runUntil(() => false, this.#host.openPorts)
+      const fail = (error: unknown): void => (this.#hasRestarted ? this.#deps.onFatal(error) : reject(error));
+      this.#loop = this.#runUntil(() => false, this.#deps.openPorts)
         .catch(fail)
         .then(resolve);
     });
@@ -115,7 +111,7 @@ export class MemberRunner {
     this.#stopping.abort();
     await this.#current.incarnation.autopilot?.waitForTurn();
     this.#setState("stopping");
-    await this.#host.sendClientsOn?.();
+    await this.#deps.sendClientsOn?.();
     await this.member?.handOver();
     await this.kill(STOP_GRACE_MS);
   }
@@ -135,7 +131,7 @@ export class MemberRunner {
   async #runUntil(isDone: () => boolean, openPorts?: Host["openPorts"]): Promise<void> {
     const { signal } = this.#stopping;
     // The data directory often tells more, such as which process runs this member already.
-    await openPorts?.().catch((error: unknown) => this.#host.log.warn({ error: String(error) }, "cannot listen yet"));
+    await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
       while (!signal.aborted && !isDone()) {
         if (this.#inspection === undefined) await this.#inspect();
@@ -157,52 +153,45 @@ export class MemberRunner {
     await this.#closeHealing();
     const open = () => this.#current.incarnation.open(creation?.start);
     const salvage = this.#mayHeal ? this.#salvage : undefined;
-    this.#inspection = await inspect(this.#config, { ...this.#host, open, salvage, creates: creation !== undefined });
+    this.#inspection = await inspect({ ...this.#deps, open, salvage, creates: creation !== undefined });
     this.#isOriginal ||= creation?.start !== undefined && this.#inspection.finding.historyId === undefined;
   }
 
   readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
     const { surveyor, waiting } = this.#current;
-    const deps = { ...this.#host, waiting, urls: surveyor.urls, signal: this.#stopping.signal, cause, isRequested };
-    this.#healing = new Healing(this.#config, deps);
+    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested });
     return { finding: await this.#healing.open() };
   };
 
   async #survey(finding: Finding): Promise<Situation> {
-    const [config, isHealing] = [this.#config, this.#state === "healing"];
-    const known = { config, isHealing, mayHeal: this.#mayHeal, finding };
+    const { config } = this.#deps;
+    const known = { config, isHealing: this.#state === "healing", mayHeal: this.#mayHeal, finding };
     if (finding.kind === "etcd" || (finding.kind === "intact" && this.#isOriginal)) {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
-    const isFirstStart = finding.kind === "empty" && !isHealing;
     const [survey, join] = await Promise.all([
-      this.#current.surveyor.survey(
-        config,
-        { ...this.#inspection, finding },
-        this.#endpoint?.heardOf ?? [],
-        isFirstStart,
-      ),
+      this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
       this.#endpoint?.survey(finding),
     ]);
     return { ...known, survey, join };
   }
 
   async #execute(action: Action, situation: Situation): Promise<void> {
-    const [config, host, archived] = [this.#config, this.#host, this.#archived];
+    const { config, disk, log, discover } = this.#deps;
+    const archived = this.#archived;
     const { finding } = situation;
     if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
     if (action.kind !== "fetch") await this.#healing?.disconnect();
     switch (action.kind) {
       case "run":
-        warnOfOtherClusters(situation, host.log);
+        warnOfOtherClusters(situation, log);
         return await this.#run(action);
       case "found":
         refuseUnprotectedFounding(config.protectionGaps);
-        if (config.join)
-          host.log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
+        if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
         return await this.#inspect(action);
       case "enter":
-        await refuseOtherVersions(config, action.start, host);
+        await refuseOtherVersions(config, action.start, this.#deps);
         this.#setState("joining");
         return await this.#inspect(action);
       case "adopt":
@@ -210,8 +199,7 @@ export class MemberRunner {
       case "discover":
         // A member can register only once.
         if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
-        this.#config = { ...(await must(host.discover, "the host can search")(config)), isDiscovered: true };
-        return;
+        return this.#configure({ ...(await must(discover, "the host can search")(config)), isDiscovered: true });
       case "apply": {
         const refusal = await this.#endpoint?.apply(action.url);
         if (refusal !== undefined) await this.#wait(finding.kind === "removed" ? "removed" : "waiting", refusal);
@@ -219,14 +207,14 @@ export class MemberRunner {
       }
       case "setAside": {
         await this.#closeData();
-        const aside = await setRemovedAside(host.disk, config);
+        const aside = await setRemovedAside(disk, config);
         const fields = { "former-id": hexId(finding.ids?.nodeID ?? 0n), "former-data": aside };
-        return host.log.warn(fields, "set the data of a removed member aside");
+        return log.warn(fields, "set the data of a removed member aside");
       }
       case "distrust": {
         const advice = "if it has served clients since, their writes are only in the data that now moves to damaged-N";
-        host.log.error({ reason: action.reason, advice }, "the data of this member was set back");
-        await setMark(host.disk, config, MARKS.lostEntries);
+        log.error({ reason: action.reason, advice }, "the data of this member was set back");
+        await setMark(disk, config, MARKS.lostEntries);
         return await this.#closeData();
       }
       case "fetch":
@@ -234,7 +222,7 @@ export class MemberRunner {
       case "restore":
         return await this.#restore(must(archived, "an archive"), finding);
       case "readArchive":
-        return await this.#wait(action.state, (await archived?.look(this.#stopping.signal)) ?? action.reason);
+        return await this.#wait(action.state, (await archived?.look()) ?? action.reason);
       case "wait":
         return await this.#wait(action.state, action.reason);
       case "refuse":
@@ -252,12 +240,12 @@ export class MemberRunner {
     if (this.#state !== "joining") this.#setState("starting");
     const restart = await incarnation.run(data, { ...this.#current, ...options }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
-    this.#host.log.info({}, `restarting ${restart.why}`);
+    this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
     if (this.#state !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.
-    this.#config = { ...this.#config, forceNewCluster: false };
+    this.#configure({ forceNewCluster: false });
     this.#current = { ...this.#prepare(), continuesAlone: restart.continuesAlone };
     this.#inspection = restart.finding && { finding: restart.finding };
   }
@@ -291,7 +279,7 @@ export class MemberRunner {
         await this.#wait("restoring", "reason" in action ? action.reason : action.kind).then(confirm);
     };
     await this.#closeHealing();
-    const failure = await archived.restore(this.#stopping.signal, (line) => this.#setState("restoring", line), confirm);
+    const failure = await archived.restore(confirm);
     if (failure !== undefined) return await this.#wait("waiting", failure);
     this.#isOriginal = true;
     await this.#closeData();
@@ -302,28 +290,30 @@ export class MemberRunner {
     this.#setState(state, reason);
     const finding = this.#inspection?.finding;
     if (state === "healing" || finding?.ids || finding?.members?.length) this.#healing?.announce();
-    const isToHeal = state === "healing" || (!this.#config.join && finding?.kind === "empty");
+    const isToHeal = state === "healing" || (!this.#deps.config.join && finding?.kind === "empty");
     return isToHeal ? waiting.forPeers(reason, "witness") : waiting.toJoin(reason);
   }
 
+  #configure(changes: Partial<Config>): void {
+    this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
+  }
+
   #prepare() {
-    const [config, host] = [this.#config, this.#host];
-    const incarnation = new Incarnation(config, host, { ...this.#events, setState: this.#setState });
-    const waiting = new Waiting(config, host, this.#stopping.signal, (reason) => this.#setState(this.#state, reason));
-    return { incarnation, surveyor: new Surveyor(host), waiting, repairs: 0 };
+    const deps = this.#deps;
+    return { incarnation: new Incarnation(deps), surveyor: new Surveyor(deps), waiting: new Waiting(deps), repairs: 0 };
   }
 
   readonly #setState = (name: StateName, reason?: string): void => {
     const former = this.#state;
     if (former === "stopping") return;
     // The probes of a member that heals without --join have a fixed text.
-    this.#host.observer.state = { name, reason: name === "healing" && !this.#config.join ? undefined : reason };
-    if (name !== former) this.#host.log.info({ state: name, "former-state": former, reason }, "changed the state");
+    this.#deps.observer.state = { name, reason: name === "healing" && !this.#deps.config.join ? undefined : reason };
+    if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");
     if (name === "serving") this.#onServing();
   };
 
   get #state(): StateName {
-    return this.#host.observer.state.name;
+    return this.#deps.observer.state.name;
   }
 
   get #mayHeal(): boolean {

@@ -7,8 +7,7 @@ import type { Config } from "../../config/config.ts";
 import { askMembers, assignedId, type Found, OPENING, resolvedUrls } from "../../datadir/join.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
 import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
-import { PeerCallError } from "../../peer/transport.ts";
-import { asReport, type Report } from "./history/report.ts";
+import { type Report, reportIn } from "./history/report.ts";
 import type { Host } from "./host.ts";
 import type { Identity, Inspection } from "./inspect.ts";
 
@@ -23,8 +22,6 @@ export interface MemberList extends Found {
   readonly url: string;
   /** The member at the peer URL of this process. */
   readonly own?: MemberRecord | undefined;
-  /** For a member that was added: its id if the list has the members of --initial-cluster, or else the difference. */
-  readonly assigned?: bigint | string | undefined;
   /** For an only voter: whether this peer lacks the end of its log. Undefined if the peer has not said. */
   readonly lacksLog?: boolean | undefined;
 }
@@ -79,19 +76,14 @@ export class Surveyor {
     this.#deps = deps;
   }
 
-  /** `isFirstStart`: nothing has shown yet that this member has run before. */
-  async survey(
-    config: Config,
-    { finding, data }: Inspection,
-    heardOf: readonly string[],
-    isFirstStart: boolean,
-  ): Promise<Survey> {
+  async survey(config: Config, { finding, data }: Inspection, heardOf: readonly string[] = []): Promise<Survey> {
     const deps = this.#deps;
     const learn = (urls: readonly string[]): void => {
       for (const url of urls)
         if (!config.advertisePeerUrls.includes(url) && this.urls.size < MAX_URLS) this.urls.add(url);
     };
     learn([...configuredUrls(config), ...storedUrls(config, finding), ...heardOf]);
+    const isFirstStart = finding.kind === "empty" && deps.observer.state.name !== "healing";
     const isAdded = isFirstStart && config.initialClusterState === "existing";
     const timeoutMs = ASK_MS[finding.kind === "intact" ? "intact" : isAdded ? "added" : "other"];
     const resolves = finding.kind === "damaged" || (finding.kind === "empty" && config.heal && !config.join);
@@ -133,14 +125,8 @@ export class Surveyor {
   }
 }
 
-/** Returns undefined if the peer does not answer, or knows no histories. */
-export async function reportAt(url: string, { askPeer }: Host, question?: Buffer): Promise<Report | undefined> {
-  try {
-    return asReport(JSON.parse((await askPeer(url, HISTORY_PATH, ASK_MS.other, question)).body.toString()) ?? {});
-  } catch (error) {
-    if (error instanceof PeerCallError || error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+export function reportAt(url: string, { askPeer }: Host, question?: Buffer): Promise<Report | undefined> {
+  return reportIn(askPeer(url, HISTORY_PATH, ASK_MS.other, question));
 }
 
 /** False also if one of the logs no longer has that entry. */

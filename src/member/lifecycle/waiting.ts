@@ -1,9 +1,8 @@
-import type { Config } from "../../config/config.ts";
 import { HISTORY_ADVICE } from "../../datadir/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
 import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
 import { Timers } from "../../replica/timers.ts";
-import type { Host } from "./host.ts";
+import type { LoopDeps } from "./host.ts";
 
 /** The reason for waiting is logged when it changes, and again after this time. */
 const REPEAT_MS = 10_000;
@@ -25,31 +24,22 @@ const ADVICE = {
   room: "the disk of this member is full: free room for a second state store and one file of the log",
 };
 
-type WaitingDeps = Pick<Host, "env" | "log" | "observer" | "freeBytes">;
-
 /** The pauses of a member that cannot heal or join yet, and their log lines. All of them throw if the member stops. */
 export class Waiting {
-  /** Tells probes and clients why the member waits. */
-  readonly explain: (reason: string | undefined) => void;
-  readonly #config: Config;
-  readonly #deps: WaitingDeps;
-  readonly #signal: AbortSignal;
+  readonly #deps: LoopDeps;
   readonly #timers: Timers;
   #logged = { reason: "", at: 0 };
   #failures = 0;
   #joinsSince: number | undefined;
 
-  constructor(config: Config, deps: WaitingDeps, signal: AbortSignal, explain: Waiting["explain"]) {
-    this.explain = explain;
-    this.#config = config;
+  constructor(deps: LoopDeps) {
     this.#deps = deps;
-    this.#signal = signal;
     this.#timers = new Timers(deps.env);
   }
 
   /** `attemptMs` is the time of the attempt that has failed. Attempts that read much are repeated less often. */
   forPeers(reason: string, need: "witness" | "majority" | "copies" | "history", attemptMs = 0): Promise<void> {
-    const { electionMs } = this.#config;
+    const { electionMs } = this.#deps.config;
     this.#log(reason, ADVICE[need]);
     return this.sleep(Math.min(Math.max(electionMs / 2, attemptMs), 2 * electionMs));
   }
@@ -58,7 +48,7 @@ export class Waiting {
   toJoin(reason: string): Promise<void> {
     this.#joinsSince ??= this.#deps.env.now();
     const waitedMs = this.#deps.env.now() - this.#joinsSince;
-    const { electionMs } = this.#config;
+    const { electionMs } = this.#deps.config;
     if (waitedMs >= 2 * electionMs && this.#isNews(reason)) this.#deps.log.warn({ reason }, "cannot join yet");
     return this.sleep(waitedMs < 10 * electionMs ? electionMs / 5 : electionMs);
   }
@@ -67,14 +57,14 @@ export class Waiting {
   afterTransfer(error: Error): Promise<void> {
     if (error instanceof SnapshotRefusedError && error.status === DISK_FULL) return this.forRoom(error.message);
     this.#log(error.message, ADVICE.transfer);
-    return this.sleep(Math.min(2 ** this.#failures++ / 2, LONGEST_PAUSE.transfer) * this.#config.electionMs);
+    return this.sleep(Math.min(2 ** this.#failures++ / 2, LONGEST_PAUSE.transfer) * this.#deps.config.electionMs);
   }
 
   async forRoom(reason: string): Promise<void> {
     const before = await this.#freeBytes();
     for (let left = Math.min(2 ** ++this.#failures, LONGEST_PAUSE.room); left > 0; left--) {
       this.#log(reason, ADVICE.room);
-      await this.sleep(this.#config.electionMs);
+      await this.sleep(this.#deps.config.electionMs);
       if ((await this.#freeBytes()) >= before + MORE_ROOM_BYTES) return;
     }
   }
@@ -82,12 +72,12 @@ export class Waiting {
   /** On the disks of store and log. If a file system does not say, each pause takes its whole time. */
   async #freeBytes(): Promise<number> {
     const free = async (directory: string) => (await this.#deps.freeBytes?.(directory).catch(() => 0)) ?? 0;
-    return (await free(this.#config.dataDir)) + (await free(this.#config.walDir));
+    return (await free(this.#deps.config.dataDir)) + (await free(this.#deps.config.walDir));
   }
 
   #log(reason: string, advice: string): void {
-    const { log, observer } = this.#deps;
-    this.explain(reason);
+    const { log, observer, setState } = this.#deps;
+    setState(observer.state.name, reason);
     if (this.#isNews(reason))
       log.warn({ reason, advice }, observer.state.name === "joining" ? "cannot join yet" : "cannot heal yet");
   }
@@ -103,7 +93,7 @@ export class Waiting {
   readonly wake = (): void => this.#timers.cancel();
 
   async sleep(milliseconds: number): Promise<void> {
-    const signal = this.#signal;
+    const signal = this.#deps.stopSignal;
     signal.throwIfAborted();
     signal.addEventListener("abort", this.wake);
     await this.#timers.sleep(milliseconds);

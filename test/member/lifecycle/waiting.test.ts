@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { Config } from "../../../src/config/config.ts";
 import { Waiting } from "../../../src/member/lifecycle/waiting.ts";
 import { SnapshotRefusedError } from "../../../src/peer/transport.ts";
 import type { Env } from "../../../src/platform/env.ts";
@@ -20,8 +19,11 @@ test("a member with a full disk asks ever less often, names the disk, and goes o
     log: { ...silent, warn: (fields: unknown) => void lines.push(fields) },
     observer: new Observer(),
     freeBytes: async () => (now < 40_000 ? 1e6 : 1e9),
+    config: { electionMs: 1_000 },
+    stopSignal: new AbortController().signal,
+    setState: () => undefined,
   };
-  const waiting = new Waiting({ electionMs: 1_000 } as Config, deps, new AbortController().signal, () => undefined);
+  const waiting = new Waiting(deps as never);
   const attempts: number[] = [];
   while (attempts.length < 5) {
     await waiting.afterTransfer(new SnapshotRefusedError(DISK_FULL, "full"));

@@ -28,7 +28,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "a-founder-does-not-listen-first",
     file: "src/member/lifecycle/joining/endpoint.ts",
-    from: `?? now) >= this.#config.electionMs;`,
+    from: `?? now) >= this.#deps.config.electionMs;`,
     to: `?? now) >= 0;`,
     why: "The only founder has lost its disk, and founds a second cluster before the members that joined it can call it.",
     seenBy: ["histories"],
@@ -37,8 +37,8 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "calls-wait-for-a-silent-member",
     file: "src/member/lifecycle/joining/autopilot.ts",
-    from: `this.#channel.survey(urls, CALL_ELECTIONS`,
-    to: `await this.#channel.survey(urls, CALL_ELECTIONS`,
+    from: `this.#context.channel.survey(urls, CALL_ELECTIONS`,
+    to: `await this.#context.channel.survey(urls, CALL_ELECTIONS`,
     why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
     seenBy: ["histories"],
     aim: only("lost majority", 1, 3),

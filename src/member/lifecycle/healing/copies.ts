@@ -70,12 +70,8 @@ export class Copies {
   /** Returns undefined if the peer is down or refuses. The caller reports what it still lacks. */
   async #ask(peer: AskPeer, wanted: Wanted): Promise<readonly Entry[] | undefined> {
     const { env, config, clusterId } = this.#deps;
-    const ticket = Array.from({ length: 4 }, () =>
-      env
-        .random(2 ** 28)
-        .toString(16)
-        .padStart(7, "0"),
-    ).join("");
+    const draws = Array.from({ length: 4 }, () => env.random(2 ** 28));
+    const ticket = draws.map((draw) => draw.toString(16).padStart(7, "0")).join("");
     this.#tickets.set(ticket, wanted);
     try {
       const { status, body } = await peer(`/quorate/copies/${hexId(clusterId)}/${ticket}`, requestTimeoutMs(config));
@@ -135,10 +131,8 @@ export class Copies {
 const NO_TICKET: PeerHttpAnswer = { status: 404, body: "no member has this ticket\n" };
 
 function parseWanted({ status, body }: PeerResponse): Wanted {
-  const { keys, from, to } = status === 200 && body.length <= 128 * MAX_KEYS ? JSON.parse(body.toString()) : NOTHING;
+  const { keys, from, to } = JSON.parse(status === 200 && body.length <= 128 * MAX_KEYS ? body.toString() : "{}");
   if (Array.isArray(keys)) return { keys: keys.slice(0, MAX_KEYS).map(String) };
   if (Number.isSafeInteger(from) && Number.isSafeInteger(to)) return { from, to };
   throw new Error("the member wants nothing");
 }
-
-const NOTHING: Record<string, undefined> = {};

@@ -7,19 +7,18 @@ import { isDiskFull } from "../../../../storage/store/errors.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../../storage/wal/wal.ts";
 import { hexId } from "../../../api/ids.ts";
-import { type Config, requestTimeoutMs } from "../../../config/config.ts";
+import { requestTimeoutMs } from "../../../config/config.ts";
 import { asideNumbers, incomingDirOf } from "../../../datadir/damaged-data.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
 import { Repair } from "../../../datadir/repair.ts";
-import { StartResources } from "../../../datadir/start-resources.ts";
-import { memberDirOf } from "../../../datadir/state-files.ts";
+import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/state-files.ts";
 import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";
 import { nextTurn } from "../../../replica/timers.ts";
 import { storedPoint } from "../../../state/open-machine.ts";
 import type { Fetch, Witness } from "../decide.ts";
-import type { Host } from "../host.ts";
+import type { LoopDeps } from "../host.ts";
 import type { Damaged } from "../inspect.ts";
 import { historyConflict, reportAt, storedUrls } from "../survey.ts";
 import type { Waiting } from "../waiting.ts";
@@ -32,11 +31,10 @@ const PATIENCE = { first: 5, most: 60 };
 /** Peers may need the old entries of the log. So they get this many election timeouts to fill a gap, before the log is cut after it. */
 const CUT_PATIENCE = 10;
 
-export interface HealingDeps extends Host {
+export interface HealingDeps extends LoopDeps {
   readonly waiting: Waiting;
   /** All peer URLs that the surveys know. */
   readonly urls: ReadonlySet<string>;
-  readonly signal: AbortSignal;
   readonly cause: string;
   /** An operator has called `quorate heal`. */
   readonly isRequested: boolean;
@@ -56,10 +54,8 @@ interface Session {
 
 export class Healing {
   finding: Damaged;
-  readonly #config: Config;
   readonly #deps: HealingDeps;
-  readonly #locks: StartResources;
-  readonly #locked = new Set<string>();
+  readonly #locks: Locks = new Map();
   readonly #cutsAt: number;
   readonly #aside: string[] = [];
   #repair: Repair | undefined;
@@ -70,27 +66,25 @@ export class Healing {
   #isAnnounced = false;
   #donors = 0;
 
-  constructor(config: Config, deps: HealingDeps) {
+  constructor(deps: HealingDeps) {
     this.finding = { kind: "damaged", cause: deps.cause, formerCopies: 0, isTried: false };
-    this.#config = config;
     this.#deps = deps;
-    this.#locks = new StartResources(deps.disk);
-    this.#cutsAt = deps.env.now() + CUT_PATIENCE * config.electionMs;
+    this.#cutsAt = deps.env.now() + CUT_PATIENCE * deps.config.electionMs;
   }
 
   async open(): Promise<Damaged> {
-    const { disk, isRequested } = this.#deps;
-    await refuseEtcdData(disk, this.#config);
+    const { config, disk, isRequested } = this.#deps;
+    await refuseEtcdData(disk, config);
     await this.#lock(false);
     await this.#examine();
-    if (!isRequested) this.finding = { ...this.finding, formerCopies: (await asideNumbers(disk, this.#config)).length };
+    if (!isRequested) this.finding = { ...this.finding, formerCopies: (await asideNumbers(disk, config)).length };
     return this.finding;
   }
 
   /** Operators alert on this line, so a member that only joins does not log it. */
   announce(): void {
     const { log, cause, urls, isRequested } = this.#deps;
-    const { dataDir, join } = this.#config;
+    const { dataDir, join } = this.#deps.config;
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
     log.warn({ cause, "data-dir": dataDir }, "healing this member");
@@ -135,41 +129,36 @@ export class Healing {
   async close(): Promise<void> {
     await this.disconnect()
       .finally(() => this.#repair?.close())
-      .finally(this.#locks.unlock);
+      .finally(() => releaseAll(this.#locks));
   }
 
   /** Without `creates`, an empty disk stays empty. */
   async #lock(creates: boolean): Promise<void> {
-    const { disk } = this.#deps;
-    for (const directory of [memberDirOf(this.#config), this.#config.walDir]) {
-      if (this.#locked.has(directory) || (!creates && (await disk.list(directory)).length === 0)) continue;
-      await disk.makeDirectory(directory);
-      await this.#locks.lock(`${directory}/lock`);
-      this.#locked.add(directory);
+    const { config, disk } = this.#deps;
+    for (const directory of [memberDirOf(config), config.walDir]) {
+      if (this.#locks.has(directory) || (!creates && (await disk.list(directory)).length === 0)) continue;
+      await createAndLock(disk, directory, this.#locks);
     }
   }
 
   async #examine(): Promise<void> {
-    const { disk, signal, openBackend } = this.#deps;
+    const { config, disk, stopSignal: signal, openBackend } = this.#deps;
     await this.disconnect();
     await this.#repair?.close();
-    const repair = await Repair.open(this.#config, {
-      disk,
-      signal,
-      openStore: (path) => openBackend(path, undefined, true),
-    });
+    const repair = await Repair.open(config, { disk, signal, openStore: (path) => openBackend(path, undefined, true) });
     this.#repair = repair;
     // Data without visible damage may be an older copy.
     if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
     if (repair.isDisputed) await repair.protectOwnData();
     const { ids, members, history, hardState } = repair;
-    const own = members.find(({ id, name }) => (ids === undefined ? name === this.#config.name : id === ids.nodeID));
+    const own = members.find(({ id, name }) => (ids === undefined ? name === config.name : id === ids.nodeID));
     const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !history.history && !history.candidate;
     this.finding = { ...this.finding, ids, members, historyId: history.history?.id, isUnnamed, isTried: false };
   }
 
   async #connect(repair: Repair, ids: WalMetadata): Promise<Session> {
-    const [config, deps] = [this.#config, this.#deps];
+    const deps = this.#deps;
+    const { config, observer } = deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
     repair.ids = ids;
     repair.donorHistory = undefined;
@@ -180,9 +169,9 @@ export class Healing {
       const urls = storedUrls(config, { ids, members: this.#witnessed?.witnesses.at(-1)?.members ?? repair.members });
       return urls.length > 0 ? urls.map(this.#peerAt) : peers();
     };
-    const copies = new Copies({ ...deps, config, clusterId, integrity, members, peers });
+    const copies = new Copies({ ...deps, clusterId, integrity, members, peers });
     const prepare = async (): Promise<void> => {
-      deps.waiting.explain(undefined);
+      deps.setState(observer.state.name);
       await this.#lock(true);
       await deps.disk.makeDirectory(repair.receivingDir);
     };
@@ -222,11 +211,8 @@ export class Healing {
       return void (await this.#examine());
     }
     if (urls.size === 0) return undefined;
-    if (
-      !repair.history.history &&
-      repair.neededIndex !== undefined &&
-      witnesses.some(({ claim }) => isHistoryId(claim))
-    ) {
+    const keepsUnnamedLog = !repair.history.history && repair.neededIndex !== undefined;
+    if (keepsUnnamedLog && witnesses.some(({ claim }) => isHistoryId(claim))) {
       // Nothing shows that this log and their state have the same history.
       await this.disconnect();
       return void repair.distrustLog();
@@ -241,8 +227,8 @@ export class Healing {
 
   /** Waits for the end of a transfer, and installs its state. */
   async #receive({ repair, ids, intake, copies }: Session): Promise<Outcome | undefined> {
-    const { env, disk, log, waiting, isRequested } = this.#deps;
-    while (intake.isReceiving) await waiting.sleep(this.#config.electionMs);
+    const { config, env, disk, log, waiting, isRequested } = this.#deps;
+    while (intake.isReceiving) await waiting.sleep(config.electionMs);
     const { point, objection } = intake;
     if (point === undefined && objection === undefined) return void (await waiting.afterTransfer(intake.takeFailure()));
     if (point !== undefined && (await repair.hasOtherBranch(point, copies.fetchEntries))) {
@@ -256,7 +242,7 @@ export class Healing {
     try {
       if (point !== undefined) this.#aside.push(...(await repair.install(point)).aside);
     } finally {
-      await disk.removeTree(incomingDirOf(this.#config));
+      await disk.removeTree(incomingDirOf(config));
     }
     if (point !== undefined)
       return this.#done(ids, point, repair.neededIndex === undefined ? "store and log" : "store");
@@ -306,19 +292,14 @@ export class Healing {
         continue;
       }
       const asked = this.#ask(url, ids, repair.neededIndex);
-      intake.expect(
-        asked.then(
-          (given) => ("index" in given ? given.index : undefined),
-          () => undefined,
-        ),
-      );
+      intake.expect(asked.then((given) => ("index" in given ? given.index : undefined)));
       const donation = await asked;
       if ("refusal" in donation) {
         refusals.push(`${url}: ${donation.refusal}`);
         continue;
       }
       const patience = Math.min(PATIENCE.first * 2 ** this.#donors++, PATIENCE.most);
-      if (!intake.hasNews) await this.#deps.waiting.sleep(patience * this.#config.electionMs);
+      if (!intake.hasNews) await this.#deps.waiting.sleep(patience * this.#deps.config.electionMs);
       return intake.hasNews ? undefined : [`${url}: its state has not arrived at the peer URL of this member`];
     }
     return refusals;
@@ -336,7 +317,7 @@ export class Healing {
   async #ask(url: string, ids: WalMetadata, neededIndex?: number): Promise<Donation> {
     const path = `${HEAL_PATH}${hexId(ids.clusterID)}/${hexId(ids.nodeID)}${neededIndex === undefined ? "" : `/${neededIndex}`}`;
     try {
-      const { status, body } = await this.#deps.askPeer(url, path, requestTimeoutMs(this.#config));
+      const { status, body } = await this.#deps.askPeer(url, path, requestTimeoutMs(this.#deps.config));
       const text = body.toString().trim();
       if (status === 200 && /^[1-9]\d*$/.test(text)) return { index: Number(text) };
       // Quorate 0.2 only sends a state with a new entry.

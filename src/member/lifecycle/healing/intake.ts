@@ -61,9 +61,10 @@ export class Intake implements PeerCallbacks {
     return failure;
   }
 
-  /** Must be called when a donor is asked, because its state may arrive before its answer. `index` must not reject. */
+  /** Must be called when a donor is asked, because its state may arrive before its answer. The caller reports a rejection. */
   expect(index: Promise<number | undefined>): void {
-    this.#floor = Promise.all([this.#floor, index]).then(([floor, named]) => Math.min(floor, named ?? floor));
+    const answered = index.catch(() => undefined);
+    this.#floor = Promise.all([this.#floor, answered]).then(([floor, named]) => Math.min(floor, named ?? floor));
   }
 
   /** Whether a donor has promised a state. */

@@ -8,7 +8,7 @@ import type { Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
-import { PeerCallError } from "../../../peer/transport.ts";
+import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
 import { withAnnounced } from "../../../replica/lost-disk-check.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Position } from "../../upkeep/store-comparison.ts";
@@ -66,16 +66,15 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
 
-/** Returns undefined if the peer does not answer, or knows no histories. */
-export async function askForReport(
-  replica: Replica,
-  peer: bigint,
-  index: number,
-  timeoutMs: number,
-): Promise<Report | undefined> {
+export function askForReport(replica: Replica, peer: bigint, index: number, timeoutMs: number) {
   const request = { method: "GET", path: HISTORY_PATH, body: Buffer.from(`${replica.memberId} ${index}`), timeoutMs };
+  return reportIn(replica.transport.request(peer, request));
+}
+
+/** Returns undefined if the peer does not answer, or knows no histories. */
+export async function reportIn(response: Promise<PeerResponse>): Promise<Report | undefined> {
   try {
-    const { status, body } = await replica.transport.request(peer, request);
+    const { status, body } = await response;
     return status === 200 ? asReport(JSON.parse(body.toString()) ?? {}) : undefined;
   } catch (error) {
     if (error instanceof PeerCallError || error instanceof SyntaxError) return undefined;
@@ -83,7 +82,7 @@ export async function askForReport(
   }
 }
 
-export function asReport(answer: Report): Report | undefined {
+function asReport(answer: Report): Report | undefined {
   const { claim, standing, entries, index, revision, keys, point, voter } = answer;
   const history = asHistory(answer.history);
   const isTriple = (each: unknown): boolean =>

@@ -4,10 +4,9 @@ import type { Archive } from "../../../archive/archive.ts";
 import { hasObjects, NEWEST } from "../../../archive/catalog.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
 import { abortable } from "../../../client/abortable.ts";
-import type { Config } from "../../../config/config.ts";
 import { asFounder } from "../../../datadir/founding.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
-import type { Host } from "../host.ts";
+import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
 
 /** Each failed restore doubles the pause before the next, because it may have downloaded much. */
@@ -16,47 +15,38 @@ const LONGEST_PAUSE_MS = 300_000;
 export class ArchivedCluster {
   /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just founded. */
   finding: ArchiveFinding = "unknown";
-  readonly #config: Config;
-  readonly #host: Host;
-  readonly #archive: Archive;
+  readonly #deps: LoopDeps & { readonly archive: Archive };
   #failure = { reason: "", pauseMs: 0, until: 0 };
 
-  constructor(config: Config, host: Host, archive: Archive) {
-    this.#config = config;
-    this.#host = host;
-    this.#archive = archive;
+  constructor(deps: LoopDeps, archive: Archive) {
+    this.#deps = { ...deps, archive };
   }
 
   /** Returns the reason if the archive cannot be read. */
-  async look(signal: AbortSignal): Promise<string | undefined> {
+  async look(): Promise<string | undefined> {
     try {
-      this.finding = (await abortable(hasObjects(this.#archive), signal)) ? "used" : "empty";
+      this.finding = (await abortable(hasObjects(this.#deps.archive), this.#deps.stopSignal)) ? "used" : "empty";
       return undefined;
     } catch (error) {
       this.finding = "unknown";
-      return `all founders are empty, but the archive ${this.#archive.url} may have data, and cannot be read: ${messageOf(error)}`;
+      return `all founders are empty, but the archive ${this.#deps.archive.url} may have data, and cannot be read: ${messageOf(error)}`;
     }
   }
 
   /** Creates the data of this member. Returns the reason if that has failed, or if `confirm` has rejected at its end. */
-  async restore(
-    signal: AbortSignal,
-    onProgress: (line: string) => void,
-    confirm: () => Promise<void>,
-  ): Promise<string | undefined> {
-    const { env, log } = this.#host;
-    const archive = this.#archive;
+  async restore(confirm: () => Promise<void>): Promise<string | undefined> {
+    const { env, log, archive, stopSignal: signal, setState } = this.#deps;
     if (env.now() < this.#failure.until) return this.#failure.reason;
-    const { name, advertisePeerUrls: urls } = asFounder(this.#config);
-    const config = { ...asFounder(this.#config), initialCluster: [{ name, urls }] };
+    const { name, advertisePeerUrls: urls } = asFounder(this.#deps.config);
+    const config = { ...asFounder(this.#deps.config), initialCluster: [{ name, urls }] };
     const report = (line: string): void => {
-      onProgress(line.trim());
+      setState("restoring", line.trim());
       log.info({ archive: archive.url, progress: line.trim() }, "restoring the archive");
     };
     report("all founders are empty");
     try {
       const progress = createProgress(report, env.now);
-      const deps = { ...this.#host, archive, config, signal, confirm, progress, wallClock: env.wallClock };
+      const deps = { ...this.#deps, config, signal, confirm, progress, wallClock: env.wallClock };
       const { revision, keys, alarms } = await restoreArchive({ moment: NEWEST }, { ...deps, mayHaveOtherFiles: true });
       log.warn(
         { archive: archive.url, revision, keys, alarms },

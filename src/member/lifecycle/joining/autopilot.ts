@@ -12,7 +12,7 @@ import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
-import { JoinHandler, timely } from "./join-handler.ts";
+import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
 import {
   type Application,
   hasUrls,
@@ -20,7 +20,6 @@ import {
   isAt,
   isSameCluster,
   type JoinRequest,
-  type MemberRecord,
   type Phase,
   type View,
 } from "./messages.ts";
@@ -36,6 +35,8 @@ const SHRINK_MS = 15_000;
 /** The longest wait for a turn while all other members stop or are down. The whole cluster may be shutting down. */
 const TURN_MS = 20_000;
 
+type Events = { readonly onFatal: (error: unknown) => void; readonly onForce: () => void };
+
 /** What a running member with --join does for its place in the cluster. */
 export class Autopilot implements Part {
   /** Resolves when this member is a voter. Rejects if it stops before. */
@@ -45,29 +46,22 @@ export class Autopilot implements Part {
   application: Application | undefined;
   readonly #replica: Replica;
   readonly #cluster: ClusterKeeper;
-  readonly #channel: Channel;
+  readonly #context: JoinContext;
   readonly #join: JoinConfig;
-  readonly #onFatal: (error: unknown) => void;
-  readonly #onForce: () => void;
-  readonly #joinHandler: JoinHandler;
+  readonly #events: Events;
+  readonly #applicants = new Set<string>();
   readonly #timers: Timers;
   readonly #quietLog: QuietLog;
   #shrinking: Shrinking | undefined;
 
-  constructor(
-    replica: Replica,
-    cluster: ClusterKeeper,
-    { channel, onFatal, onForce }: { channel: Channel; onFatal: (error: unknown) => void; onForce: () => void },
-  ) {
+  constructor(replica: Replica, cluster: ClusterKeeper, channel: Channel, events: Events) {
     this.#replica = replica;
     this.#cluster = cluster;
-    this.#channel = channel;
+    this.#context = { replica, membership: cluster.membership, channel, ownView: this.view };
     this.#join = must(replica.config.join, "the flag --join");
-    this.#onForce = onForce;
-    this.#onFatal = onFatal;
+    this.#events = events;
     this.#timers = new Timers(replica.env);
     this.#quietLog = new QuietLog(replica.env, replica.log);
-    this.#joinHandler = new JoinHandler(replica, cluster.membership, channel, this.view);
     this.application = { memberId: hexId(replica.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#settle());
   }
@@ -89,8 +83,8 @@ export class Autopilot implements Part {
   };
 
   start(): void {
-    this.#until("could not call the missing members", () => this.#callMissing()).catch(this.#onFatal);
-    this.#until("could not change the address of this member", () => this.#move()).catch(this.#onFatal);
+    this.#until("could not call the missing members", () => this.#callMissing()).catch(this.#events.onFatal);
+    this.#until("could not change the address of this member", () => this.#move()).catch(this.#events.onFatal);
   }
 
   stop(): void {
@@ -100,7 +94,7 @@ export class Autopilot implements Part {
 
   async serve({ from, applies }: JoinRequest) {
     if (from !== undefined) this.#shrinking?.heard(from);
-    return applies && from ? await this.#joinHandler.serve(from) : {};
+    return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
   }
 
   /** For `quorate force-new-cluster`. Returns false if the log no longer ends at this index, or if there is a leader. */
@@ -108,7 +102,7 @@ export class Autopilot implements Part {
     const view = this.view();
     if (view.lastIndex !== lastIndex || view.leaderId !== undefined) return false;
     // The reply leaves before the connections close.
-    this.#timers.after(this.#replica.config.heartbeatMs, this.#onForce);
+    this.#timers.after(this.#replica.config.heartbeatMs, this.#events.onForce);
     return true;
   }
 
@@ -135,26 +129,21 @@ export class Autopilot implements Part {
     return !this.#timers.isStopped && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
   }
 
-  get #record(): MemberRecord | undefined {
-    const { records, memberId } = this.view();
-    return records.find(({ id }) => id === memberId);
-  }
-
   async #settle(): Promise<void> {
     const { env } = this.#replica;
     const { founders, size } = this.#join;
     if (this.phase === "starting") this.phase = "running";
     let waitsUntil = 0;
     if (size !== undefined) {
-      const shrinking = new Shrinking(this.#replica, this.#channel, this.view, founders, size);
+      const shrinking = new Shrinking(this.#context, founders, size);
       this.#shrinking = shrinking;
       waitsUntil = env.now() + SHRINK_MS;
       const shrink = async (): Promise<boolean> => {
         const isOver = shrinking.finish() || this.phase !== "running";
-        if (isOver || (await shrinking.step(this.#cluster.membership))) waitsUntil = 0;
+        if (isOver || (await shrinking.step())) waitsUntil = 0;
         return isOver;
       };
-      this.#until("could not remove a member beyond --cluster-size yet", shrink).catch(this.#onFatal);
+      this.#until("could not remove a member beyond --cluster-size yet", shrink).catch(this.#events.onFatal);
     }
     await this.#becomeVoter();
     await this.#until("", async () => env.now() >= waitsUntil);
@@ -167,7 +156,7 @@ export class Autopilot implements Part {
     let steadySince = env.now();
     let caughtUpAt = steadySince;
     await this.#until("could not promote this learner yet", async () => {
-      if (this.#record?.isLearner === false) return true;
+      if (replica.machine.cluster.member(replica.memberId)?.isLearner === false) return true;
       await replica.reads.barrier(timely(replica));
       // Half of an election timeout is the pause between two attempts.
       if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
@@ -193,25 +182,23 @@ export class Autopilot implements Part {
     // A recovery or `member remove` may have removed all founders. One with a record would keep the others from founding.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
-    this.#channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#onFatal);
+    this.#context.channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#events.onFatal);
     return false;
   }
 
   /** Another member makes the change, after it has reached the new address. Returns whether nothing is left to do. */
   async #move(): Promise<boolean> {
     const { config } = this.#replica;
-    const record = this.#record;
+    const { channel } = this.#context;
+    const view = this.view();
+    const record = view.records.find(({ id }) => id === view.memberId);
     if (record === undefined) return false;
     if (hasUrls(record, config.advertisePeerUrls)) {
       if (this.phase !== "starting") this.application = undefined;
       return this.application === undefined;
     }
-    const view = this.view();
-    const answers = await this.#channel.surveyAll([
-      ...this.#join.founders,
-      ...view.records.flatMap(({ urls }) => urls),
-      ...config.advertisePeerUrls,
-    ]);
+    const listed = view.records.flatMap(({ urls }) => urls);
+    const answers = await channel.surveyAll([...this.#join.founders, ...listed, ...config.advertisePeerUrls]);
     const handlers = new Map<string, string>();
     for (const [url, answer] of answers) {
       if (typeof answer === "string" || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
@@ -222,7 +209,7 @@ export class Autopilot implements Part {
     }
     for (const [id, url] of handlers) this.#replica.reroute(idOf(id), [url]);
     const replies = await Promise.all(
-      [...handlers.values()].map((url) => this.#channel.ask(url, { applies: true }, requestTimeoutMs(config))),
+      [...handlers.values()].map((url) => channel.ask(url, { applies: true }, requestTimeoutMs(config))),
     );
     const refusals = replies.map((reply) => (typeof reply === "string" ? reply : reply.refusal));
     if (refusals.includes(undefined)) return false;

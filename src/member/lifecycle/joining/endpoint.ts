@@ -1,11 +1,11 @@
 import { must } from "../../../../raft/assert.ts";
 import { clusterIdOf, hexId, memberIdOf } from "../../../api/ids.ts";
-import { type Config, requestTimeoutMs } from "../../../config/config.ts";
+import { requestTimeoutMs } from "../../../config/config.ts";
 import type { JoinConfig } from "../../../config/join.ts";
 import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import { earlyDenial } from "../../../platform/logging/audit-line.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
-import type { Host } from "../host.ts";
+import type { LoopDeps } from "../host.ts";
 import type { Finding } from "../inspect.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import type { Autopilot } from "./autopilot.ts";
@@ -26,9 +26,8 @@ export interface Progress {
 /** This process as other processes with --join see it. It answers them in every state, asks them, and remembers whom it has met. */
 export class JoinEndpoint {
   readonly channel: Channel;
-  readonly #config: Config;
   readonly #join: JoinConfig;
-  readonly #host: Host;
+  readonly #deps: LoopDeps;
   readonly #progress: () => Progress;
   readonly #quietLog: QuietLog;
   readonly #processId: string;
@@ -39,14 +38,13 @@ export class JoinEndpoint {
   #appliesSince = Number.POSITIVE_INFINITY;
   #granted: JoinSurvey["granted"];
 
-  constructor(config: Config, host: Host, progress: () => Progress) {
-    this.#config = config;
-    this.#join = must(config.join, "the flag --join");
-    this.#host = host;
+  constructor(deps: LoopDeps, progress: () => Progress) {
+    this.#join = must(deps.config.join, "the flag --join");
+    this.#deps = deps;
     this.#progress = progress;
-    this.#quietLog = new QuietLog(host.env, host.log);
-    this.#processId = drawId(host.env);
-    this.channel = new Channel(host, this.#presence);
+    this.#quietLog = new QuietLog(deps.env, deps.log);
+    this.#processId = drawId(deps.env);
+    this.channel = new Channel(deps, this.#presence);
   }
 
   get heardOf(): string[] {
@@ -61,7 +59,7 @@ export class JoinEndpoint {
   }
 
   async survey({ kind, members = [] }: Finding): Promise<JoinSurvey> {
-    this.#listensSince ??= this.#host.env.now();
+    this.#listensSince ??= this.#deps.env.now();
     const hasListened = this.#hasListened;
     const urls = [...this.#join.founders, ...members.flatMap(({ peerURLs }) => peerURLs), ...this.heardOf];
     const answers = await this.channel.surveyAll(urls, kind === "intact" ? ASK_MS.intact : ASK_MS.other);
@@ -77,8 +75,8 @@ export class JoinEndpoint {
 
   /** Asks for a member record. Returns why that has brought nothing new. */
   async apply(url: string): Promise<string | undefined> {
-    this.#appliesSince = Math.min(this.#appliesSince, this.#host.env.now());
-    const reply = await this.channel.ask(url, { applies: true }, requestTimeoutMs(this.#config));
+    this.#appliesSince = Math.min(this.#appliesSince, this.#deps.env.now());
+    const reply = await this.channel.ask(url, { applies: true }, requestTimeoutMs(this.#deps.config));
     if (typeof reply === "string") return `${url} ${reply}`;
     const { view } = reply.from;
     if (reply.recordId === undefined || view === undefined) return reply.refusal ?? `${url} is starting`;
@@ -86,14 +84,14 @@ export class JoinEndpoint {
     const isRepeated = this.#granted?.ids.nodeID === ids.nodeID;
     this.#granted = { ids, historyId: view.historyId };
     if (isRepeated) return `${url} has a record for it, but no member list that it can use has that record yet`;
-    this.#host.log.info({}, "the cluster has a seat for this member");
+    this.#deps.log.info({}, "the cluster has a seat for this member");
     return undefined;
   }
 
   answer(body: Buffer, address = ""): Promise<PeerHttpAnswer> {
     return this.channel.answer(body, this.#reply, (error) => {
       this.#quietLog.warn({ "remote-addr": address, error }, "refused a request to join");
-      this.#host.auditLog?.write(earlyDenial("Join", address, error));
+      this.#deps.auditLog?.write(earlyDenial("Join", address, error));
     });
   }
 
@@ -119,15 +117,15 @@ export class JoinEndpoint {
 
   /** Within an election timeout, each running member calls the members that it misses. */
   get #hasListened(): boolean {
-    const now = this.#host.env.now();
-    return now - (this.#listensSince ?? now) >= this.#config.electionMs;
+    const now = this.#deps.env.now();
+    return now - (this.#listensSince ?? now) >= this.#deps.config.electionMs;
   }
 
   readonly #presence = (): Presence => {
-    const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#config;
+    const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#deps.config;
     const { founders, size } = this.#join;
     const { finding, autopilot, archive } = this.#progress();
-    const state = this.#host.observer.state.name;
+    const state = this.#deps.observer.state.name;
     const common = { processId: this.#processId, name, urls, founders };
     if (autopilot !== undefined) {
       const view = shortened(autopilot.view());
@@ -141,7 +139,7 @@ export class JoinEndpoint {
     const memberId = finding.ids && hexId(finding.ids.nodeID);
     // Without a declared size, only a new start shows that a removed member is wanted again.
     const limit = size ?? (finding.ids && (finding.kind === "removed" && finding.wasRunning ? 0 : founders.length));
-    const mayReplace = !memberId && this.#host.env.now() - this.#appliesSince >= REPLACE_ELECTIONS * electionMs;
+    const mayReplace = !memberId && this.#deps.env.now() - this.#appliesSince >= REPLACE_ELECTIONS * electionMs;
     const knowsData = finding.kind !== "empty" || state === "restoring" || [...this.#heard.values()].includes(true);
     const isRepairing = finding.kind === "damaged" && state !== "waiting" && state !== "joining";
     const phase = isRepairing ? "starting" : knowsData || !this.#hasListened ? "waiting" : "empty";

@@ -1,15 +1,6 @@
 /** Decides which record an applicant gets, and which members leave. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
-import {
-  type Application,
-  hasUrls,
-  isAt,
-  labelOf,
-  type MemberRecord,
-  type Phase,
-  type Presence,
-  SILENT,
-} from "./messages.ts";
+import { type Application, hasUrls, isAt, labelOf, type MemberRecord, type Phase, type Presence } from "./messages.ts";
 
 export type RecordChange =
   | { readonly kind: "add" }
@@ -83,11 +74,6 @@ function hasMajority(records: readonly MemberRecord[], counts: (record: MemberRe
   return voters.filter(counts).length >= majority(voters.length);
 }
 
-/** The condition of a connected member without a presence. A member without --join answers 404 at once. */
-export function conditionOfConnected(answers: readonly (Presence | string | undefined)[]): Condition {
-  return answers.every((each) => typeof each === "string" && each.startsWith(SILENT)) ? "slow" : "running";
-}
-
 /** Another member that runs is never removed: it may have been started with a newer, larger size. */
 export function nextToRemove(
   records: readonly MemberRecord[],
@@ -102,12 +88,8 @@ export function nextToRemove(
     ...surplus.filter((record) => conditionOf(record) === "down"),
     ...surplus.filter((record) => conditionOf(record) === "stopping" || record.id === own.memberId),
   ];
-  return candidates.find((leaving) =>
-    hasMajority(
-      records.filter((record) => record !== leaving),
-      (record) => isUp(conditionOf(record)),
-    ),
-  );
+  const without = (leaving: MemberRecord) => records.filter((record) => record !== leaving);
+  return candidates.find((leaving) => hasMajority(without(leaving), (record) => isUp(conditionOf(record))));
 }
 
 /** Whether a member that was told to stop helps by waiting. Of several, the one with the lowest name goes first. */

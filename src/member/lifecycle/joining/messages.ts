@@ -71,13 +71,14 @@ export interface JoinRequest {
   readonly force?: { readonly processId: string; readonly lastIndex: number };
 }
 
-export interface JoinReply {
-  readonly from: Presence;
+export interface Verdict {
   /** The record of the applicant. */
   readonly recordId?: string;
   /** Why the request was not granted. */
   readonly refusal?: string;
 }
+
+export type JoinReply = Verdict & { readonly from: Presence };
 
 /** Begins the answer of a URL at which no process has responded. */
 export const SILENT = "does not answer (";

@@ -1,10 +1,6 @@
-import type { JoinConfig } from "../../../config/join.ts";
-import type { Replica } from "../../../replica/replica.ts";
-import type { Membership } from "../../cluster/membership.ts";
-import type { Channel } from "./channel.ts";
-import { timely } from "./join-handler.ts";
-import { type Condition, conditionOfConnected, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
-import { idOf, isAt, isSameCluster, type MemberRecord, type Presence, presencesIn, type View } from "./messages.ts";
+import { type JoinContext, timely } from "./join-handler.ts";
+import { type Condition, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
+import { idOf, isAt, isSameCluster, type MemberRecord, type Presence, presencesIn, SILENT } from "./messages.ts";
 
 /** A member is down after this many election timeouts without an answer. */
 const DOWN_ELECTIONS = 3;
@@ -15,44 +11,40 @@ export class Shrinking {
   surplus: readonly string[];
   /** When another member last answered that it runs and was not told to stop. */
   otherRanAt = 0;
-  readonly #replica: Replica;
-  readonly #channel: Channel;
-  readonly #view: () => View;
+  readonly #context: JoinContext;
   readonly #size: number;
   readonly #silentSince = new Map<string, number>();
   /** By member id: its last call. */
   readonly #calls = new Map<string, { readonly at: number; readonly phase: Presence["phase"] }>();
 
   /** The member must have caught up. */
-  constructor(replica: Replica, channel: Channel, view: () => View, founders: JoinConfig["founders"], size: number) {
-    this.#replica = replica;
-    this.#channel = channel;
-    this.#view = view;
+  constructor(context: JoinContext, founders: readonly string[], size: number) {
+    this.#context = context;
     this.#size = size;
-    this.surplus = surplusOf(view().records, founders, size);
+    this.surplus = surplusOf(context.ownView().records, founders, size);
   }
 
   /** A member keeps calling the others while it stops or they do not dial it. So they know its phase without reaching its URL. */
   heard({ phase, view }: Presence): void {
-    const record = this.#view().records.find(({ id }) => id === view?.memberId);
+    const record = this.#context.ownView().records.find(({ id }) => id === view?.memberId);
     // A caller without a leader may be unable to receive, so the others cannot count on it.
     if (record && (view?.leaderId || phase === "stopping"))
-      this.#calls.set(record.id, { at: this.#replica.env.now(), phase });
+      this.#calls.set(record.id, { at: this.#context.replica.env.now(), phase });
   }
 
   /** Forgets the surplus once the size is reached, and returns whether it is. */
   finish(): boolean {
-    const { records } = this.#view();
+    const { records } = this.#context.ownView();
     if (records.length <= this.#size || !records.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
     return this.surplus.length === 0;
   }
 
   /** Removes at most one member. Returns whether only members that run are left to remove. */
-  async step(membership: Membership): Promise<boolean> {
-    const replica = this.#replica;
+  async step(): Promise<boolean> {
+    const { replica, membership } = this.#context;
     const { conditionOf } = await this.#look();
     await replica.reads.barrier(timely(replica));
-    const view = this.#view();
+    const view = this.#context.ownView();
     const leaving = nextToRemove(view.records, { ...view, size: this.#size }, conditionOf);
     if (leaving === undefined) {
       return view.records.every((record) => !this.surplus.includes(record.id) || conditionOf(record) === "running");
@@ -65,18 +57,18 @@ export class Shrinking {
 
   async isNeeded(): Promise<boolean> {
     const { conditionOf, presences } = await this.#look();
-    const { records, memberId } = this.#view();
+    const { records, memberId } = this.#context.ownView();
     const own = records.find(({ id }) => id === memberId);
     const isSurplus = presences.some(({ view }) => view?.surplus.includes(memberId));
     return own !== undefined && isNeeded(records, own, isSurplus, conditionOf);
   }
 
   async #look() {
-    const { env, config, transport } = this.#replica;
-    const view = this.#view();
+    const { env, config, transport } = this.#context.replica;
+    const view = this.#context.ownView();
     const others = view.records.filter(({ id }) => id !== view.memberId);
     const askedAt = env.now();
-    const answers = await this.#channel.survey(others.flatMap(({ urls }) => urls));
+    const answers = await this.#context.channel.survey(others.flatMap(({ urls }) => urls));
     const presences = presencesIn(answers).filter((each) => each.view === undefined || isSameCluster(each.view, view));
     if (presences.some(({ phase }) => phase === "running")) this.otherRanAt = env.now();
     const conditions = new Map<string, Condition>([[view.memberId, "running"]]);
@@ -87,8 +79,10 @@ export class Shrinking {
       const isConnected = transport.activeSince(idOf(record.id)) !== undefined;
       const call = this.#calls.get(record.id);
       const told = presence ?? (call && call.at > askedAt - config.electionMs ? call : undefined);
-      const phase =
-        told?.phase ?? (isConnected ? conditionOfConnected(record.urls.map((url) => answers.get(url))) : undefined);
+      // A member without --join answers 404 at once.
+      const replies = record.urls.map((url) => answers.get(url));
+      const isSilent = replies.every((each) => typeof each === "string" && each.startsWith(SILENT));
+      const phase = told?.phase ?? (isConnected ? (isSilent ? "slow" : "running") : undefined);
       const since = this.#silentSince.get(record.id) ?? askedAt;
       if (phase === undefined) this.#silentSince.set(record.id, since);
       else this.#silentSince.delete(record.id);

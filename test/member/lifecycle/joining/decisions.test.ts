@@ -143,7 +143,7 @@ test.for([
 ] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
   const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
   const channel = { survey: async () => answersOf(answer, answer) };
-  const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+  const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
   expect(await shrinking.isNeeded()).toBe(waits);
 });
 
@@ -153,7 +153,7 @@ test.for([true, false])(
     let now = 0;
     const replica = { env: { now: () => now }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
     const channel = { survey: async () => answersOf(member(1), SILENT) };
-    const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+    const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
     expect(await shrinking.isNeeded()).toBe(true);
     now = 3_000;
     shrinking.heard({ ...member(2, { leaderId: "1" }), phase: stops ? "stopping" : "running" });
@@ -169,7 +169,7 @@ test("a stopping member counts on a peer that it cannot dial only while that pee
     transport: { activeSince: () => undefined },
   };
   const channel = { survey: async () => answersOf(member(1), SILENT) };
-  const shrinking = new Shrinking(replica as never, channel as never, () => member(3).view as View, [], 3);
+  const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
   shrinking.heard(member(2));
   expect(await shrinking.isNeeded()).toBe(true);
   shrinking.heard(member(2, { leaderId: "1" }));
