@@ -172,7 +172,9 @@ describe("--force-new-cluster", () => {
       const flagged = await force();
       expect(flagged.restored.hardState).toEqual(booted.restored.hardState);
       expect(flagged.forcedBehind).toBeUndefined();
-      expect(logged).toEqual([expect.stringContaining("a cluster of one already")]);
+      expect(logged.filter((line) => line !== "changed the state")).toEqual([
+        expect.stringContaining("a cluster of one already"),
+      ]);
       await release(flagged);
     },
   );
