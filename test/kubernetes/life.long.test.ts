@@ -77,17 +77,11 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
     expect(await field("statefulset/quorate", ".metadata.generation")).toBe(before);
   });
 
-  /** Runs `act` while a finalizer keeps Kubernetes from replacing the first pod. */
-  async function holdingFirstPod(act: () => Promise<unknown>): Promise<void> {
-    const set = (finalizers: string[] | null) =>
-      space.sh(`kubectl patch pod quorate-0 --patch '${JSON.stringify({ metadata: { finalizers } })}'`);
-    await set(["quorate.test/hold"]);
-    await act().finally(() => set(null));
-  }
-
   test("is rolled back from 3 to 1 whose first pod came too late", async () => {
     const shrink = `${UPGRADE} --set replicaCount=1,allowRiskyShrink=true`;
-    await holdingFirstPod(() => space.sh(`${shrink}; kubectl wait --for delete pod/quorate-{1,2} --timeout 4m`));
+    await space.holding("pod/quorate-0", () =>
+      space.sh(`${shrink}; kubectl wait --for delete pod/quorate-{1,2} --timeout 4m`),
+    );
     await space.until("kubectl exec quorate-0 -- printenv ETCD_CLUSTER_SIZE | grep -x 1");
     expect((await space.try("kubectl exec quorate-0 -- quorate put k v")).code).not.toBe(0);
     await step("rollback of a failed 3 to 1", 3, "helm rollback quorate");
@@ -98,7 +92,7 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
   });
 
   test("grows from 1 to 3 while the first pod is down, and founds no second cluster", async () => {
-    await holdingFirstPod(async () => {
+    await space.holding("pod/quorate-0", async () => {
       await space.sh("kubectl delete pvc data-quorate-{1,2,3,4}; kubectl delete pod quorate-0 --wait=false");
       await space.until("kubectl get pod quorate-0 --output 'jsonpath={.status.phase}' | grep -E 'Succeeded|Failed'");
       await space.sh(`${UPGRADE} --set replicaCount=3`);

@@ -83,6 +83,14 @@ export class Namespace {
       ! grep -E '${ids.replaceAll(" ", "|")}' ids`);
   }
 
+  /** Runs `act` while a finalizer keeps Kubernetes from replacing these pods. */
+  async holding(pods: string, act: () => Promise<unknown>): Promise<void> {
+    const set = (finalizers: string[] | null) =>
+      this.sh(`kubectl patch ${pods} --patch '${JSON.stringify({ metadata: { finalizers } })}'`);
+    await set(["quorate.test/hold"]);
+    await act().finally(() => set(null));
+  }
+
   write(file: string, text: string): void {
     writeFileSync(join(this.#folder, file), text);
   }
