@@ -83,6 +83,10 @@ export class BranchCheck implements Part {
     const verdicts = new Map(
       await Promise.all(peers.map(async ({ id }) => [id, await this.#compare(id, timeoutMs)] as const)),
     );
+    const rival = peers.find(({ id }) => verdicts.get(id) === false)?.id;
+    for (const [id, isSame] of verdicts) {
+      if (rival && isSame === undefined && (await this.#continues(id, rival, timeoutMs))) verdicts.set(id, false);
+    }
     const others = confState.voters.filter((id) => verdicts.get(id) === false).map(hexId);
     if (isMajority(others.length, confState.voters.length) && !replica.isStopping) {
       await replica.withdraw(`a majority of the voters (${others.join(", ")}) has other entries`);
@@ -107,6 +111,15 @@ export class BranchCheck implements Part {
     this.#log.warn({ "remote-peer-id": hexId(peer), advice: ADVICE }, "the log of a peer differs from this member's");
     this.met(peer);
     return false;
+  }
+
+  /** The log of a peer may begin after the end of this one, as after a healing. It can still be compared with that of `other`. */
+  async #continues(peer: bigint, other: bigint, timeoutMs: number): Promise<boolean> {
+    const end = lastIndex(this.#replica.raft.log);
+    const first = (await askForReport(this.#replica, peer, end, timeoutMs))?.point;
+    if (!first?.digest || first.index < end) return false;
+    const point = (await askForReport(this.#replica, other, first.index, timeoutMs))?.point;
+    return point?.index === first.index && point.term === first.term && point.digest === first.digest;
   }
 
   /** Terms never fall within a log. So a committed entry can show another branch even if the logs do not overlap. */

@@ -95,7 +95,8 @@ test("a snapshot does not replace a branch that the log of a follower shows", ()
     await keeping.serves();
     await cutLog(cutting, stage);
     odd.links("mend");
-    await cutting.logs("is of another branch");
+    // The log of the leader shows nothing by itself, but continues that of the follower.
+    await odd.logs(WITHDRAWS);
     await expectKeptBranch(hosts, odd, 3);
   }));
 
