@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
-import { EXPECTED_WITH_JOIN } from "./joining/episodes.ts";
+import { EXPECTED_WITH_JOIN } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { joiningMutants } from "./mutants/joining.ts";
 import { ENTRY, runMutants } from "./mutants/run.ts";

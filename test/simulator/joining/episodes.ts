@@ -1,4 +1,4 @@
-/** What happens to a cluster in its life. Each episode begins with a whole cluster, which must be whole again after it. */
+/** What happens to a cluster over time: restarts, losses, and changes of its members. */
 
 import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
@@ -25,15 +25,16 @@ export const TWIN_HOST = MAX_MEMBERS + 1;
 /** A process that a fault has stopped runs again after this time. */
 const RESTARTED_MS = 10_000;
 
-interface Episode {
+export interface Episode {
   readonly name: string;
   readonly minMembers: number;
+  readonly maxMembers?: number;
   readonly play: (stage: Stage) => Promise<void>;
 }
 
 export const FOUNDING: Episode = { name: "founding", minMembers: 1, play: found };
 
-export const EPISODES: readonly Episode[] = [
+export const ORDINARY: readonly Episode[] = [
   { name: "restart of all", minMembers: 1, play: restartAll },
   { name: "lost minority", minMembers: 3, play: loseMinority },
   { name: "lost majority", minMembers: 2, play: loseMajority },
@@ -44,22 +45,6 @@ export const EPISODES: readonly Episode[] = [
   { name: "second process", minMembers: 1, play: startTwin },
   { name: "data of another cluster", minMembers: 3, play: bringOtherData },
 ];
-
-/** The episodes of members with --archive-restore. */
-export const ARCHIVE_EPISODES: readonly Episode[] = [
-  { name: "all disks lost", minMembers: 1, play: loseAll },
-  ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
-];
-
-/** The least number of checks per seed, see EXPECTED_LOOKS. */
-export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
-  "histories compared": 50,
-  "acknowledged writes found": 1_000,
-  "crashes while founding": 0.1,
-  "crashes while joining": 0.05,
-  "crashes while healing": 0.1,
-  ...Object.fromEntries([...EPISODES, ...ARCHIVE_EPISODES].map(({ name }) => [`whole after: ${name}`, 0.05])),
-};
 
 async function found(stage: Stage): Promise<void> {
   const { fleet, faults, random, setup, sleep } = stage;
@@ -81,12 +66,12 @@ async function restartAll({ fleet, faults }: Stage): Promise<void> {
   for (const { process } of fleet.wanted) process?.stop();
 }
 
-function choose({ fleet, random }: Stage, least: number, most: number): Pod[] {
+export function choose({ fleet, random }: Stage, least: number, most: number): Pod[] {
   return random.shuffled(fleet.wanted).slice(0, random.between(least, most));
 }
 
 /** If all founders are empty, only the calls of the other members prevent a second cluster. So these must arrive. */
-function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
+export function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
   return fleet.founders().some((pod) => pod.isOn && !lost.includes(pod));
 }
 
@@ -192,7 +177,7 @@ async function resizeAndReturn(stage: Stage): Promise<void> {
 }
 
 /** Starts or stops pods all at once, like a StatefulSet with the policy Parallel. */
-function scale({ fleet, world }: Stage, size: number): void {
+export function scale({ fleet, world }: Stage, size: number): void {
   world.note("operator", "scales", `from ${fleet.size} to ${size}`);
   fleet.size = size;
   for (const pod of fleet.pods) {
@@ -202,7 +187,7 @@ function scale({ fleet, world }: Stage, size: number): void {
 }
 
 /** A rolling update, from the last pod to the first. */
-async function roll(stage: Stage): Promise<void> {
+export async function roll(stage: Stage): Promise<void> {
   for (const pod of stage.fleet.wanted.toReversed()) {
     update(stage, pod);
     await until(
@@ -224,15 +209,8 @@ async function removeMember(stage: Stage): Promise<void> {
   const needsEmptyDisk = setup.flags === "plain" && fleet.size > setup.founders;
   const pod = random.pick(fleet.wanted);
   const id = must(pod.process?.server, "a whole cluster").memberId;
-  const knows = ({ process }: Pod): boolean => process?.server?.state.cluster.isRemoved(id) === true;
   faults.begin();
-  await until(stage, `${pod.name} is removed`, async () => {
-    const removal = random.pick(fleet.wanted).process?.server?.membership.remove(id, PATIENT);
-    await Promise.race([removal, sleep(5_000)]).catch((error: unknown) => {
-      if (!(error instanceof ApiError)) throw error;
-    });
-    return fleet.wanted.some((other) => other !== pod && knows(other));
-  });
+  await remove(stage, pod, id);
   if (random.chance(0.3)) await fleet.loseStore(pod);
   if (setup.flags !== "plain") return;
   await sleep(random.real(0, 8_000));
@@ -240,7 +218,20 @@ async function removeMember(stage: Stage): Promise<void> {
   else pod.process?.stop();
 }
 
-async function loseAll(stage: Stage): Promise<void> {
+/** The operator repeats `member remove` until it has worked. */
+export async function remove(stage: Stage, pod: Pod, id: bigint): Promise<void> {
+  const { fleet, random, sleep } = stage;
+  const knows = ({ process }: Pod): boolean => process?.server?.state.cluster.isRemoved(id) === true;
+  await until(stage, `${pod.name} is removed`, async () => {
+    const removal = random.pick(fleet.wanted).process?.server?.membership.remove(id, PATIENT);
+    await Promise.race([removal, sleep(5_000)]).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+    });
+    return fleet.wanted.some((other) => other !== pod && knows(other));
+  });
+}
+
+export async function loseAll(stage: Stage): Promise<void> {
   const { fleet, faults, archive, ledger, random, sleep } = stage;
   const archived = async () =>
     (await readCatalogs(archive.stored)).find(({ history }) => ledger.history?.endsWith(history));
@@ -263,9 +254,13 @@ async function move(stage: Stage): Promise<void> {
 }
 
 /** Processes that start from now on have the new address in --join. */
-function changeAddress({ world, network }: Stage, pod: Pod): void {
+export function changeAddress(
+  { world, network }: Stage,
+  pod: Pod,
+  url = peerUrl(pod.number, Math.ceil(world.now)),
+): void {
   pod.process?.end("kill");
-  pod.url = peerUrl(pod.number, Math.ceil(world.now));
+  pod.url = url;
   network.namesChanged();
 }
 
@@ -274,7 +269,7 @@ async function startTwin(stage: Stage): Promise<void> {
   const { fleet, hardware, random, world, network } = stage;
   const pod = random.pick(fleet.wanted);
   const machine = new Machine(TWIN_HOST, hardware, random.split(`twin ${world.now}`));
-  if (random.chance(0.5)) machine.disk = pod.disk.crash((n) => n);
+  if (random.chance(0.5)) machine.disk = pod.copyDisk();
   const url = random.pick([pod.url, peerUrl(TWIN_HOST)]);
   // It misses the member at its start, and meets it later.
   if (url !== pod.url && fleet.size > 1 && random.chance(0.5)) {
@@ -304,7 +299,7 @@ async function bringOtherData(stage: Stage): Promise<void> {
   fleet.switchOn(pod);
 }
 
-async function expectRefusal(stage: Stage, machine: Machine, config: Config, reason: string): Promise<void> {
+export async function expectRefusal(stage: Stage, machine: Machine, config: Config, reason: string): Promise<void> {
   const process = new Process(stage, machine, config, {
     onReady: ({ name }) => stage.fail("second life", `${name} serves, instead of the refusal "${reason}"`),
     onFatal: (error) => {

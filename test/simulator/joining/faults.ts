@@ -1,3 +1,4 @@
+import { ASK_MS } from "../../../src/member/lifecycle/survey.ts";
 import type { DiskOperation } from "../../../storage/disk/memory-disk.ts";
 import { NOWHERE } from "../sim-network.ts";
 import type { Fleet, Pod } from "./fleet.ts";
@@ -49,6 +50,11 @@ export class Faults {
     return Math.max(0, this.#endsAt - this.#scene.world.now);
   }
 
+  /** No fault has affected a survey that ends now. */
+  get isCalm(): boolean {
+    return this.#scene.world.now > this.#endsAt + 2 * ASK_MS.other;
+  }
+
   /** Injects faults for some seconds. */
   begin(): void {
     const { world, random, setup } = this.#scene;
@@ -64,9 +70,14 @@ export class Faults {
   /** Cuts a pod off for longer than a founding takes. With `heir`, its name leads to that pod meanwhile. */
   hide(pod: Pod, heir?: Pod): void {
     const { pods } = this.#fleet;
-    this.#lastFor(HIDDEN_MS);
-    this.#cut([pod], pods, true, HIDDEN_MS);
+    this.hideAll([pod]);
     if (heir !== undefined) this.#mislead({ askers: pods, pod, host: heir.number }, HIDDEN_MS);
+  }
+
+  /** The pods still reach each other. */
+  hideAll(side: readonly Pod[]): void {
+    this.#lastFor(HIDDEN_MS);
+    this.#cut(side, this.#fleet.pods, true, HIDDEN_MS);
   }
 
   /** Undefined if no pod has the URL. */
@@ -74,7 +85,8 @@ export class Faults {
     for (const { askers, pod, host } of this.#names) {
       if (pod.url === url && askers.some(({ number }) => number === from)) return host;
     }
-    return this.#fleet.pods.find((pod) => pod.url === url)?.number;
+    const isThere = (pod: Pod): boolean => pod.url === url;
+    return (this.#fleet.pods.find(isThere) ?? this.#fleet.strangers.find(isThere))?.number;
   }
 
   logged(process: Process, message: string): void {

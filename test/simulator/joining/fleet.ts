@@ -11,11 +11,18 @@ import { MAX_MEMBERS, type Scene } from "./scene.ts";
 export class Pod extends Machine {
   readonly name = `m${this.number}`;
   url = peerUrl(this.number);
+  /** A former address that --join still has. */
+  staleUrl: string | undefined;
   /** The number of members in its settings. */
   size = 0;
   /** Its process is started again whenever it ends. */
   isOn = false;
   process: Process | undefined;
+
+  /** Like the snapshot of a virtual machine's disk. */
+  copyDisk(): MemoryDisk {
+    return this.disk.crash((changes) => changes);
+  }
 
   get hasLog(): boolean {
     return this.disk.paths().some((path) => /^\/data\/member\/wal\/[^/]+\.wal$/.test(path));
@@ -25,6 +32,8 @@ export class Pod extends Machine {
 /** Starts and stops processes as an orchestrator does. It knows nothing about the cluster. */
 export class Fleet {
   readonly pods: readonly Pod[];
+  /** The machines of a second cluster in the same network. */
+  strangers: readonly Pod[] = [];
   size: number;
   readonly #scene: Scene;
   readonly #events: Pick<ProcessEvents, "onLogged" | "onReady">;
@@ -61,6 +70,11 @@ export class Fleet {
     pod.process?.stop();
   }
 
+  powerOff(pod: Pod): void {
+    pod.isOn = false;
+    pod.process?.end(pod.random.pick(["kill", "power loss"] as const));
+  }
+
   loseDisk(pod: Pod): void {
     pod.process?.end(pod.random.pick(["kill", "power loss"] as const));
     pod.disk = new MemoryDisk();
@@ -77,13 +91,13 @@ export class Fleet {
     this.#scene.counts.add("lost store");
   }
 
-  configOf({ name, url, size }: Pick<Pod, "name" | "url" | "size">): Config {
+  configOf({ name, url, size }: Pick<Pod, "name" | "url" | "size">, founders = this.founders(size)): Config {
     const { setup, hardware } = this.#scene;
     const flags = {
       name,
       "data-dir": "/data",
       "initial-advertise-peer-urls": url,
-      join: this.founders(size).map((founder) => founder.url),
+      join: founders.map((founder) => founder.staleUrl ?? founder.url),
       "join-token-file": "/token",
       ...(setup.flags !== "plain" && { "cluster-size": size }),
       ...(setup.archives && { archive: ARCHIVE_URL, "archive-interval": "1s", "archive-restore": true }),

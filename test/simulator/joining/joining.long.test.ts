@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { withFolder } from "../../support/harness.ts";
 import { runMutants } from "../mutants/run.ts";
-import { EPISODES } from "./episodes.ts";
+import { EPISODES } from "./catalog.ts";
 import { runSeeds } from "./seeds.ts";
 
 test("seeds with every episode pass", { timeout: 400_000 }, async () => {
-  const { failures, checked } = await runSeeds(30);
+  const { failures, checked } = await runSeeds(60);
   expect(failures).toEqual([]);
   expect(EPISODES.filter(({ name }) => !checked[`whole after: ${name}`])).toEqual([]);
 });

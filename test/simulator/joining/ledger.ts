@@ -5,6 +5,8 @@ import type { Server } from "../../../src/member/server.ts";
 import type { Process } from "./process.ts";
 import type { Scene } from "./scene.ts";
 
+const pastOf = (key: string, keys: readonly string[]): string => keys.slice(0, keys.indexOf(key)).join();
+
 /** Writes keys, and checks that one history serves them and keeps them. */
 export class Ledger {
   acknowledged = 0;
@@ -12,11 +14,15 @@ export class Ledger {
   history: string | undefined;
   /** The machine that served it first. */
   origin: Process["machine"] | undefined;
+  /** Set while the log may have two branches. The writes that these machines acknowledge may be lost with their branch. */
+  branch: readonly Process["machine"][] | undefined;
   readonly #scene: Scene;
   /** The ids that recoveries have drawn since the history last changed. */
   readonly #forced = new Set<unknown>();
   /** The revision of each acknowledged write. Each has its own key. */
   readonly #revisions = new Map<string, number>();
+  /** For each write that was acknowledged on one of two branches: all keys that were written before it there. */
+  readonly #pasts = new Map<string, string>();
   #keys = 0;
 
   constructor(scene: Scene) {
@@ -43,11 +49,14 @@ export class Ledger {
     const { checked, fail } = this.#scene;
     const { server } = process;
     if (server === undefined) return false;
+    this.#refuseMix(process.name, server);
     const key = `k${this.#keys++}`;
     const earlier = [...this.#revisions.keys()];
     try {
       const put = PutRequest.create({ key, value: Buffer.alloc(100) });
       const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
+      if (this.branch !== undefined) this.#pasts.set(key, pastOf(key, this.#keysAt(server)));
+      if (this.branch?.includes(process.machine)) return true;
       this.#revisions.set(key, Number(header?.revision));
     } catch (error) {
       if (error instanceof ApiError) return false;
@@ -61,6 +70,12 @@ export class Ledger {
     return true;
   }
 
+  /** Whether the process has every write that must survive. */
+  isCurrent(process: Process | undefined): boolean {
+    const server = process?.server;
+    return server !== undefined && [...this.#revisions.keys()].every((key) => this.#has(server, key));
+  }
+
   /** A majority has lost its disks. Only the writes that one of these members has applied must survive. */
   keepOnly(survivors: readonly Server[]): void {
     for (const key of this.#revisions.keys()) {
@@ -72,6 +87,28 @@ export class Ledger {
   keepArchived(revision: number): void {
     this.history = undefined;
     for (const [key, written] of this.#revisions) if (written > revision) this.#revisions.delete(key);
+  }
+
+  /** A member that has a write of a branch must have exactly the earlier writes of that branch. */
+  #refuseMix(name: string, server: Server): void {
+    if (this.branch === undefined) return;
+    const keys = this.#keysAt(server);
+    const last = keys.findLast((key) => this.#pasts.has(key));
+    if (last === undefined) return;
+    this.#scene.checked.add("branches compared");
+    if (pastOf(last, keys) !== this.#pasts.get(last)) {
+      this.#scene.fail("branches", `${name} has ${last} after other writes than the member that acknowledged it`);
+    }
+  }
+
+  /** In the order of their revisions. */
+  #keysAt({ state: { mvcc } }: Server): string[] {
+    const keys: string[] = [];
+    for (let number = 0; number < this.#keys; number++) {
+      const found = mvcc.get(`k${number}`, mvcc.currentRevision);
+      if (found) keys[found.createRevision] = `k${number}`;
+    }
+    return keys;
   }
 
   #has({ state: { mvcc } }: Server, key: string): boolean {

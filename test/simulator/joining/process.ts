@@ -24,7 +24,7 @@ export interface ProcessEvents {
   readonly onEnded?: () => void;
 }
 
-/** A process with the real MemberRunner, which may go through many lives. After its end, none of its code runs. */
+/** A process with the real MemberRunner, which may go through many incarnations. After its end, none of its code runs. */
 export class Process implements Owner {
   readonly name: string;
   readonly machine: Machine;
@@ -37,9 +37,10 @@ export class Process implements Owner {
   readonly #scene: Scene;
   readonly #events: ProcessEvents;
   readonly #runner: MemberRunner;
+  readonly #observer = new Observer();
   #identity: PeerIdentity | undefined;
 
-  constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents) {
+  constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, command?: "heal") {
     this.name = `m${machine.number}.${++machine.lives}`;
     this.machine = machine;
     this.#scene = scene;
@@ -47,7 +48,12 @@ export class Process implements Owner {
     const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
     this.#runner = new MemberRunner(config, this.#host(config), { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
-    scene.world.schedule(this, 0, "start", () => void this.#runner.start().catch(this.#fatal));
+    const run = () => (command ? this.#runner.heal().then(() => this.end("stop")) : this.#runner.start());
+    scene.world.schedule(this, 0, "start", () => void run().catch(this.#fatal));
+  }
+
+  get state() {
+    return this.#observer.state.name;
   }
 
   get history(): string {
@@ -99,7 +105,7 @@ export class Process implements Owner {
       disk,
       log: { debug: ignore, info: say, warn: say, error: say },
       passwords: fakePasswords,
-      observer: new Observer(),
+      observer: this.#observer,
       archive: config.archive && this.#scene.archive.seenBy(this),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>

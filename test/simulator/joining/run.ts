@@ -1,4 +1,3 @@
-import { isAboutBranches } from "../checkers/branches.ts";
 import { Counter } from "../collections.ts";
 import type { Violation } from "../history.ts";
 import { Random } from "../random.ts";
@@ -7,7 +6,9 @@ import { SimArchive } from "../sim-archive.ts";
 import { Network, NOWHERE, peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
 import { World } from "../world.ts";
-import { ARCHIVE_EPISODES, EPISODES, FOUNDING, TWIN_HOST } from "./episodes.ts";
+import { Alerts } from "./alerts.ts";
+import { ARCHIVE_EPISODES, EPISODES } from "./catalog.ts";
+import { FOUNDING, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
 import { Fleet } from "./fleet.ts";
 import { Ledger } from "./ledger.ts";
@@ -68,10 +69,15 @@ export function createStage(seed: string, setup: Setup, world: World, fail: Scen
   const archive = new SimArchive({ world, random, counts });
   const scene = { setup, hardware, world, network, archive, random, counts, checked, sleep, fail };
   const ledger = new Ledger(scene);
+  const alerts: Alerts = new Alerts(
+    scene,
+    ledger,
+    () => faults.isCalm && fleet.founders().some(({ process }) => process?.server),
+  );
   const fleet = new Fleet(scene, {
     onReady: (process) => ledger.serves(process),
     onLogged: (process, message, fields) => {
-      if (isAboutBranches(message)) fail("branches", `${process.name} logs: ${message}`);
+      alerts.logged(process, message, fields);
       ledger.logged(message, fields);
       faults.logged(process, message);
     },
@@ -86,7 +92,8 @@ async function play(stage: Stage): Promise<void> {
     // A change in the timing of the product leaves the episodes of a seed as they are.
     const random = stage.random.split(`episode ${number}`);
     const possible = (setup.archives ? ARCHIVE_EPISODES : EPISODES).filter(
-      ({ name, minMembers }) => minMembers <= fleet.size && name === (setup.only ?? name),
+      ({ name, minMembers, maxMembers = Infinity }) =>
+        minMembers <= fleet.size && fleet.size <= maxMembers && name === (setup.only ?? name),
     );
     const episode = number === 0 ? FOUNDING : random.pick(possible);
     world.note("world", "episode", episode.name);

@@ -18,7 +18,7 @@ export async function until(stage: Stage, goal: string, isDone: () => boolean | 
   const { world, fleet, faults, fail, sleep } = stage;
   const limit = world.schedule(undefined, faults.leftMs + PATIENCE_MS, "patience", () => {
     const states = fleet.pods.flatMap((pod) =>
-      pod.process ? `${pod.name}: ${listOf(pod) ?? pod.process.lastLogged}` : [],
+      pod.process ? `${pod.name}: ${pod.process.state} ${listOf(pod) ?? ""} ${pod.process.lastLogged}` : [],
     );
     fail("liveness", [`waited in vain until ${goal}`, ...states].join("\n"));
   });
@@ -38,6 +38,13 @@ export async function converge(stage: Stage, episode: string): Promise<void> {
     const written = await Promise.all(fleet.serving.map((process) => ledger.write(process)));
     return written.every(Boolean) && pods.every(isSettled);
   });
+}
+
+/** Waits until each of these pods has acknowledged a write, and so has all earlier ones. */
+export async function writeAt(stage: Stage, pods: readonly Pod[]): Promise<void> {
+  for (const pod of pods) {
+    await until(stage, `${pod.name} accepts a write`, () => !!pod.process && stage.ledger.write(pod.process));
+  }
 }
 
 function listOf({ process }: Pod): string | undefined {

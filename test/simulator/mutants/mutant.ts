@@ -52,6 +52,9 @@ export type Checker =
   | "slices"
   | "archive"
   | "histories"
+  | "branches"
+  | "second cluster"
+  | "false alert"
   | "second life"
   | "damaged log"
   | "member";
