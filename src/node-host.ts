@@ -13,6 +13,7 @@ import { withMemoryMetrics } from "./client-port/metrics/memory-metrics.ts";
 import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
 import { readIdentities } from "./config/archive.ts";
 import type { Config } from "./config/config.ts";
+import type { RegistryConfig } from "./config/discovery.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
@@ -95,10 +96,8 @@ export async function createNodeHost(
   const pressure = new MemoryPressure(config.memoryBytes);
   /** Only the store that was opened last serves reads. */
   let store: Backend | undefined;
-  const processMetrics = withCertificateMetrics(
-    withMemoryMetrics(ofProcess, pressure, limits),
-    clients ? [clients, peers] : [peers],
-  );
+  const certificates = clients ? [clients, peers] : [peers];
+  const processMetrics = withCertificateMetrics(withMemoryMetrics(ofProcess, pressure, limits), certificates);
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
   const common = { env, logger: log, auditLog };
   const ports = new MemberPorts(config, {
@@ -271,11 +270,8 @@ async function openTokenSigner({ authToken }: Config): Promise<TokenSigner | und
   const { privateKeyFile, publicKeyFile } = authToken;
   const { createTokenSigner } = await import("./platform/token-signer.ts");
   try {
-    return createTokenSigner({
-      ...authToken,
-      privateKey: privateKeyFile === undefined ? undefined : readFileSync(privateKeyFile),
-      publicKey: publicKeyFile === undefined ? undefined : readFileSync(publicKeyFile),
-    });
+    const read = (path?: string) => (path === undefined ? undefined : readFileSync(path));
+    return createTokenSigner({ ...authToken, privateKey: read(privateKeyFile), publicKey: read(publicKeyFile) });
   } catch (error) {
     throw new ConfigError(`--auth-token: ${error instanceof Error ? error.message : error}`);
   }
@@ -286,13 +282,9 @@ async function discoverMembers(config: Config, env: Env, log: Logger): Promise<C
   const { discover } = await import("./datadir/discovery/discover.ts");
   const { resolveService } = await import("./platform/network/service-records.ts");
   const { GrpcRegistry } = await import("./client-port/rpc/grpc-registry.ts");
-  return await discover(config, {
-    env,
-    log,
-    resolveHost,
-    resolveService,
-    openRegistry: (registry) => new GrpcRegistry(registry, new TlsFiles(registry.tls, log).current().client),
-  });
+  const openRegistry = (given: RegistryConfig) =>
+    new GrpcRegistry(given, new TlsFiles(given.tls, log).current().client);
+  return await discover(config, { env, log, resolveHost, resolveService, openRegistry });
 }
 
 /** Returns one address of the host. Prefers IPv4, like etcd. */

@@ -44,16 +44,9 @@ export class MemberPorts {
   async open(): Promise<Listeners> {
     if (this.#listeners !== undefined) return this.#listeners;
     const [config, options] = [this.#config, this.#options];
-    const { env, logger, tls, maxConnections } = options;
-    const common = {
-      auditLog: options.auditLog,
-      handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-      sharesPorts: config.sharesPorts,
-      isReady: this.#room.isReady,
-      tls,
-      env,
-      logger,
-    };
+    const { env, logger, tls, auditLog, maxConnections } = options;
+    const settings = { handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS, sharesPorts: config.sharesPorts };
+    const common = { ...settings, env, logger, tls, auditLog, isReady: this.#room.isReady };
     const clients = await listenClient(absentClientServers(config, options), {
       ...common,
       maxConnections: maxConnections.clients,

@@ -15,7 +15,7 @@ import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
 import type { FirstStart } from "./founding.ts";
-import { settleState } from "./install.ts";
+import { isUndecided, settleState } from "./install.ts";
 import type { JoinDeps } from "./join.ts";
 import { hasMark, MARKS, openNospaceNote } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
@@ -23,7 +23,7 @@ import { membersAfter } from "./members-ahead.ts";
 import { forgetHistory, type HistoryDeps, openHistory, refuseForeignLog } from "./own-history.ts";
 import { reportEvery } from "./report-every.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { createAndLock, hasLog, isUndecided, type Locks, memberDirOf, releaseAll, stateFiles } from "./state-files.ts";
+import { createAndLock, hasLog, hasStore, type Locks, memberDirOf, releaseAll, stateFiles } from "./state-files.ts";
 
 /** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
@@ -57,8 +57,7 @@ export async function bootstrap(config: Config, deps: BootDeps, start?: FirstSta
     );
   }
   // If the configuration or the other members do not allow a first start, it must not leave any files behind.
-  const { state } = stateFiles(memberDirOf(config));
-  const isFirst = !isLogThere && (await disk.list(state)).length === 0;
+  const isFirst = !isLogThere && !(await hasStore(disk, config));
   if (isFirst) await refuseLonePlaceholder(disk, config);
   return isFirst && start === undefined ? undefined : await openData(config, deps, start, adopted);
 }
@@ -87,7 +86,7 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
     const installed = await settleState(disk, config, walOptionsOf(config, deps));
     if (installed !== undefined) log.info({ "snapshot-index": installed.index }, "applied snapshot");
 
-    const isNew = (await disk.list(state)).length === 0;
+    const isNew = !(await hasStore(disk, config));
     if (isNew && isLogThere && (await hasMark(disk, config, MARKS.rebuilt))) {
       throw new LostDataError(
         `the state store ${state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
@@ -119,6 +118,7 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
       machine,
       isFounding: isFounding(opened.restored),
       ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
+      forcedBehind: undefined,
       history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
       nospaceNote: await openNospaceNote(disk, memberDir),
       unlock,

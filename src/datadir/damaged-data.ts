@@ -14,10 +14,10 @@ import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "./history-file.ts";
-import { install, restartAfter } from "./install.ts";
+import { install, nameOf, restartAfter } from "./install.ts";
 import { hasMark, MARKS, removeMark, STAYING, setMark, UNTIL_HEALED } from "./markers.ts";
 import { forgetHistory, writeOwnHistory } from "./own-history.ts";
-import { type DataDirs, logFilesIn, type Move, memberDirOf, move, nameOf, withDataLocks } from "./state-files.ts";
+import { type DataDirs, logFilesIn, type Move, memberDirOf, move, withDataLocks } from "./state-files.ts";
 
 export type RepairPlaces = Pick<Config, "dataDir" | "walDir" | "walSegmentBytes">;
 

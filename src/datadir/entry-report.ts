@@ -38,11 +38,8 @@ export function reportDeaths(config: Config, data: MemberData, entry: Entry, dea
 }
 
 /** The new directories are inside the old ones, which may be the only places where the member can write. A learner has no command. */
-function restoreCommand(
-  config: Config,
-  { memberId, machine, restored }: MemberData,
-  before: number,
-): string | undefined {
+function restoreCommand(config: Config, data: MemberData, before: number): string | undefined {
+  const { memberId, machine, restored } = data;
   const earlier = restored.entries.filter(({ index }) => index < before);
   const voters = membersAfter(machine.cluster, earlier, config.maxLearners)
     .members()

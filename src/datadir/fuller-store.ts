@@ -4,19 +4,11 @@ import { decodeRow } from "../../storage/mvcc/stored-pair.ts";
 import { countKeys } from "../../storage/mvcc-walk.ts";
 import { mainOf, successor } from "../../storage/schema.ts";
 
-export interface StoreContent {
-  /** The last applied entry. */
-  readonly index: number;
-  readonly revision: number;
-  readonly compactRevision: number;
-  readonly keys: number;
-  /** The row of the last change. */
-  readonly last: readonly [key: string, value: Uint8Array] | undefined;
-}
+export type StoreContent = Awaited<ReturnType<typeof contentOf>>;
 
-/** Reads all keys of a store that has applied the entry `index`. */
-export async function contentOf(rows: RowSource, index: number, signal: AbortSignal): Promise<StoreContent> {
-  let last: StoreContent["last"];
+/** Reads all keys of a store that has applied the entry `index`. `last` is the row of its last change. */
+export async function contentOf(rows: RowSource, index: number, signal: AbortSignal) {
+  let last: Rows[number] | undefined;
   const counts = await countKeys(rows, (slice) => {
     signal.throwIfAborted();
     const row = slice.at(-1);
@@ -53,11 +45,7 @@ function hasMoreRevisions(a: StoreContent, b: StoreContent): boolean {
  * Looks for this member's last change in the history of `other`. This detects a smaller store whose revision has overtaken
  * this member's while it was stopped.
  */
-async function compareHistory(
-  [place, row]: Rows[number],
-  other: StoreContent,
-  otherRows: RowSource,
-): Promise<"same" | "different" | "unknown"> {
+async function compareHistory([place, row]: Rows[number], other: StoreContent, otherRows: RowSource) {
   const revision = mainOf(place);
   if (revision > other.revision || revision <= other.compactRevision) return "unknown";
   const [found] = await otherRows.range("key", place, successor(place), 1);

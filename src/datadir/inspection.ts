@@ -1,7 +1,6 @@
 /** Reads the data directories of stopped members, and determines which has the most recent data. Changes nothing. */
 
-import { must } from "../../raft/assert.ts";
-import { NONE } from "../../raft/types.ts";
+import { type HardState, NONE } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
@@ -30,14 +29,11 @@ export interface InspectionDeps {
   readonly userOf: (place: DataDirs) => Promise<{ readonly pid: number | undefined } | undefined>;
 }
 
-export interface InspectedLog {
+export interface InspectedLog extends HardState {
   /** The first entry in the log. If the log is empty, it is above `lastIndex`. */
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  readonly term: number;
-  readonly vote: bigint;
-  readonly commit: number;
   readonly tornBytes: number;
 }
 
@@ -46,12 +42,6 @@ export interface InspectedState {
   readonly appliedTerm: number;
   readonly revision: number;
   readonly keys: number;
-}
-
-/** The voting members from an entry of the log on. */
-export interface VotersFrom {
-  readonly index: number;
-  readonly ids: readonly bigint[];
 }
 
 export interface Inspected extends DataDirs {
@@ -68,8 +58,8 @@ export interface Inspected extends DataDirs {
   readonly state?: InspectedState | undefined;
   /** The members after all entries of the log. Empty if the state store cannot be read. */
   readonly members: readonly ClusterMember[];
-  /** All memberships that may be in force. The member may not know yet that the last changes are committed. */
-  readonly voters: readonly VotersFrom[];
+  /** All memberships that may be in force, each from an entry on. The member may not know yet that the last changes are committed. */
+  readonly voters: readonly { readonly index: number; readonly ids: readonly bigint[] }[];
   readonly isRemoved: boolean;
   readonly damage: readonly string[];
 }
@@ -195,13 +185,13 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   if (clusters.size > 1) return none("these are members of different clusters: inspect one cluster at a time");
   const histories = historiesOf(inspected);
   if (histories.length > 1) return { ...none(...histories, HISTORY_ADVICE), hasSeveralHistories: true };
-  const usable = inspected.filter((member) => member.damage.length === 0 && isMember(member));
-  const [best] = [...usable].sort((a, b) => compareLogs(logIn(b), logIn(a)));
+  const usable = inspected.filter(isUsable);
+  const [best] = [...usable].sort((a, b) => compareLogs(b.log, a.log));
   for (const member of inspected) {
     const { dataDir, log, damage } = member;
     if (member.isRemoved) remarks.push(`${dataDir} is of a member that was removed from its cluster`);
     if (best === undefined || log === undefined || damage.length === 0) continue;
-    if (compareLogs(log, logIn(best)) > 0) {
+    if (compareLogs(log, best.log) > 0) {
       remarks.push(
         `${dataDir} has more recent data (entry ${log.lastIndex} of term ${log.lastTerm}), but is damaged: repair it before you give ` +
           "up the data that only this member has",
@@ -209,10 +199,10 @@ export function judge(inspected: readonly Inspected[]): Judgement {
     }
   }
   if (best === undefined) return none();
-  const commit = Math.max(...usable.map((member) => logIn(member).commit));
+  const commit = Math.max(...usable.map((member) => member.log.commit));
   // Within one history, the most recent log has all committed entries.
-  if (commit > logIn(best).lastIndex) {
-    const longer = usable.find((member) => logIn(member).commit === commit);
+  if (commit > best.log.lastIndex) {
+    const longer = usable.find((member) => member.log.commit === commit);
     return none(
       `${longer?.dataDir} has committed entries up to ${commit}, which ${best.dataDir} lacks despite its later term. One of them ` +
         "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one history at a time",
@@ -245,10 +235,7 @@ function historiesOf(inspected: readonly Inspected[]): string[] {
   });
 }
 
-function isMember({ memberId, members, log }: Inspected): boolean {
-  return memberId !== undefined && memberId !== NONE && log !== undefined && members.some(({ id }) => id === memberId);
-}
-
-function logIn({ log }: Inspected): InspectedLog {
-  return must(log, "a member without a log was compared");
+function isUsable(member: Inspected): member is Inspected & { readonly log: InspectedLog } {
+  const { memberId, members, log, damage } = member;
+  return damage.length === 0 && memberId !== NONE && log !== undefined && members.some(({ id }) => id === memberId);
 }

@@ -25,22 +25,24 @@
 
 import type { HardState } from "../../raft/types.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
+import { hex16 } from "../../storage/disk/files.ts";
 import type { LogPoint, WalBatch, WalOptions } from "../../storage/wal/wal.ts";
 import { lookAtWal, readWalStart } from "../../storage/wal/wal-look.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { type Mark, setMark } from "./markers.ts";
-import {
-  type DataDirs,
-  isUndecided,
-  type Move,
-  memberDirOf,
-  move,
-  NAMED_STATE,
-  nameOf,
-  stateFiles,
-} from "./state-files.ts";
+import { type DataDirs, type Move, memberDirOf, move, stateFiles } from "./state-files.ts";
 
 const OLD = "state.old";
+const NAMED_STATE = /^state-[0-9a-f]{16}-[0-9a-f]{16}$/;
+
+export function nameOf({ term, index }: LogPoint): string {
+  return `state-${hex16(term)}-${hex16(index)}`;
+}
+
+/** Whether there is a state that is incomplete, or that the log may not refer to. */
+export function isUndecided(names: readonly string[]): boolean {
+  return names.some((name) => name === "state.new" || NAMED_STATE.test(name));
+}
 
 /** Step 1. Removes what `build` leaves if it fails. With `log`, a failure of that removal is only a warning. */
 export async function stage<T>(disk: Disk, directory: string, build: () => Promise<T>, log?: Logger): Promise<T> {

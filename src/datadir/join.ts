@@ -40,11 +40,9 @@ export interface Found {
 }
 
 /** `isBusy` means that a process is there, and may answer later. */
-export async function askMembers(
-  url: string,
-  timeoutMs: number,
-  { askPeer }: JoinDeps,
-): Promise<Found | { error: string; isBusy: boolean }> {
+type NoList = { readonly error: string; readonly isBusy: boolean };
+
+export async function askMembers(url: string, timeoutMs: number, { askPeer }: JoinDeps): Promise<Found | NoList> {
   try {
     const response = await askPeer(url, "/members", timeoutMs);
     if (response.status !== 503) return parseMembersResponse(response);

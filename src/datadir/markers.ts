@@ -76,23 +76,19 @@ export interface NospaceNote {
 
 export async function openNospaceNote(disk: Disk, memberDir: string): Promise<NospaceNote> {
   const path = `${memberDir}/${MARKS.nospace}`;
-  let exists = (await disk.list(memberDir)).includes(MARKS.nospace);
   let last: Promise<unknown> = Promise.resolve();
   const change = async (isSet: boolean): Promise<void> => {
-    if (isSet === exists) return;
+    if (isSet === note.isSet) return;
     const file = isSet ? await disk.create(path) : await disk.remove(path);
-    exists = isSet;
+    note.isSet = isSet;
     await file?.close();
     await disk.syncDirectory(memberDir);
   };
-  return {
-    get isSet() {
-      return exists;
-    },
-    set(isSet) {
-      const changed = last.then(() => change(isSet));
-      last = Promise.allSettled([changed]);
-      return changed;
-    },
+  const set = (isSet: boolean): Promise<void> => {
+    const changed = last.then(() => change(isSet));
+    last = Promise.allSettled([changed]);
+    return changed;
   };
+  const note = { isSet: (await disk.list(memberDir)).includes(MARKS.nospace), set };
+  return note;
 }

@@ -30,7 +30,7 @@ export interface MemberData {
   /** The membership according to the log found at the start. The log may be ahead of the applied state. */
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. */
-  readonly forcedBehind?: LogPoint | undefined;
+  readonly forcedBehind: LogPoint | undefined;
   readonly history: HistoryRecord;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */

@@ -50,11 +50,11 @@ export interface MembershipFrom {
  */
 export function membershipsOf(cluster: Cluster, entries: readonly Entry[], maxLearners: number): MembershipFrom[] {
   const changes = entries.filter(({ type }) => type === ENTRY_CONF_CHANGE);
-  const after = (count: number): Cluster => membersAfter(cluster, changes.slice(0, count), maxLearners);
-  return [
-    { index: 0, cluster: after(0) },
-    ...changes.map(({ index }, place) => ({ index, cluster: after(place + 1) })),
-  ];
+  const starts = [0, ...changes.map(({ index }) => index)];
+  return starts.map((index, count) => ({
+    index,
+    cluster: membersAfter(cluster, changes.slice(0, count), maxLearners),
+  }));
 }
 
 /** Returns the memberships that may still be in force if the log is committed up to `commit`: at least one. */

@@ -30,9 +30,9 @@ import type { Config } from "../config/config.ts";
 import type { Progress } from "../platform/logging/progress.ts";
 import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
-import { install, nameState, removeStaged, restartAfter } from "./install.ts";
+import { install, isUndecided, nameState, removeStaged, restartAfter } from "./install.ts";
 import { restoreMachine } from "./restored-machine.ts";
-import { hasLog, isUndecided, memberDirOf, stateFiles } from "./state-files.ts";
+import { hasLog, hasStore, memberDirOf, stateFiles } from "./state-files.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
@@ -60,10 +60,8 @@ export class RestoreError extends Error {
 /** Throws RestoreError if the target directories are not empty. */
 export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> {
   const { dataDir, walDir } = config;
-  const memberDir = memberDirOf(config);
-  const names = await disk.list(dataDir);
-  if (names.length > 0) {
-    const why = isUndecided(await disk.list(memberDir))
+  if ((await disk.list(dataDir)).length > 0) {
+    const why = isUndecided(await disk.list(memberDirOf(config)))
       ? "contains the remains of an interrupted restore, or one is still running: remove it first"
       : "not empty or could not be read: choose another one";
     throw new RestoreError(`data-dir "${dataDir}" ${why}`);
@@ -72,8 +70,7 @@ export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> 
 }
 
 async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
-  const hasState = (await disk.list(stateFiles(memberDirOf(config)).state)).length > 0;
-  if (!hasState && !(await hasLog(disk, config))) return;
+  if (!(await hasStore(disk, config)) && !(await hasLog(disk, config))) return;
   throw new RestoreError(`${config.dataDir} or ${config.walDir} has the data of a member`);
 }
 
@@ -178,7 +175,7 @@ async function stripCluster(backend: Backend): Promise<void> {
 
 /** Does the same as etcdutl: adds a row without a key at the raised revision, and schedules a compaction up to it. */
 async function bump(backend: Backend, by: Bump, progress: Progress): Promise<void> {
-  const stored = [SCHEDULED_COMPACT_REVISION, FINISHED_COMPACT_REVISION].map((key) => {
+  const stored = [...CONTENT_OF_META].map((key) => {
     const value = backend.get("meta", key);
     return value === undefined ? 1 : decodeRevision(value);
   });
@@ -215,10 +212,8 @@ export function resultOf(made: Made, config: Config): string[] {
     `${config.dataDir}: revision ${revision}, ${count(keys, "key")}, ${count(leases, "lease")}; ` +
       `member ${hexId(memberId)} (${config.name}) of ${members} in cluster ${hexId(clusterId)}`,
   ];
-  if (alarms > 0)
-    lines.push(
-      `warning: ${count(alarms, "alarm")} restored, which may prevent writes: etcdctl alarm disarm clears alarms`,
-    );
+  const advice = "etcdctl alarm disarm clears alarms";
+  if (alarms > 0) lines.push(`warning: ${count(alarms, "alarm")} restored, which may prevent writes: ${advice}`);
   if (isAuthEnabled) {
     lines.push("authentication is enabled: clients need the users and passwords of the old cluster");
   }

@@ -1,5 +1,6 @@
 /** Decides at a start what a member knows about its history. */
 import type { Disk } from "../../storage/disk/disk.ts";
+import { hasRun } from "../../storage/stored-json.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
@@ -73,18 +74,15 @@ export async function openHistory(
   const found = await readOwnHistory(disk, dirs);
   const lastTerm = (restored.entries.at(-1) ?? restored.before).term;
   const history = historyAt(found, lastTerm);
-  const hasRun = (machine.cluster.member(memberId)?.clientURLs.length ?? 0) > 0;
   let candidate: History | undefined;
-  if (history === undefined && !hasRun) {
+  if (history === undefined && !hasRun(machine.cluster.member(memberId))) {
     // No leader is elected in term 1.
     const origin = machine.mvcc.currentRevision > 1 ? "restored" : "founded";
     candidate = found.candidate ?? (lastTerm <= 1 ? drawHistory(env, origin) : undefined);
   }
   if (found.isDamaged) {
-    log.warn(
-      { path: `${memberDirOf(dirs)}/${HISTORY_FILE}`, "history-id": history?.id },
-      "rewriting the damaged history file",
-    );
+    const path = `${memberDirOf(dirs)}/${HISTORY_FILE}`;
+    log.warn({ path, "history-id": history?.id }, "rewriting the damaged history file");
   }
   if (found.isDamaged || !found.isInBoth || found.forced !== undefined || candidate !== found.candidate) {
     await writeOwnHistory(disk, dirs, { history, candidate });

@@ -24,10 +24,8 @@ export interface PredecessorDeps {
  * stopping. If that process also has an address of this member, it is not about to stop. If it has no file open here, the
  * directory is a copy of its own. The start reports both. A process in another pid namespace is not visible (node-lock.ts).
  */
-export async function waitForPredecessor(
-  config: Config,
-  { env, log, lockHolder, hasOpenFilesIn, checkAddresses }: PredecessorDeps,
-): Promise<void> {
+export async function waitForPredecessor(config: Config, deps: PredecessorDeps): Promise<void> {
+  const { env, log, lockHolder, hasOpenFilesIn, checkAddresses } = deps;
   const startedAt = env.now();
   let remindAt = startedAt;
   for (;;) {

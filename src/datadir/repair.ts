@@ -23,22 +23,23 @@ import { LooseSegments } from "../../storage/store/loose-segments.ts";
 import type { MemberRecord } from "../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../storage/wal/wal.ts";
 import { digestOf } from "../../storage/wal/wal-digest.ts";
-import { lookAtWal, mismatchOf } from "../../storage/wal/wal-look.ts";
+import { openWal } from "../../storage/wal/wal-log.ts";
+import { lookAtWal, mismatchOf, readWalStart } from "../../storage/wal/wal-look.ts";
 import { repairWal } from "../../storage/wal/wal-repair.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 import { intactEntries, knownOfWal } from "../../storage/wal/wal-salvage.ts";
 import { hexId } from "../api/ids.ts";
 import { storedPoint } from "../state/open-machine.ts";
-import { incomingDirOf, logAside, type RepairPlaces, replaceData } from "./damaged-data.ts";
+import { incomingDirOf, logAside, memberAside, type RepairPlaces, replaceData } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import type { History, HistoryRecord } from "./history-file.ts";
-import { settleState } from "./install.ts";
-import { misfitOf, replaceStore } from "./kept-log.ts";
+import { install, nameOf, restartAfter, settleState } from "./install.ts";
+import { contains, misfitOf } from "./kept-log.ts";
 import { type FetchRows, fetchLostRows } from "./lost-rows.ts";
 import { hasMark, MARKS, settleDamagedLog } from "./markers.ts";
 import { readOwnHistory, refuseForeignLog } from "./own-history.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "./restored-machine.ts";
-import { memberDirOf, stateFiles } from "./state-files.ts";
+import { hasStore, memberDirOf, move, stateFiles } from "./state-files.ts";
 
 /** Returns the entries that each member has from `from` to `to`. */
 export type FetchEntries = (from: number, to: number) => Promise<readonly (readonly Entry[])[]>;
@@ -120,9 +121,8 @@ export class Repair {
 
   async #openStore(): Promise<void> {
     const { disk, openStore } = this.#deps;
-    const { state } = stateFiles(memberDirOf(this.#places));
-    if ((await disk.list(state)).length === 0) return;
-    this.store = await openStore(state).catch(unlessDamage);
+    if (!(await hasStore(disk, this.#places))) return;
+    this.store = await openStore(stateFiles(memberDirOf(this.#places)).state).catch(unlessDamage);
     if (this.store === undefined) return;
     const rows = await rowsBesideKeys(this.store);
     try {
@@ -235,13 +235,43 @@ export class Repair {
 
   /** Puts the state in `receivingDir` in place. If only the store is replaced, it moves to `storeAside` or to `damaged-N`. */
   async install(point: LogPoint, storeAside?: string): Promise<Installed> {
-    const places = this.#places;
-    const { disk } = this.#deps;
     await this.close();
-    if (this.#keptLog !== undefined) return await replaceStore(disk, places, this.#keptLog, point, storeAside);
+    if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point, storeAside);
     const history = this.history.history ?? this.donorHistory;
     const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history };
-    return { startsAnew: true, aside: await replaceData(disk, places, known, point) };
+    return { startsAnew: true, aside: await replaceData(this.#deps.disk, this.#places, known, point) };
+  }
+
+  /** The former store returns if this fails. */
+  async #replaceStore(log: LogContent, point: LogPoint, storeAside?: string): Promise<Installed> {
+    const places = this.#places;
+    const { disk } = this.#deps;
+    const walOptions = { segmentBytes: places.walSegmentBytes };
+    const { state } = stateFiles(memberDirOf(places));
+    const restartLog = async (): Promise<void> => {
+      const end = { index: log.index.last, term: log.index.termAt(log.index.last) ?? 0 };
+      const opened = await openWal(disk, places.walDir, end, walOptions);
+      const { wal } = must(opened, `the log in ${places.walDir} has vanished`);
+      await closing(wal, () => wal.append(restartAfter(point, log.hardState)));
+    };
+    // The store must not be ahead of the log on disk, and the member may have been killed before a sync.
+    const syncLog = () => readWalStart(disk, places.walDir, walOptions);
+    const startsAnew = !contains(log, point);
+    const aside: string[] = [];
+    try {
+      if (await hasStore(disk, places)) aside.push(storeAside ?? `${await memberAside(disk, places)}/state`);
+      await install(disk, places, {
+        ...(startsAnew ? { record: restartLog } : { marker: MARKS.rebuilt, record: syncLog }),
+        aside: aside.map((path) => [state, path]),
+        staged: `${memberDirOf(places)}/${nameOf(point)}`,
+      });
+    } catch (error) {
+      // Puts the new state in place if the log starts from it, and removes it otherwise.
+      await settleState(disk, places, walOptions);
+      if (aside[0] !== undefined && !(await hasStore(disk, places))) await move(disk, [aside[0], state]);
+      throw error;
+    }
+    return { startsAnew, aside };
   }
 
   async close(): Promise<void> {

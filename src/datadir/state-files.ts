@@ -1,8 +1,7 @@
 /** The names in the directories of a member, and the durable ways to change them. install.ts explains the staged states. */
 import { posix } from "node:path";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { hex16, withLocks, writeNewFile } from "../../storage/disk/files.ts";
-import type { LogPoint } from "../../storage/wal/wal.ts";
+import { withLocks, writeNewFile } from "../../storage/disk/files.ts";
 import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import type { Config } from "../config/config.ts";
 
@@ -19,20 +18,13 @@ export function stateFiles(memberDir: string): Record<"state" | "part" | "buildi
   return { state: `${memberDir}/state`, part: `${memberDir}/snapshot.part`, building: `${memberDir}/state.new` };
 }
 
-export const NAMED_STATE = /^state-[0-9a-f]{16}-[0-9a-f]{16}$/;
-
-export function nameOf({ term, index }: LogPoint): string {
-  return `state-${hex16(term)}-${hex16(index)}`;
-}
-
-/** Whether there is a state that is incomplete, or that the log may not refer to. */
-export function isUndecided(names: readonly string[]): boolean {
-  return names.some((name) => name === "state.new" || NAMED_STATE.test(name));
-}
-
 /** The names of the segments of a log, which may be damaged. */
 export async function logFilesIn(disk: Disk, directory: string): Promise<string[]> {
   return (await disk.list(directory)).filter((name) => name.endsWith(".wal"));
+}
+
+export async function hasStore(disk: Disk, dirs: DataDirs): Promise<boolean> {
+  return (await disk.list(stateFiles(memberDirOf(dirs)).state)).length > 0;
 }
 
 export async function hasLog(disk: Disk, { walDir }: DataDirs): Promise<boolean> {

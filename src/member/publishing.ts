@@ -24,12 +24,9 @@ export async function publish(
   const { env, log, memberId } = replica;
   const { name, heartbeatMs } = replica.config;
   const { cluster } = replica.machine;
-  const throwIfStopping = (): void => {
-    if (replica.isStopping) throw errors.stopped;
-  };
   const until = async (condition: () => boolean): Promise<void> => {
     while (!condition()) {
-      throwIfStopping();
+      if (replica.isStopping) throw errors.stopped;
       await sleep(env, heartbeatMs / 4);
     }
   };
@@ -39,7 +36,7 @@ export async function publish(
   for (;;) {
     // The proposals of a removed or withdrawn member are refused. It waits here until it is stopped.
     await until(() => !departure.isLeaving && !replica.withdrawn.aborted);
-    throwIfStopping();
+    if (replica.isStopping) throw errors.stopped;
     try {
       // After the announcement, other members know that this member has run. If its log had only the first entries of
       // the cluster then, they would refuse it after a restart, as a member that lost its disk. The read barrier waits

@@ -62,8 +62,7 @@ const PATIENT_MS = 5_000;
  * If such peers are a majority with this member, nothing distinguishes that from a first start (docs/repair.md).
  *
  * The check ends when this member is about to announce its client URLs. From then on, the others may know them from
- * this life. By then the member has applied all entries that were committed before, which would have shown a former
- * life.
+ * this incarnation. By then the member has applied all entries that were committed before, which would have shown a former one.
  */
 export class LostDiskCheck {
   readonly #deps: LostDiskCheckDeps;

@@ -1,11 +1,6 @@
 import type { Input, Message, NodeId } from "../../raft/types.ts";
 import type { MemberData } from "../datadir/member-data.ts";
-import {
-  type PeerCallbacks,
-  type PeerHttpHandler,
-  type SnapshotMessage,
-  SnapshotRefusedError,
-} from "../peer/transport.ts";
+import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../peer/transport.ts";
 import type { QuietLog } from "../platform/logging/quiet-log.ts";
 import { withoutNestedPuts, withoutUnknownCommands } from "./forwarded-proposals.ts";
 import type { LostDiskCheck } from "./lost-disk-check.ts";
@@ -16,7 +11,7 @@ export interface PeerHandlers {
   readonly isNospace: () => boolean;
   readonly enqueue: (input: Input) => void;
   readonly receiveSnapshot: PeerCallbacks["onSnapshot"];
-  readonly routes: PeerHttpHandler;
+  readonly routes: PeerCallbacks["handle"];
   /** Another member refused this member because it was removed. */
   readonly onRefused: () => void;
 }
@@ -95,8 +90,8 @@ export class PeerInbox implements PeerCallbacks {
     return this.#cluster.isRemoved(id);
   }
 
-  async handle(...request: Parameters<PeerHttpHandler>): ReturnType<PeerHttpHandler> {
+  readonly handle: PeerCallbacks["handle"] = async (...request) => {
     if (this.#handlers === undefined) return { status: 503, body: `${STARTING}\n` };
     return await this.#handlers.routes(...request);
-  }
+  };
 }

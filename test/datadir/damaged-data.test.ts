@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { LostDataError, refuseHalfHealed, replaceData } from "../../src/datadir/damaged-data.ts";
-import { nameOf } from "../../src/datadir/state-files.ts";
+import { nameOf } from "../../src/datadir/install.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { readWalStart } from "../../storage/wal/wal-look.ts";
 import { chooser, METADATA } from "../storage/wal-fixtures.ts";

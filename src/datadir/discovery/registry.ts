@@ -56,7 +56,9 @@ export async function clusterInRegistry(
   const members = posix.join(ROOT, token, "members/");
   const ownKey = members + hexId(memberIdOf(config.advertisePeerUrls, token));
   const look = async (): Promise<readonly RegistryPair[]> => {
-    const found = membersAmong(await ask(() => registry.list(members))).slice(0, size);
+    // As in etcd, a value without a name is ignored.
+    const named = (await ask(() => registry.list(members))).filter(({ value }) => value.includes("="));
+    const found = named.sort((a, b) => a.createRevision - b.createRevision || (a.key < b.key ? -1 : 1)).slice(0, size);
     if (found.length < size || found.some(({ key }) => key === ownKey)) return found;
     throw failure("cluster is full", `${size} other members have registered: use a new --discovery-token`);
   };
@@ -73,13 +75,6 @@ export async function clusterInRegistry(
     if (found.length === size) return specsOf(found);
     known = found.length;
   }
-}
-
-/** The members in the order in which they registered. As in etcd, a value without a name is ignored. */
-function membersAmong(pairs: readonly RegistryPair[]): RegistryPair[] {
-  return pairs
-    .filter(({ value }) => value.includes("="))
-    .sort((a, b) => a.createRevision - b.createRevision || (a.key < b.key ? -1 : 1));
 }
 
 function sizeIn(sizeKey: string, pairs: readonly RegistryPair[]): number {

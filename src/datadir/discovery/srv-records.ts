@@ -8,17 +8,16 @@ export interface SrvDeps extends ResolveDeps {
   readonly resolveService: (name: string) => Promise<readonly { name: string; port: number }[]>;
 }
 
+type SrvConfig = { readonly domain: string; readonly serviceSuffix: string };
+
 const SCHEMES = { "_etcd-server-ssl": "https", "_etcd-server": "http" };
 
 /**
  * Finds the initial cluster in SRV records. Each record is a member, except that all records of this member belong
  * together: they are those with the addresses of --initial-advertise-peer-urls.
  */
-export async function clusterInSrvRecords(
-  config: Config,
-  { domain, serviceSuffix }: { readonly domain: string; readonly serviceSuffix: string },
-  deps: SrvDeps,
-): Promise<Config> {
+export async function clusterInSrvRecords(config: Config, discovery: SrvConfig, deps: SrvDeps): Promise<Config> {
+  const { domain, serviceSuffix } = discovery;
   const urls: string[] = [];
   const failures: string[] = [];
   for (const [service, scheme] of Object.entries(SCHEMES)) {

@@ -28,10 +28,12 @@ export interface KnownCluster {
   readonly downgrade?: string | undefined;
 }
 
+type SnapshotMembers = Pick<EtcdSnapshot, "data" | "confState">;
+
 export const NO_CLUSTER: KnownCluster = { members: [], removed: [], version: undefined };
 
 /** The voters and learners of Raft count, because the list of members in the file can differ from them. */
-export function clusterOfSnapshot({ data, confState }: EtcdSnapshot): KnownCluster {
+export function clusterOfSnapshot({ data, confState }: SnapshotMembers): KnownCluster {
   const { members, removed, version } = parseV2Store(data);
   const present = members.filter(({ id }) => confState.voters.includes(id) || confState.learners.includes(id));
   const gone = members.filter((member) => !present.includes(member)).map(({ id }) => id);
@@ -79,16 +81,14 @@ export function storeCluster(backend: Backend, cluster: Cluster, stored: readonl
  * Corrects the members in a store that was copied from the database of a leader, if they are not those of the leader's
  * snapshot. This happens with an etcd 3.5.
  */
-export async function correctMembers(
-  backend: Backend,
-  { data, confState }: Pick<EtcdSnapshot, "data" | "confState">,
-): Promise<void> {
+export async function correctMembers(backend: Backend, { data, confState }: SnapshotMembers): Promise<void> {
   const { members = [] } = await rowsBesideKeys(backend);
   const listed = members.map(([, value]) => parseMemberJson(Buffer.from(value).toString("utf8")));
   const { voters, learners } = confStateOf(listed);
+  const sorted = (ids: readonly bigint[]): string => ids.toSorted().join();
   const isRight = sorted(voters) === sorted(confState.voters) && sorted(learners) === sorted(confState.learners);
   if (isRight || data === "") return;
-  const known = clusterOfSnapshot({ data, confState, index: 0, term: 0 });
+  const known = clusterOfSnapshot({ data, confState });
   storeCluster(backend, clusterAfter(known, [], Number.MAX_SAFE_INTEGER), listed);
   await backend.flush();
 }
@@ -98,8 +98,4 @@ export function confStateOf(members: readonly ClusterMember[]): ConfState {
     voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
     learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),
   };
-}
-
-function sorted(ids: readonly bigint[]): string {
-  return [...ids].sort().join();
 }

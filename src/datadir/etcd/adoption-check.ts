@@ -26,12 +26,7 @@ export interface AdoptionCheck {
   readonly found: AdoptableMember | undefined;
 }
 
-export interface AdoptableMember extends EtcdMember {
-  readonly neededBytes: number;
-  readonly freeBytes: number;
-  readonly revision: number;
-  readonly keys: number;
-}
+export type AdoptableMember = Awaited<ReturnType<typeof examineEtcd>> & { revision: number; keys: number };
 
 /** Reads the whole database and the whole log. Rejects only if the disk fails. */
 export async function checkAdoption(place: DataDirs, deps: AdoptionCheckDeps): Promise<AdoptionCheck> {

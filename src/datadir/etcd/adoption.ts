@@ -1,12 +1,9 @@
 /**
- * Turns the data directory of a stopped etcd into one of Quorate, which continues as the same member.
+ * Turns the data directory of a stopped etcd into one of Quorate, which continues as the same member (docs/architecture.md).
  *
  * The log stays as it is, because both programs write the same records. Only the state store is new (install.ts). It is built from
  * etcd's database. While `snap` is in place, etcd can start and continue, so Quorate only starts with another adoption. The
  * directory becomes one of Quorate when `snap` is renamed to `etcd-before-adoption`.
- *
- * The store contains what the database contained. The member then applies the later entries of its log when they are
- * committed, as after every start.
  */
 import { posix } from "node:path";
 import type { Backend } from "../../../storage/backend.ts";

@@ -27,7 +27,6 @@ import {
 import { parseMemberJson } from "../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
 import { lookAtWal, mismatchOf } from "../../../storage/wal/wal-look.ts";
-import type { LogContent } from "../../../storage/wal/wal-replay.ts";
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
 import { isKeyValueEntry, isKnownCommand } from "../../state/entry.ts";
@@ -93,18 +92,24 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
   const database = snapshot && snapshot.index > main.index ? await readReceived(deps.disk, main, snapshot) : main;
   const isListed = isAtLeast(database.version, MEMBERS_IN_DATABASE);
   const from = isListed ? undefined : snapshot;
-  const { content, log, applied } = await readLog(
-    place,
-    deps,
-    database,
-    isListed ? database.index : (from?.index ?? 0),
-  );
-  const known = isListed ? database.listed : clusterBefore(from, content, database, place);
+  const after = isListed ? database.index : (from?.index ?? 0);
+  const { content, log, applied } = await readLog(place, deps, database, after);
+  const known = isListed ? database.listed : clusterBefore(from, content.index.first, database);
+  if (known === undefined) {
+    throw new ObstacleError(
+      `no snapshot file in ${snapDir} fits the log, which begins at entry ${content.index.first}, so the members of the ` +
+        `cluster are not known. etcd cannot start on this directory either: ${REPLACE}`,
+    );
+  }
   const before = known === database.listed ? applied.index : (from?.index ?? 0);
   const obstacles: string[] = [];
-  const maxLearners = deps.maxLearners ?? Number.MAX_SAFE_INTEGER;
-  const { downgrade } = database;
-  const cluster = clusterAt({ ...known, downgrade }, content, before, applied.index, maxLearners);
+  const clusterAt = (last: number): Cluster => {
+    const entries = content.entries.filter(({ index }) => index > before && index <= last);
+    return supportedCluster({ ...known, downgrade: database.downgrade }, entries, deps.maxLearners);
+  };
+  const cluster = clusterAt(applied.index);
+  // The version may rise in committed entries that the database does not have yet.
+  clusterAt(Math.max(applied.index, content.hardState.commit));
   const { nodeID, clusterID } = content.metadata;
   if (cluster.isRemoved(nodeID)) {
     obstacles.push(`member ${hexId(nodeID)} was removed from its cluster: add a new member instead`);
@@ -239,50 +244,26 @@ async function readLog({ walDir }: DataDirs, { disk, onProgress }: EtcdReaderDep
 }
 
 /** Returns the members at the snapshot, or before the first entry of the log. */
-function clusterBefore(
-  snapshot: EtcdSnapshot | undefined,
-  { index }: LogContent,
-  database: DatabaseHead,
-  { dataDir }: DataDirs,
-): KnownCluster {
-  if (snapshot !== undefined && index.first <= snapshot.index + 1) return clusterOfSnapshot(snapshot);
-  if (index.first === 1) return NO_CLUSTER;
-  if (isAtLeast(database.version, MEMBERS_ALSO_IN_DATABASE)) return database.listed;
-  throw new ObstacleError(
-    `no snapshot file in ${dataDir}/member/snap fits the log, which begins at entry ${index.first}, so the members of the ` +
-      `cluster are not known. etcd cannot start on this directory either: ${REPLACE}`,
-  );
+function clusterBefore(snapshot: EtcdSnapshot | undefined, firstIndex: number, database: DatabaseHead) {
+  if (snapshot !== undefined && firstIndex <= snapshot.index + 1) return clusterOfSnapshot(snapshot);
+  if (firstIndex === 1) return NO_CLUSTER;
+  return isAtLeast(database.version, MEMBERS_ALSO_IN_DATABASE) ? database.listed : undefined;
 }
 
-/**
- * Returns the cluster after the entry `applied`. Throws ObstacleError if this version does not support the version of the
- * cluster, then or after the last committed entry.
- */
-function clusterAt(
-  known: KnownCluster,
-  { entries, hardState }: LogContent,
-  from: number,
-  applied: number,
-  maxLearners: number,
-): Cluster {
-  const upTo = (last: number): readonly Entry[] => entries.filter(({ index }) => index > from && index <= last);
+/** Returns the cluster after `entries`. Throws ObstacleError if this version does not support the version of the cluster. */
+function supportedCluster(known: KnownCluster, entries: Entry[], maxLearners = Number.MAX_SAFE_INTEGER): Cluster {
   try {
-    const cluster = clusterAfter(known, upTo(applied), maxLearners);
-    refuseNewer(cluster.version);
-    refuseNewer(clusterAfter(known, upTo(Math.max(applied, hardState.commit)), maxLearners).version);
-    return cluster;
+    const cluster = clusterAfter(known, entries, maxLearners);
+    const { version } = cluster;
+    if (version === undefined || compareVersions(version, NEWEST_ETCD_VERSION) <= 0) return cluster;
+    throw new ObstacleError(
+      `the cluster has version ${version}, and this version of Quorate supports clusters up to ${NEWEST_ETCD_VERSION}: ` +
+        "use a newer one",
+    );
   } catch (error) {
     if (!(error instanceof UnknownCommandError)) throw error;
     throw new ObstacleError(`this version of Quorate does not support ${error.what}: use a newer one`);
   }
-}
-
-function refuseNewer(version: string | undefined): void {
-  if (version === undefined || compareVersions(version, NEWEST_ETCD_VERSION) <= 0) return;
-  throw new ObstacleError(
-    `the cluster has version ${version}, and this version of Quorate supports clusters up to ${NEWEST_ETCD_VERSION}: ` +
-      "use a newer one",
-  );
 }
 
 function isAtLeast(version: string | undefined, least: string): boolean {

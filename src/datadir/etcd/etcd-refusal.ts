@@ -13,12 +13,11 @@ export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> 
   const found = await findEtcdData(disk, config);
   if (found === undefined) return;
   const { dataDir, walDir } = config;
-  const target = {
-    dataDir: await freeDirectory(disk, `${resolve(dataDir)}${found.database === undefined ? "" : ".quorate"}`),
-    walDir: isLogApart(config) ? await freeDirectory(disk, `${resolve(walDir)}.quorate`) : undefined,
-  };
+  const newDir = await freeDirectory(disk, `${resolve(dataDir)}${found.database === undefined ? "" : ".quorate"}`);
+  const target = ["--data-dir", newDir];
+  if (isLogApart(config)) target.push("--wal-dir", await freeDirectory(disk, `${resolve(walDir)}.quorate`));
   const place = found.database === undefined ? `the log in ${walDir}` : dataDir;
-  const newFlags = `--data-dir ${quoted(target.dataDir)}${target.walDir === undefined ? "" : ` --wal-dir ${quoted(target.walDir)}`}`;
+  const newFlags = target.map(quoted).join(" ");
   const sentences = [
     `${place} holds the data of an etcd, and a member of Quorate does not start on it. Nothing was changed.`,
     found.database &&
@@ -27,7 +26,7 @@ export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> 
     `For a new cluster, import the data into a new directory, then start this member with ${newFlags}.`,
     config.initialCluster.length > 1 && "Import the same directory of an etcd for every member of the new cluster.",
     ...preparations(found, config),
-    `The command: ${importCommand(found, config, target, identityFlags(config))}`,
+    `The command: ${importCommand(found, config, [...target, ...identityFlags(config)])}`,
   ];
   throw new ConfigError(sentences.filter(Boolean).join(" "));
 }
@@ -46,20 +45,13 @@ export function keepOwnAdvice(dataDir: string): string {
   return `To start with the data of Quorate instead, move ${dataDir}/member/snap to another place.`;
 }
 
-interface Target {
-  readonly dataDir: string;
-  readonly walDir: string | undefined;
-}
-
-/** `flags` identify the new member. */
-function importCommand(found: EtcdData, place: DataDirs, target: Target, flags: readonly string[]): string {
+/** `target` has the flags of the new member. */
+function importCommand(found: EtcdData, place: DataDirs, target: readonly string[]): string {
   const { database, log } = found;
   const words = ["quorate", "import", database === undefined ? "ETCD-DATA-DIR" : resolve(place.dataDir)];
   if (log !== "etcd") words.push("--etcd-wal-dir", "ETCD-WAL-DIR");
   else if (database === undefined || isLogApart(place)) words.push("--etcd-wal-dir", resolve(place.walDir));
-  words.push("--data-dir", target.dataDir);
-  if (target.walDir !== undefined) words.push("--wal-dir", target.walDir);
-  return [...words, ...flags].map(quoted).join(" ");
+  return [...words, ...target].map(quoted).join(" ");
 }
 
 export function isLogApart({ dataDir, walDir }: DataDirs): boolean {
@@ -68,9 +60,9 @@ export function isLogApart({ dataDir, walDir }: DataDirs): boolean {
 
 /** Advice without the flags of the new member, for `quorate inspect`. */
 export function importAdvice(found: EtcdData, place: DataDirs): string {
-  const target = { dataDir: `${resolve(place.dataDir)}.quorate`, walDir: undefined };
+  const target = ["--data-dir", `${resolve(place.dataDir)}.quorate`];
   return [
-    `${place.dataDir} holds the data of an etcd. The command to import it: ${importCommand(found, place, target, [])}`,
+    `${place.dataDir} holds the data of an etcd. The command to import it: ${importCommand(found, place, target)}`,
     "(add the --name, --initial-cluster and --initial-advertise-peer-urls of the new member).",
     "To continue as this member of its cluster instead, start Quorate with --adopt-etcd.",
     ...preparations(found, place),

@@ -19,7 +19,6 @@ import { must } from "../../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
-import { segmentsIn } from "../../../storage/wal/wal-segment.ts";
 import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
@@ -29,9 +28,9 @@ import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { applyWhole } from "../apply-whole.ts";
 import { type BootDeps, bootstrap } from "../bootstrap.ts";
-import { stage } from "../install.ts";
+import { isUndecided, stage } from "../install.ts";
 import { type MemberData, release } from "../member-data.ts";
-import { isUndecided, memberDirOf, move, stateFiles, withDataLocks } from "../state-files.ts";
+import { hasLog, memberDirOf, move, stateFiles, withDataLocks } from "../state-files.ts";
 import { OutgoingStore } from "../store-file.ts";
 import { findEtcdData, hasEtcdDatabase } from "./etcd-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
@@ -59,18 +58,9 @@ export interface ReturnDeps extends Pick<BootDeps, "env" | "disk" | "openBackend
 
 export interface Returned {
   /** Undefined if an earlier attempt had finished everything but the last step. */
-  readonly member: ReturnedMember | undefined;
+  readonly member: Awaited<ReturnType<typeof convert>> | undefined;
   /** The new name of the state store. */
   readonly aside: string;
-}
-
-export interface ReturnedMember {
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly appliedIndex: number;
-  readonly revision: number;
-  /** The version of etcd to start, such as "3.5". */
-  readonly etcdVersion: string;
 }
 
 /** Rejects with ReturnError, and with the errors of a start on the same directory. */
@@ -87,7 +77,7 @@ export async function returnToEtcd(config: Config, deps: ReturnDeps): Promise<Re
     await disk.syncDirectory(memberDir);
     return { member: undefined, aside };
   }
-  if ((await segmentsIn(disk, config.walDir)).length === 0) {
+  if (!(await hasLog(disk, config))) {
     throw new ReturnError(`there is no log of a member in ${config.walDir}: set the --wal-dir of this member`);
   }
   if (hasDatabase && (await isReturned(config, deps))) {
@@ -112,7 +102,7 @@ async function isReturned(config: Config, { disk, openBackend }: ReturnDeps): Pr
   return true;
 }
 
-async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember> {
+async function convert(config: Config, deps: ReturnDeps) {
   const { disk, signal } = deps;
   const memberDir = memberDirOf(config);
   const found = await bootstrap(config, {
@@ -122,7 +112,7 @@ async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember
     resolveHost: async (host) => host,
   });
   const data = must(found, `the data in ${config.dataDir} has vanished`);
-  const work = async (): Promise<ReturnedMember> => {
+  const work = async () => {
     await applyCommitted(config, data, signal);
     const etcdVersion = etcdVersionFor(config, data);
     const { appliedIndex: index, appliedTerm: term, confState, mvcc } = data.machine;
@@ -142,7 +132,7 @@ async function convert(config: Config, deps: ReturnDeps): Promise<ReturnedMember
   return await stage(disk, memberDir, work, deps.log).finally(() => release(data));
 }
 
-/** Returns the version of etcd that can continue. Throws ReturnError if there is none. */
+/** Returns the version of etcd that can continue, such as "3.5". Throws ReturnError if there is none. */
 function etcdVersionFor({ dataDir }: Config, { memberId, ahead: { cluster }, machine }: MemberData): string {
   if (cluster.isRemoved(memberId)) {
     throw new ReturnError(
@@ -187,14 +177,10 @@ async function applyCommitted(config: Config, data: MemberData, signal: AbortSig
 }
 
 /** Writes the files of `member/snap` to a directory that neither program uses. */
-async function writeSnap(
-  config: Config,
-  { backend, machine }: MemberData,
-  point: SnapshotMetadata,
-  { disk, signal, freeBytes, onProgress }: ReturnDeps,
-): Promise<void> {
+async function writeSnap(config: Config, data: MemberData, point: SnapshotMetadata, deps: ReturnDeps): Promise<void> {
+  const { disk, signal, freeBytes, onProgress } = deps;
   const { building } = stateFiles(memberDirOf(config));
-  await closing(new OutgoingStore(backend), async (store) => {
+  await closing(new OutgoingStore(data.backend), async (store) => {
     const { bytes, chunks } = await store.prepare(signal);
     await refuseWithoutSpace(config, bytes + SPARE_BYTES, freeBytes);
     async function* counted(): AsyncIterable<Buffer> {
@@ -208,7 +194,7 @@ async function writeSnap(
     }
     await disk.makeDirectory(building);
     await writeNewFile(disk, `${building}/db`, counted());
-    await writeNewFile(disk, `${building}/${snapFileName(point)}`, [snapFileBytes(machine.cluster, point)]);
+    await writeNewFile(disk, `${building}/${snapFileName(point)}`, [snapFileBytes(data.machine.cluster, point)]);
     await disk.syncDirectory(building);
   });
 }

@@ -13,12 +13,15 @@ import { asFounder, type FirstStart, foundingOf } from "../../datadir/founding.t
 import { addedMember, refuseFoundedCluster, refuseLostDisk } from "../../datadir/join.ts";
 import type { StateName } from "../../platform/metrics/member-state.ts";
 import type { Damaged, Finding, Intact } from "./inspect.ts";
-import { type ArchiveFinding, isAt, isSameCluster, type JoinSurvey, presencesIn } from "./joining/messages.ts";
+import type { ArchiveFinding, JoinSurvey } from "./joining/messages.ts";
 import {
+  isAt,
   isIntended,
+  isSameCluster,
   isTwin,
   leaderlessText,
   objectionsToFounding,
+  presencesIn,
   runningMembers,
   twinRefusal,
 } from "./joining/presences.ts";

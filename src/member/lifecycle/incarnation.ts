@@ -110,15 +110,10 @@ export class Incarnation {
       );
       member.withdraw().catch(this.#exit);
     });
-    log.info(
-      {
-        "member-id": hexId(data.memberId),
-        "cluster-id": hexId(data.clusterId),
-        "applied-index": member.server.status().raftAppliedIndex,
-        "etcd-version": member.server.versions().server,
-      },
-      "joined the cluster's peers",
-    );
+    const { server } = member;
+    const ids = { "member-id": hexId(data.memberId), "cluster-id": hexId(data.clusterId) };
+    const status = { "applied-index": server.status().raftAppliedIndex, "etcd-version": server.versions().server };
+    log.info({ ...ids, ...status }, "joined the cluster's peers");
     try {
       const served = this.#serve(member, isReplayed, options.hasNewStore === true && isNamedCorrupt(data));
       return await Promise.race([finished, served.then(() => finished)]);

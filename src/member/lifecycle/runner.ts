@@ -20,8 +20,7 @@ import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { type Finding, type Inspection, inspect } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
-import { isAt, isSameCluster } from "./joining/messages.ts";
-import { runningMembers } from "./joining/presences.ts";
+import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
 import { NO_SURVEY, Surveyor } from "./survey.ts";
 import { Waiting } from "./waiting.ts";
 

@@ -101,12 +101,11 @@ export class Intake implements PeerCallbacks {
     return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
   };
   readonly isRemoved = (): boolean => false;
+  // The member must not vote, acknowledge or confirm anything before it has its new data.
   readonly onMessage = ignore;
   readonly onUnreachable = ignore;
   readonly onGone = ignore;
   readonly onRemoved = ignore;
 }
 
-function ignore(): void {
-  // The member must not vote, acknowledge or confirm anything before it has its new data.
-}
+const ignore = (): void => undefined;

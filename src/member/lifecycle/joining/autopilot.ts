@@ -13,17 +13,8 @@ import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
 import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
-import {
-  type Application,
-  hasUrls,
-  idOf,
-  isAt,
-  isSameCluster,
-  type JoinRequest,
-  type Phase,
-  type View,
-} from "./messages.ts";
-import { twinRefusal } from "./presences.ts";
+import { type Application, idOf, type JoinRequest, type Phase, type View } from "./messages.ts";
+import { hasUrls, isAt, isSameCluster, twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
 
 /** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */

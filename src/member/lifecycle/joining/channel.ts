@@ -16,8 +16,8 @@ import {
   type JoinReply,
   type JoinRequest,
   type Presence,
-  SILENT,
 } from "./messages.ts";
+import { SILENT } from "./presences.ts";
 
 const MAC_LENGTH = 64;
 const MAX_BODY_BYTES = 64 << 10;

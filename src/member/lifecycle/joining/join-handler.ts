@@ -7,7 +7,8 @@ import type { Replica } from "../../../replica/replica.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
-import { hasUrls, idOf, isSameCluster, type MemberRecord, type Presence, type Verdict, type View } from "./messages.ts";
+import { idOf, type MemberRecord, type Presence, type Verdict, type View } from "./messages.ts";
+import { hasUrls, isSameCluster, presencesIn } from "./presences.ts";
 
 const MAX_APPLICANTS = 16;
 
@@ -56,8 +57,8 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
     application.memberId === undefined ? record.name === name : record.id === application.memberId,
   );
   const answers = await channel.survey(former === undefined || hasUrls(former, urls) ? [] : former.urls);
-  const isHeld = [...answers.values()].some(
-    (each) => typeof each !== "string" && each.name === former?.name && each.processId !== applicant.processId,
+  const isHeld = presencesIn(answers).some(
+    (each) => each.name === former?.name && each.processId !== applicant.processId,
   );
   // If most members have moved, they can commit their new addresses only after they have found each other.
   if (view !== undefined && former !== undefined && !isHeld) replica.reroute(idOf(former.id), urls);

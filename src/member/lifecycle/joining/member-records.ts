@@ -1,6 +1,7 @@
 /** Decides which record an applicant gets, and which members leave. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
-import { type Application, hasUrls, isAt, labelOf, type MemberRecord, type Phase, type Presence } from "./messages.ts";
+import type { Application, MemberRecord, Phase, Presence } from "./messages.ts";
+import { hasUrls, isAt, labelOf } from "./presences.ts";
 
 export type RecordChange =
   | { readonly kind: "add" }

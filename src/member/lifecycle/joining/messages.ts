@@ -80,9 +80,6 @@ export interface Verdict {
 
 export type JoinReply = Verdict & { readonly from: Presence };
 
-/** Begins the answer of a URL at which no process has responded. */
-export const SILENT = "does not answer (";
-
 /** The reply from each URL, or why there was none. */
 export type Answers = ReadonlyMap<string, Presence | string>;
 
@@ -97,24 +94,6 @@ export interface JoinSurvey {
   readonly granted: { readonly ids: WalMetadata; readonly historyId: string | undefined } | undefined;
 }
 
-export function presencesIn(answers: Answers = new Map()): Presence[] {
-  return [...answers.values()].filter((answer) => typeof answer !== "string");
-}
-
-export function isSameCluster(one: Pick<View, "clusterId" | "historyId">, other: typeof one): boolean {
-  const isOpen = one.historyId === undefined || other.historyId === undefined;
-  return one.clusterId === other.clusterId && (isOpen || one.historyId === other.historyId);
-}
-
-export function isAt({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
-  return urls.some((url) => others.includes(url));
-}
-
-export function hasUrls({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
-  return urls.toSorted().join() === others.toSorted().join();
-}
-
-export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): string => name || urls.join();
 export const idOf = (hex: string): bigint => BigInt(`0x${hex}`);
 
 const MAX_ITEMS = 128;

@@ -1,17 +1,28 @@
 /** What follows from the answers of other processes with --join. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
-import {
-  type Answers,
-  hasUrls,
-  isAt,
-  isSameCluster,
-  labelOf,
-  type MemberRecord,
-  type Presence,
-  presencesIn,
-  SILENT,
-  type View,
-} from "./messages.ts";
+import type { Answers, MemberRecord, Presence, View } from "./messages.ts";
+
+/** Begins the answer of a URL at which no process has responded. */
+export const SILENT = "does not answer (";
+
+export function presencesIn(answers: Answers = new Map()): Presence[] {
+  return [...answers.values()].filter((answer) => typeof answer !== "string");
+}
+
+export function isSameCluster(one: Pick<View, "clusterId" | "historyId">, other: typeof one): boolean {
+  const isOpen = one.historyId === undefined || other.historyId === undefined;
+  return one.clusterId === other.clusterId && (isOpen || one.historyId === other.historyId);
+}
+
+export function isAt({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
+  return urls.some((url) => others.includes(url));
+}
+
+export function hasUrls({ urls }: Pick<MemberRecord, "urls">, others: readonly string[]): boolean {
+  return urls.toSorted().join() === others.toSorted().join();
+}
+
+export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): string => name || urls.join();
 
 type Running = Presence & { readonly url: string; readonly view: View };
 
@@ -44,9 +55,7 @@ export function isIntended({ name, urls, founders }: Presence, view: View, runni
   return isListed || hasGrown || shared.length >= majority(others.length);
 }
 
-function byLatestLog(a: View, b: View): number {
-  return b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex;
-}
+const byLatestLog = (a: View, b: View): number => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex;
 
 export function isTwin(own: Presence, other: Presence, { records }: View): boolean {
   const isLiving = other.phase === "running" && records.some(({ id }) => id === other.view?.memberId);

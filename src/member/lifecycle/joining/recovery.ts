@@ -4,8 +4,8 @@ import { ConfigError } from "../../../config/flag-values.ts";
 import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
-import { type Answers, isSameCluster, labelOf } from "./messages.ts";
-import { attendanceOf, runningMembers } from "./presences.ts";
+import type { Answers } from "./messages.ts";
+import { attendanceOf, isSameCluster, labelOf, runningMembers } from "./presences.ts";
 
 const POLL_MS = 250;
 /** The member reads its data again. */

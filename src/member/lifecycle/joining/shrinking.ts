@@ -1,6 +1,7 @@
 import { type JoinContext, timely } from "./join-handler.ts";
 import { type Condition, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
-import { idOf, isAt, isSameCluster, type MemberRecord, type Presence, presencesIn, SILENT } from "./messages.ts";
+import { idOf, type MemberRecord, type Presence } from "./messages.ts";
+import { isAt, isSameCluster, presencesIn, SILENT } from "./presences.ts";
 
 /** A member is down after this many election timeouts without an answer. */
 const DOWN_ELECTIONS = 3;
