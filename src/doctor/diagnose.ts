@@ -17,8 +17,8 @@ import {
 import { archiveLag } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
-import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
+import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
@@ -55,7 +55,8 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
-    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked, scaledDown, badEndpoints, notServing, movedMembers],
+    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked],
+    ...[scaledDown, badEndpoints, notServing, movedMembers],
     ...(works ? [membersDown, neverStarted] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
