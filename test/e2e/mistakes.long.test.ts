@@ -46,7 +46,7 @@ test("two members swap their addresses, and one of them then heals with its id",
   await expectKey(second, third);
   const listed = async () =>
     (await list(first))
-      .sort((a, b) => a.name.localeCompare(b.name))
+      .toSorted((a, b) => a.name.localeCompare(b.name))
       .map(({ peerURLs }) => peerURLs)
       .join();
   await until(

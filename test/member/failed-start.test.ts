@@ -71,17 +71,16 @@ test("a start with an occupied peer port releases the store, the log and the loc
 });
 
 test.each([
-  ["before the peer port opens", "ahead"],
-  ["in the constructor of the replica", "restored"],
-  ["in the constructor of a part", "isFounding"],
-  ["while the replica starts", "joined"],
-  ["while a part starts", "forcedBehind"],
-])("a start that throws %s releases the port, the store, the log and the locks", async (_, field) => {
-  const error = new Error("a bug");
+  ["before the transport opens", "restored", "at startMember"],
+  ["while the parts are created", "machine", "at createParts"],
+  ["while the replica starts", "joined", "setPeers"],
+  ["while a part starts", "forcedBehind", "ClusterKeeper.start"],
+])("a start that throws %s releases the port, the store, the log and the locks", async (_, field, place) => {
   const get = (): never => {
-    throw error;
+    throw new Error("a bug");
   };
-  await expect(start((data) => Object.defineProperty({ ...data }, field, { get }))).rejects.toBe(error);
+  const failed = start((data) => ({ ...data, [field]: new Proxy({}, { get }) }));
+  await expect(failed).rejects.toMatchObject({ message: "a bug", stack: expect.stringContaining(place) });
   expect(await held()).toEqual([]);
   await startAndStop();
 });
