@@ -1,3 +1,12 @@
+/**
+ * Finds a log entry that ends the member at each start.
+ *
+ * A process that runs out of memory cannot say what it was doing. But an entry that has ended it is in its log at the next
+ * start. So only before it applies one of those entries, the member writes the index to `member/applying`, and clears it
+ * afterwards. If a start finds an index there, the last process has died in that entry. An exception is noted for any entry.
+ *
+ * The file only has to outlive the process, so it is never synced. It is removed when those entries are applied.
+ */
 import { closeSync, constants, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Entry } from "../../raft/types.ts";

@@ -14,7 +14,7 @@
  * | a snapshot of the leader      | the log restarts    | does steps 3 and 4, as it does without a crash (`settleState`)      |
  * | a restore (new-member.ts)     | the log is created  | does the same. It refuses a staged store without a log              |
  * | a store beyond the kept log   | the log restarts    | does the same. Before the intent, it may find no store: it then     |
- * | (kept-log.ts)                 |                     | applies its log if that is complete, and otherwise needs a repair   |
+ * | (repair.ts)                   |                     | applies its log if that is complete, and otherwise needs a repair   |
  * | a store within the kept log   | `rebuilt`           | finds the former store, the new one, or none, which needs a repair  |
  * | a store with a new log        | `healing`           | needs a new healing, which moves what it finds to the next          |
  * | (damaged-data.ts)             |                     | `damaged-N`                                                         |

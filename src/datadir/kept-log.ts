@@ -1,3 +1,16 @@
+/**
+ * A member can take the state of another one, and keep its log.
+ *
+ * This is safe because all guarantees of a member are in its log: its term, its vote, and the entries that it acknowledged.
+ * The state only results from the committed entries. At an entry C, it is the same on every member. There are three cases:
+ *
+ * - The log contains C. The member continues from C with its own log.
+ * - The log ends before C, or has an entry of another term at that index. Then the member never had the entry that was
+ *   committed there, and its own entries from there on were never committed. Its log restarts after C, as with a snapshot
+ *   from a leader. Term and vote stay.
+ * - The log starts after C, because it was cut when the member's own store was newer than C. The entries in between are
+ *   missing, so this state cannot be used.
+ */
 import type { LogPoint } from "../../storage/wal/wal.ts";
 import type { LogContent } from "../../storage/wal/wal-replay.ts";
 

@@ -29,7 +29,7 @@ export const STATE_WORDS = {
   },
   waiting: {
     does: "waits for others",
-    meaning: "It has no usable data, and cannot get any yet.",
+    meaning: "It cannot run until other members answer.",
     nextStep: "Remove the cause that it names. It then goes on by itself.",
     manual: START,
   },

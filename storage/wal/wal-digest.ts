@@ -25,14 +25,24 @@ export function digestAfter(before: Digest, entries: readonly Entry[]): Digest {
 
 /** Returns the digest at an applied index. It is unknown if the last command up to there was cut off or is damaged. */
 export async function readDigest(wal: Pick<Wal, "read">, index: number): Promise<Digest> {
-  try {
-    for (let at = index; at > 0; at--) {
-      const entry = (await wal.read(at, at, 0))?.entries[0];
-      if (entry === undefined || entry.data.length > 0) return entry && digestOf(entry);
-    }
-  } catch (error) {
-    // The scrubber reports the damage.
-    if (!(error instanceof WalDamagedError)) throw error;
+  for (let at = index; at > 0; at--) {
+    const [entry] = await readIntact(wal, at, at);
+    if (entry === undefined || entry.data.length > 0) return entry && digestOf(entry);
   }
   return undefined;
+}
+
+/** Returns no entries if they are damaged, because a comparison must not fail for that. The scrubber reports the damage. */
+export async function readIntact(
+  wal: Pick<Wal, "read">,
+  from: number,
+  to: number,
+  maxBytes = 0,
+): Promise<readonly Entry[]> {
+  try {
+    return (await wal.read(from, to, maxBytes))?.entries ?? [];
+  } catch (error) {
+    if (error instanceof WalDamagedError) return [];
+    throw error;
+  }
 }

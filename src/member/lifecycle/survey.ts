@@ -109,7 +109,10 @@ export class Surveyor {
       lists: answers.filter((answer) => typeof answer !== "string"),
       failures: answers.filter((answer) => typeof answer === "string"),
       quietRounds: this.#quietRounds,
-      isPeerOpening: this.#rounds++ < OPENING_ROUNDS && answers.some((answer) => String(answer).endsWith(OPENING)),
+      isPeerOpening:
+        !data?.forcedBehind &&
+        this.#rounds++ < OPENING_ROUNDS &&
+        answers.some((answer) => String(answer).endsWith(OPENING)),
     };
   }
 

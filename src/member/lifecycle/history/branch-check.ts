@@ -16,6 +16,8 @@ import { compareLogs } from "./same-history.ts";
 
 /** Senders choose their ids. */
 const MAX_CHECKS = 16;
+/** A peer whose log has differed may be slow or restart. It may also have withdrawn, so its objection to a snapshot ends. */
+const OBJECTION_ELECTIONS = 30;
 const ADVICE =
   "a member was set back to an older copy of its data. Start all members: a member withdraws when a majority differs from it";
 
@@ -27,6 +29,7 @@ export class BranchCheck implements Part {
   readonly #timers: Timers;
   readonly #log: QuietLog;
   readonly #running = new Set<bigint | "all">();
+  #objectsUntil = 0;
 
   constructor(replica: Replica, wal: Wal, known: PeerHistory) {
     this.#replica = replica;
@@ -48,7 +51,7 @@ export class BranchCheck implements Part {
   /** A snapshot replaces the log, which may be the only copy of a branch. */
   async checkSnapshot({ from, snapshot }: SnapshotMessage): Promise<void> {
     const verdicts = await this.#compareWithAll(this.#replica.config.electionMs);
-    const isSame = verdicts.get(from) ?? ![...verdicts.values()].includes(false);
+    const isSame = verdicts.get(from) ?? this.#replica.env.now() >= this.#objectsUntil;
     if (isSame && !this.#isOutOfOrder(snapshot.metadata)) return;
     throw new SnapshotRefusedError(409, `the log of this member is of another branch: ${ADVICE}`);
   }
@@ -109,6 +112,7 @@ export class BranchCheck implements Part {
     const isSame = point && this.#isOutOfOrder(point) ? false : (byDigest ?? compareLogs({ index, entries }, report));
     if (isSame !== false) return isSame;
     this.#log.warn({ "remote-peer-id": hexId(peer), advice: ADVICE }, "the log of a peer differs from this member's");
+    this.#objectsUntil = replica.env.now() + OBJECTION_ELECTIONS * replica.config.electionMs;
     this.met(peer);
     return false;
   }

@@ -5,7 +5,7 @@ import type { Restored } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { Wal } from "../../../../storage/wal/wal.ts";
-import { readDigest } from "../../../../storage/wal/wal-digest.ts";
+import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
@@ -47,15 +47,15 @@ export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: nu
   const from = Math.max(around - SPAN, wal.firstIndex);
   const through = Math.min(around + SPAN, machine.appliedIndex);
   const later = unapplied(raft)?.filter(({ index }) => Math.abs(index - around) <= SPAN) ?? [];
-  const stored = from <= through ? await wal.read(from, through, SAMPLE_BYTES) : undefined;
-  return [...(stored?.entries ?? []), ...later].map(({ index, term, data }) => [index, term, crc32c(data)]);
+  const stored = from <= through ? await readIntact(wal, from, through, SAMPLE_BYTES) : [];
+  return [...stored, ...later].map(({ index, term, data }) => [index, term, crc32c(data)]);
 }
 
 /** Returns undefined if the log does not have this entry. */
 export async function pointOf({ raft: { log } }: Replica, wal: Wal, index: number): Promise<Report["point"]> {
   const term = termAt(log, index);
   if (term !== undefined) return { index, term, digest: digestAt(log, index) };
-  const entry = index > log.applied ? undefined : (await wal.read(index, index, 0))?.entries[0];
+  const entry = index > log.applied ? undefined : (await readIntact(wal, index, index))[0];
   return entry && { index, term: entry.term, digest: await readDigest(wal, index) };
 }
 

@@ -100,6 +100,44 @@ test("a snapshot does not replace a branch that the log of a follower shows", ()
     await expectKeptBranch(hosts, odd, 3);
   }));
 
+test("a snapshot does not replace a branch while the peer that has shown it is silent", () =>
+  play([FOUNDERS], async (hosts, stage) => {
+    const [odd, cutting, keeping] = await fork(hosts, stage, 3, 3, "--max-wals=1", "--snapshot-catchup-entries=1");
+    keeping.kill();
+    keeping.start("--max-wals=0", "--election-timeout=5000");
+    await keeping.serves();
+    await cutLog(cutting, stage);
+    const link = (action: "cut" | "mend", { number }: Host): void => {
+      stage.network[action](odd.number, number);
+      stage.network[action](number, odd.number);
+    };
+    link("mend", keeping);
+    await odd.logs("the log of a peer differs");
+    link("cut", keeping);
+    link("mend", cutting);
+    await cutting.logs("is of another branch");
+    await expectKeptBranch(hosts, odd, 3);
+  }));
+
+test("a member whose last entries are damaged still takes a snapshot", () =>
+  play(
+    [FOUNDERS, "--max-wals=1", "--snapshot-catchup-entries=1", "--scrub-interval=0", "--heal"],
+    async (hosts, stage) => {
+      for (const host of hosts) host.start();
+      for (const host of hosts) await host.serves();
+      const [behind, , leader] = hosts.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader)) as Hosts;
+      await behind.put("first", 3);
+      await stage.sleep(1_000);
+      behind.links("cut");
+      const { disk } = behind.pod;
+      for (const path of disk.paths().filter((each) => each.endsWith(".wal")))
+        disk.poke(path, (content) => content.fill(1, content.indexOf("first1"), content.indexOf("first1") + 1));
+      await cutLog(leader, stage);
+      behind.links("mend");
+      await behind.logs("restarting from a database snapshot");
+    },
+  ));
+
 test("the only voter of an old copy withdraws when a later member calls it", () =>
   play([`--join=${peerUrl(1)}`, "--join-token-file=/token"], async ([founder, ...rest]) => {
     founder.start();
