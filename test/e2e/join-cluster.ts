@@ -31,14 +31,19 @@ export async function joinCluster(founders = 3) {
   });
   const joinFlags = [`--join=${places.slice(0, founders).map(peerUrlOf)}`, `--join-token-file=${directory}/token`];
   /** Starts a process at the place with this number, from 1 on. `name` also chooses the data directory. */
-  const start = (number: number, extra: readonly string[] = [], name = `m${number}`): MemberProcess => {
+  const start = (
+    number: number,
+    extra: readonly string[] = [],
+    name = `m${number}`,
+    program?: string,
+  ): MemberProcess => {
     const { dataDir, clientPort, peerPort, flags } = memberAt(
       directory,
       { ...(places[number - 1] as Place), name },
       "",
     );
     const all = [...flags.filter((flag) => !flag.startsWith("--initial-cluster")), ...joinFlags, ...TIMING, ...extra];
-    const member = new MemberProcess(name, dataDir, clientPort, peerPort, all);
+    const member = new MemberProcess(name, dataDir, clientPort, peerPort, all, program);
     cluster.include(member);
     member.start();
     return member;
