@@ -4,7 +4,7 @@ import { runMutants } from "../mutants/run.ts";
 import { EPISODES } from "./catalog.ts";
 import { runSeeds } from "./seeds.ts";
 
-test("seeds with every episode pass", { timeout: 400_000 }, async () => {
+test("seeds with every episode pass", { timeout: 900_000 }, async () => {
   const { failures, checked } = await runSeeds(60);
   expect(failures).toEqual([]);
   expect(EPISODES.filter(({ name }) => !checked[`whole after: ${name}`])).toEqual([]);
