@@ -10,14 +10,12 @@ export function addSettingsMetrics(page: MetricPage, { memberId, settings: check
     ),
   );
   page.gauge("quorate_setting_differs", "1 if a peer has another value of a setting, and 0 if it has the same.", () =>
-    check
-      .peers()
-      .flatMap(({ id, settings, differing }) =>
-        [...settings.keys(), "clock"].map((setting) => ({
-          labels: { peer: hexId(id), setting },
-          value: Number(differing.includes(setting)),
-        })),
-      ),
+    check.peers().flatMap(({ id, settings, differing }) =>
+      [...settings.keys(), "clock"].map((setting) => ({
+        labels: { peer: hexId(id), setting },
+        value: Number(differing.includes(setting)),
+      })),
+    ),
   );
   page.gauge("quorate_peer_clock_offset_seconds", "How far the clock of a peer is ahead, at least.", () =>
     check.peers().map(({ id, clockOffsetMs }) => ({ labels: { peer: hexId(id) }, value: clockOffsetMs / 1_000 })),

@@ -62,6 +62,10 @@ describe("m1 with --join and without usable data", () => {
     ["different clusters", [m2.leads, m3["has another history"]]],
     ["another history", [m2["has another history"], m3.down], {}, disks.removed],
     ["has no leader", [running(2, { leader: 0, members: [unstarted(1), record(2)] })]],
+    [
+      "m2:2380 has no leader",
+      [m2["has no leader"], running(3, { clusterId: 3n, founders: [3], members: [record(3)] })],
+    ],
     ["a cluster with another --join", [m2.down, m3["is another cluster"]]],
   ])("waits: %s", ([reason, peers, memory, finding]) => {
     expect(m1(peers, memory, finding)).toMatchObject({ kind: "wait", reason: expect.stringContaining(reason) });

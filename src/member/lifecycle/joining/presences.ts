@@ -45,7 +45,8 @@ export const hasMemberData = ({ phase, application }: Presence): boolean =>
  */
 export function isIntended({ name, urls, founders }: Presence, view: View, running: readonly Running[]): boolean {
   const members = running.filter((each) => isSameCluster(each.view, view));
-  if (members.some((each) => hasUrls({ urls: each.founders }, founders))) return true;
+  const exact = running.filter((each) => hasUrls({ urls: each.founders }, founders));
+  if (exact.length > 0) return exact.some((each) => each.view.clusterId === view.clusterId);
   const addresses = [...view.records.flatMap((record) => record.urls), ...members.flatMap((each) => each.founders)];
   const others = founders.filter((url) => !urls.includes(url));
   const shared = others.filter((url) => addresses.includes(url));
