@@ -80,6 +80,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "join-token-file",
   "root-password-file",
   "cluster-size",
+  "stop-wait",
   "scrub-interval",
   "rpc-transport",
   "etcd-version",
