@@ -2,8 +2,9 @@
 
 export const HISTORY_ADVICE =
   "Choose one history. Stop the members of the other one, and move their data directories away. If the chosen one has a " +
-  "majority, start the stopped ones with --heal and --initial-cluster-state=existing, or replace them. Otherwise start its most " +
-  "recent member with --force-new-cluster, and add the others as new members.";
+  "majority, start the stopped ones with --heal and --initial-cluster-state=existing, or unchanged if they have --join. " +
+  "Restart the chosen members if they then find no leader. Without a majority, start the most recent one with " +
+  "--force-new-cluster, and add the others as new members.";
 
 export interface HistoryContent {
   readonly history: { readonly id: string; readonly origin: string; readonly since: string } | undefined;

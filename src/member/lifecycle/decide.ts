@@ -97,17 +97,19 @@ export function decide(situation: Situation): Action {
 /** Intact data runs, unless a peer shows that it is a clone, an older copy, or a second cluster. It needs no answers. */
 function withData({ config, mayHeal, survey, join }: Situation, data: Intact): Action {
   const { ids, historyId, isOnlyVoter } = data;
-  const listedName = data.members.find(({ id }) => id === ids.nodeID)?.name;
+  const listed = data.members.find(({ id }) => id === ids.nodeID);
+  const hasMoved = listed !== undefined && !isAt({ urls: listed.peerURLs }, config.advertisePeerUrls);
   for (const other of presencesIn(join?.answers)) {
     const { view, name, urls } = other;
     if (view === undefined) continue;
     if (isSameCluster(view, { clusterId: hexId(ids.clusterID), historyId })) {
-      const isNamesake = name === config.name && name !== listedName;
+      const isNamesake = name === config.name && name !== listed?.name;
       if (view.memberId === hexId(ids.nodeID) || isNamesake) return refuse(twinRefusal(other));
-    } else if (isOnlyVoter && view.leaderId !== undefined && isAt(other, config.join?.founders ?? [])) {
+    } else if ((isOnlyVoter || hasMoved) && view.leaderId !== undefined && isAt(other, config.join?.founders ?? [])) {
       if (!view.records.some((record) => isAt(record, config.advertisePeerUrls))) continue;
+      const what = isOnlyVoter ? "is a cluster of its own" : `is that of the member at ${listed?.peerURLs.join()}`;
       return refuse(
-        `the data in ${config.dataDir} is a cluster of its own, but ${name} at ${urls.join()} runs another cluster with a member ` +
+        `the data in ${config.dataDir} ${what}, but ${name} at ${urls.join()} runs another cluster with a member ` +
           "at this peer URL: to join that cluster, move the data of this member away; to keep the data, stop that cluster; " +
           "nothing was changed",
       );
@@ -131,7 +133,9 @@ function withData({ config, mayHeal, survey, join }: Situation, data: Intact): A
   if (isOnlyVoter && join?.hasListened === false) {
     return waitFor("it listens for members that its data may not have", "opening");
   }
-  return { kind: "run", isBehind: later !== undefined };
+  // The members that a forced cluster has given up may be a majority, and must not elect a leader beside it.
+  const isGivenUp = !isOnlyVoter && survey.lists.some(({ hasForcedOut }) => hasForcedOut);
+  return { kind: "run", isBehind: later !== undefined || isGivenUp };
 }
 
 /** Damaged data is repaired from the peers. With --join, a member that no peer lists at its address asks for a record first. */

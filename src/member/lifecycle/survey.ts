@@ -24,6 +24,8 @@ export interface MemberList extends Found {
   readonly own?: MemberRecord | undefined;
   /** For an only voter: whether this peer lacks the end of its log. Undefined if the peer has not said. */
   readonly lacksLog?: boolean | undefined;
+  /** The peer has continued without this member, as a forced cluster. */
+  readonly hasForcedOut?: boolean;
 }
 
 export interface Survey {
@@ -101,8 +103,11 @@ export class Surveyor {
       const list = { ...found, url, own, assigned: isAdded ? await assignedId(config, members, deps) : undefined };
       if (conflictWith(finding, list) === undefined)
         learn(members.flatMap((each) => (each === own ? [] : each.peerURLs)));
-      const compares = data && finding.kind === "intact" && finding.isOnlyVoter && found.claim === finding.historyId;
-      return compares ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;
+      if (data === undefined || finding.kind !== "intact" || found.clusterId !== data.clusterId) return list;
+      if (found.claim === finding.historyId)
+        return finding.isOnlyVoter ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;
+      const report = found.claim ? await reportAt(url, deps, Buffer.from(`${data.memberId} 0`)) : undefined;
+      return { ...list, hasForcedOut: report?.history?.origin === "forced" && report.standing === "removed" };
     };
     const answers = await Promise.all([...this.urls].map(ask));
     return {

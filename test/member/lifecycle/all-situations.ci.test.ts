@@ -46,7 +46,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
       case "run":
         if (finding.kind !== "intact" || (join && peers.includes("is its clone"))) return false;
         if (action.withdrawal) return peers.includes("lacks its last entry");
-        if (!finding.isOnlyVoter) return action.isBehind || !peers.includes("has grown");
+        if (!finding.isOnlyVoter) return action.isBehind || !peers.some((peer) => /has grown|was forced/.test(peer));
         if (join && (!join.hasListened || peers.includes("has another history"))) return false;
         return !peers.includes("opens") && lists.every(({ claim }) => claim !== HISTORY);
       default:
@@ -127,7 +127,7 @@ test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeou
       if (!holds(action, given)) expect.fail(`${action.kind} breaks "${invariant}": ${name()}`);
     }
   }
-  expect(count).toBe(224_028);
+  expect(count).toBe(245_872);
   const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");
   expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));
 });

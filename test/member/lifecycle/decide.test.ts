@@ -59,6 +59,7 @@ describe("m1 with --join and without usable data", () => {
     ["another --join", [m2.empty, m3["has another --join"]]],
     ["the same --name", [m2.empty, process(3, { name: "m2" })]],
     ["with data: m3; without: m1, m2", [m2.empty, m3["has no leader"]]],
+    ["m2:2380 has withdrawn: save", [{ presence: "has withdrawn" }, m3["has no leader"]]],
     ["different clusters", [m2.leads, m3["has another history"]]],
     ["another history", [m2["has another history"], m3.down], {}, disks.removed],
     ["has no leader", [running(2, { leader: 0, members: [unstarted(1), record(2)] })]],
@@ -105,4 +106,15 @@ describe("the only voter of its data", () => {
 test("a store without a log and a history id takes nothing from a history in which its member has not run", () => {
   const action = m1([m2["has added it again"]], {}, { ...disks.unreadable, isUnnamed: true }, settings["new, heal"]);
   expect(action).toMatchObject({ kind: "wait", reason: expect.stringContaining("in which this member has never run") });
+});
+
+test("the disk of another cluster does not serve at the address of a member", () => {
+  const foreign = {
+    ...disks.intact,
+    ids: { nodeID: id(5), clusterID: 9n },
+    historyId: "c",
+    members: [4, 5].map(record),
+  };
+  const message = expect.stringContaining(`is that of the member at ${url(5)}, but m2`);
+  expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "refuse", error: { message } });
 });

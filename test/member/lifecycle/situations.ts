@@ -29,6 +29,7 @@ export interface Peer {
     claim: string | undefined;
     members: ReturnType<typeof record>[];
     lacksLog?: boolean | undefined;
+    hasForcedOut?: boolean;
   };
 }
 
@@ -61,6 +62,7 @@ export function running(
 /** What founder `own` can meet at the address of founder `n`. */
 export function peersAt(n: number, own: number) {
   const rest = FOUNDERS.filter((each) => each !== own).map(record);
+  const forced = running(n, { claim: OTHER_HISTORY, members: [record(n)] });
   return {
     down: { presence: "does not answer (refused)" },
     nonsense: { presence: "does not answer like a member (status 200)" },
@@ -87,6 +89,7 @@ export function peersAt(n: number, own: number) {
       founders: [n, 5],
       members: [n, 5].map(record),
     }),
+    "was forced without it": { ...forced, list: { ...forced.list, hasForcedOut: true } },
     "is its clone": running(own),
     "is an etcd": { presence: "runs without --join", list: { ...running(n).list, claim: undefined } },
   } satisfies Record<string, Peer>;

@@ -55,8 +55,8 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "a-lone-voter-serves-beside-its-cluster",
     file: "src/member/lifecycle/decide.ts",
-    from: `isOnlyVoter && view.leaderId !== undefined`,
-    to: `!isOnlyVoter && view.leaderId !== undefined`,
+    from: `(isOnlyVoter || hasMoved) &&`,
+    to: `hasMoved &&`,
     why: "A machine with the data of a cluster of one serves it at the address of a member of another cluster.",
     seenBy: ["second life"],
     aim: only("data of another cluster", 3),

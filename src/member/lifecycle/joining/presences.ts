@@ -112,6 +112,9 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
 export function leaderlessText(url: string, view: View, answers: Answers): string {
   const { running, lost, silent } = attendanceOf(view, answers);
   const names = (records: readonly MemberRecord[]): string => records.map(labelOf).sort().join(", ") || "none";
+  const withdrawn = [...answers].map(([at, answer]) =>
+    answer === "has withdrawn" ? `${at} has withdrawn: save its data first, as its log says. ` : "",
+  );
   const advice =
     running.length >= majority(running.length + lost.length + silent.length)
       ? "Those with data must reach each other"
@@ -119,7 +122,7 @@ export function leaderlessText(url: string, view: View, answers: Answers): strin
         "`quorate force-new-cluster` with the settings of this member";
   return (
     `the cluster at ${url} has no leader. Voters with data: ${names(running)}; without: ${names(lost)}; ` +
-    `no answer: ${names(silent)}. ${advice}`
+    `no answer: ${names(silent)}. ${withdrawn.join("")}${advice}`
   );
 }
 

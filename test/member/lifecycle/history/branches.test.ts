@@ -138,6 +138,21 @@ test("a member whose last entries are damaged still takes a snapshot", () =>
     },
   ));
 
+test("a majority that a forced cluster has given up elects no leader beside it", () =>
+  play([FOUNDERS], async (hosts, stage) => {
+    const [forced, ...old] = hosts;
+    for (const host of hosts) host.start();
+    for (const host of hosts) await host.serves();
+    await expectKeptBranch(hosts, forced, 0);
+    for (const host of old) host.start();
+    await old[0].logs("has another history");
+    await stage.sleep(10_000);
+    expect(old[0].logged + old[1].logged).not.toContain("elected leader");
+    for (const host of hosts) host.kill();
+    for (const host of old) host.start();
+    await expectKeys(old, 0, 0);
+  }));
+
 test("the only voter of an old copy withdraws when a later member calls it", () =>
   play([`--join=${peerUrl(1)}`, "--join-token-file=/token"], async ([founder, ...rest]) => {
     founder.start();
