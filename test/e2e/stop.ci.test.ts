@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { createForTest, startForTest } from "../support/fixtures.ts";
+import { startForTest } from "../support/fixtures.ts";
 import { freePorts } from "../support/ports.ts";
 import { ALL_KEYS } from "../support/requests.ts";
 
@@ -37,8 +37,9 @@ test.each(["client", "metrics"])(
   async (kind) => {
     const [metricsPort] = await freePorts(1);
     const flags = [`--listen-metrics-urls=http://127.0.0.1:${metricsPort}`, "--feature-gates=InitialCorruptCheck=true"];
-    const cluster = await createForTest(1, flags);
+    const cluster = await startForTest(1, flags);
     const member = cluster.member(0);
+    await member.kill();
     const other = createServer().listen(kind === "client" ? member.clientPort : metricsPort, "127.0.0.1");
     await once(other, "listening");
     try {
