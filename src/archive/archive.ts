@@ -5,17 +5,43 @@
 export interface Archive {
   /** For messages. */
   readonly url: string;
-  /** Returns the next names in a folder that are greater than `after`, in ascending order. Empty at the end. "" is the top. */
-  list(folder: string, after: string): Promise<readonly string[]>;
+  /** Whether objects are encrypted. */
+  readonly encrypts: boolean;
+  /** Set if the private keys of this process do not decrypt what it encrypts. It says what to do. */
+  readonly keyProblem?: string | undefined;
+  /** Returns the next names in a folder that are greater than `after`, in ascending order. "" is the top. */
+  list(folder: string, after: string): Promise<Page>;
   /**
-   * Resolves when the object is durable. It appears as a whole or not at all. An encrypted object gets the ending `.age`.
-   * A directory rejects with BadObjectError if it lacks the object `follows`, because a mount can come and go.
+   * Resolves when the store says that the object is durable. It appears as a whole or not at all. Only names that end in `.gz` or
+   * `.br` are compressed and encrypted. An encrypted object gets the ending `.age`.
    */
-  put(path: string, content: AsyncIterable<Uint8Array>, follows?: string): Promise<void>;
+  put(path: string, content: AsyncIterable<Uint8Array>): Promise<Stored>;
+  /** Reads the stored bytes, which needs no key, and returns their checksum. Throws BadObjectError if the object is missing. */
+  checksum(path: string): Promise<string>;
   /** Throws BadObjectError if the object is missing or damaged. */
   get(path: string): AsyncIterable<Uint8Array>;
   /** Succeeds also if the object does not exist. */
   remove(path: string): Promise<void>;
+}
+
+export interface Page {
+  /** Only the last page may be empty. */
+  readonly names: readonly string[];
+  readonly isLast: boolean;
+}
+
+export interface Stored {
+  readonly path: string;
+  /** The start of the SHA-256 of the stored bytes, in hexadecimal. */
+  readonly checksum: string;
+}
+
+export const CHECKSUM_DIGITS = 32;
+export const ENCRYPTED = ".age";
+
+/** No private key of this process decrypts the object. */
+export class WrongKeyError extends Error {
+  override readonly name = "WrongKeyError";
 }
 
 /** Reading the object again would not help. */
@@ -30,8 +56,14 @@ export class BadObjectError extends Error {
 }
 
 export async function* namesIn(archive: Archive, folder: string, after = ""): AsyncGenerator<string, void, undefined> {
-  for (let names = await archive.list(folder, after); names.length > 0; ) {
-    yield* names;
-    names = await archive.list(folder, names.at(-1) as string);
+  for (let last = after; ; ) {
+    const { names, isLast } = await archive.list(folder, last);
+    if (!isLast && names.length === 0) throw new Error(`${archive.url} ends the list of ${folder}/ before its end`);
+    for (const name of names) {
+      if (name <= last) throw new Error(`${archive.url} lists the names of ${folder}/ out of order`);
+      last = name;
+      yield name;
+    }
+    if (isLast) return;
   }
 }

@@ -21,6 +21,7 @@ import { CommitTimes } from "./commit-times.ts";
 import { writeLog } from "./log-object.ts";
 import { EffectHasher, type Mark, Marks } from "./marks.ts";
 import { basePath, basesOf, continues, logPath, logsOf, type Point, prune } from "./objects.ts";
+import type { ArchiveStatus } from "./status.ts";
 
 /** A peer's answer is the index up to which it knows that the archive is complete. */
 export const ARCHIVE_PATH = "/quorate/archive";
@@ -103,12 +104,14 @@ export class Shipper implements Part {
     this.#marks = new Marks(machine.appliedIndex, machine.mvcc.currentRevision, this.#wallClock(), env.now());
   }
 
-  /** `lagMs` is the age of the oldest applied entry that the archive lacks. */
-  get status(): { readonly lagMs: number; readonly intervalMs: number } {
+  get status(): ArchiveStatus {
     const now = this.#replica.env.now();
     return {
       lagMs: now - (this.#marks.appliedAt(this.shippedIndex) ?? now),
       intervalMs: this.#deps.settings.intervalMs,
+      content: undefined,
+      verified: undefined,
+      problems: new Map(),
     };
   }
 
@@ -321,10 +324,9 @@ export class Shipper implements Part {
       );
       const { index, revision, latest: time } = marks.at(-1) as Mark;
       const point = { index, revision, time, fingerprint: await this.#fingerprint(index) };
-      const follows = (position.end as Stored).path;
       end = { ...point, path: logPath(history, first, point) };
       const content = writeLog({ history, first, marks }, this.#blocks(first, index));
-      await this.#deps.archive.put(end.path, content, follows);
+      await this.#deps.archive.put(end.path, content);
       position.end = end;
       this.#shipped(index);
     }

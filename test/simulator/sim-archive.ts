@@ -1,4 +1,5 @@
-import { type Archive, BadObjectError } from "../../src/archive/archive.ts";
+import { createHash } from "node:crypto";
+import { type Archive, BadObjectError, CHECKSUM_DIGITS, type Page, type Stored } from "../../src/archive/archive.ts";
 import type { Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import type { Owner, World } from "./world.ts";
@@ -10,20 +11,24 @@ export const ARCHIVE_URL = "file:///archive";
 /** An archive in memory, without delays or faults. */
 export class MemoryArchive implements Archive {
   readonly url = ARCHIVE_URL;
+  readonly encrypts = false;
   readonly objects = new Map<string, Buffer>();
 
-  async list(folder: string, after: string): Promise<readonly string[]> {
+  async list(folder: string, after: string): Promise<Page> {
     const prefix = folder && `${folder}/`;
     const paths = [...this.objects.keys()].filter((path) => path.startsWith(prefix));
     const names = new Set(paths.map((path) => path.slice(prefix.length).split("/")[0] as string));
-    return [...names]
-      .filter((name) => name > after)
-      .sort()
-      .slice(0, PAGE_NAMES);
+    const rest = [...names].filter((name) => name > after).sort();
+    return { names: rest.slice(0, PAGE_NAMES), isLast: rest.length <= PAGE_NAMES };
   }
 
-  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<Stored> {
     this.objects.set(path, await bytesOf(content));
+    return { path, checksum: await this.checksum(path) };
+  }
+
+  async checksum(path: string): Promise<string> {
+    return checksumOf(await bytesOf(this.get(path)));
   }
 
   async *get(path: string): AsyncGenerator<Uint8Array> {
@@ -36,6 +41,9 @@ export class MemoryArchive implements Archive {
     this.objects.delete(path);
   }
 }
+
+const checksumOf = (bytes: Buffer): string =>
+  createHash("sha256").update(bytes).digest("hex").slice(0, CHECKSUM_DIGITS);
 
 async function bytesOf(content: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
@@ -70,11 +78,14 @@ export class SimArchive {
     const call = (effect?: () => unknown) => this.#call(owner, effect);
     return {
       url: stored.url,
+      encrypts: false,
+      checksum: (path) => call().then(() => stored.checksum(path)),
       list: (folder, after) => call().then(() => stored.list(folder, after)),
       async put(path, content) {
         const bytes = await bytesOf(content);
         await onPut?.(path, bytes);
         await call(() => stored.objects.set(path, bytes));
+        return { path, checksum: checksumOf(bytes) };
       },
       async *get(path) {
         await call();

@@ -1,13 +1,13 @@
 /** The program of the thread that compresses, encrypts, uploads and downloads. */
 import { PassThrough } from "node:stream";
 import { parentPort, workerData } from "node:worker_threads";
-import { BadObjectError } from "../archive.ts";
+import { BadObjectError, type Stored, WrongKeyError } from "../archive.ts";
 import { openDirectory } from "./directory.ts";
-import { packed } from "./packing.ts";
+import { type Packed, packed } from "./packing.ts";
 import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
-import { inChunksOf, type Storage } from "./storage.ts";
+import { inChunksOf } from "./storage.ts";
 
-async function open({ place, ...keys }: ThreadSettings): Promise<Storage> {
+async function open({ place, ...keys }: ThreadSettings): Promise<Packed> {
   if (place.kind === "file") return await packed(openDirectory(place.path), keys);
   return await packed(await (await import("./s3.ts")).openS3(place.bucket, place.prefix), keys);
 }
@@ -15,23 +15,20 @@ async function open({ place, ...keys }: ThreadSettings): Promise<Storage> {
 interface Upload {
   readonly input: PassThrough;
   /** Resolves with the error, if there is one. */
-  readonly ended: Promise<{ readonly error: unknown } | undefined>;
+  readonly ended: Promise<{ readonly error: unknown } | Stored>;
   /** Ends the wait of the current `write`. */
   wake: () => void;
   hasEnded: boolean;
 }
 
-function callsOf(storage: Storage): Calls {
+function callsOf(storage: Packed): Calls {
   const uploads = new Map<number, Upload>();
   const downloads = new Map<number, AsyncGenerator<Buffer>>();
 
-  function beginUpload(transfer: number, path: string, follows: string | undefined): Upload {
+  function beginUpload(transfer: number, path: string): Upload {
     // `ended` has the error.
     const input = new PassThrough().on("error", () => undefined);
-    const ended = storage.put(path, input, follows).then(
-      () => undefined,
-      (error: unknown) => ({ error }),
-    );
+    const ended = storage.put(path, input).catch((error: unknown) => ({ error }));
     const upload: Upload = { input, ended, wake: () => undefined, hasEnded: false };
     void ended.then(() => {
       upload.hasEnded = true;
@@ -44,9 +41,10 @@ function callsOf(storage: Storage): Calls {
   return {
     check: async () => undefined,
     list: (folder, after) => storage.list(folder, after),
+    checksum: (path) => storage.checksum(path),
     remove: (path) => storage.remove(path),
-    async write(transfer, path, follows, chunk) {
-      const upload = uploads.get(transfer) ?? beginUpload(transfer, path, follows);
+    async write(transfer, path, chunk) {
+      const upload = uploads.get(transfer) ?? beginUpload(transfer, path);
       if (chunk === undefined) upload.input.end();
       else if (!upload.hasEnded) {
         await new Promise<void>((resolve) => {
@@ -54,8 +52,9 @@ function callsOf(storage: Storage): Calls {
           upload.input.write(chunk, () => resolve());
         });
       }
-      const failure = chunk === undefined || upload.hasEnded ? await upload.ended : undefined;
-      if (failure !== undefined) throw failure.error;
+      const outcome = chunk === undefined || upload.hasEnded ? await upload.ended : undefined;
+      if (outcome !== undefined && "error" in outcome) throw outcome.error;
+      return outcome;
     },
     async read(transfer, path) {
       const chunks = downloads.get(transfer) ?? inChunksOf(CHUNK_BYTES, storage.get(path));
@@ -101,7 +100,11 @@ parentPort?.on("message", async ({ id, method, args }: Call) => {
   } catch (error) {
     reply = {
       id,
-      error: { message: messageOf(error), badPath: error instanceof BadObjectError ? error.path : undefined },
+      error: {
+        message: messageOf(error),
+        badPath: error instanceof BadObjectError ? error.path : undefined,
+        isWrongKey: error instanceof WrongKeyError,
+      },
     };
   }
   parentPort?.postMessage(reply, movable(reply.result));

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { BadObjectError } from "../archive.ts";
-import { ENCRYPTED, MISSING, type Storage } from "./storage.ts";
+import { MISSING, type Storage } from "./storage.ts";
 
 const PAGE_NAMES = 20_000;
 const READ_BYTES = 256 << 10;
@@ -22,21 +22,17 @@ export function openDirectory(root: string): Storage {
     throw new Error(`there is no directory ${root}: mount or create it`);
   };
   return {
-    list: async (folder, after) =>
-      namesIn(inside(folder))
-        .filter((name) => name > after)
-        .sort()
-        .slice(0, PAGE_NAMES),
-    async put(path, content, follows) {
+    async list(folder, after) {
+      const names = namesIn(inside(folder)).filter((name) => name > after);
+      return { names: names.sort().slice(0, PAGE_NAMES), isLast: names.length <= PAGE_NAMES };
+    },
+    async put(path, content) {
       const parts = inside(PARTS);
       makeDirectory(parts);
       removeAbandoned(parts);
       const [part, target] = [join(parts, randomUUID()), join(root, path)];
       try {
         await write(part, content);
-        if (follows !== undefined && ![follows, follows + ENCRYPTED].some((name) => fs.existsSync(inside(name)))) {
-          throw new BadObjectError(follows, MISSING);
-        }
         makeDirectory(dirname(inside(path)));
         fs.renameSync(part, target);
         syncDirectory(dirname(target));
@@ -45,7 +41,7 @@ export function openDirectory(root: string): Storage {
       }
     },
     async *get(path) {
-      const file = unlessMissing(() => fs.openSync(join(root, path), "r"));
+      const file = unlessMissing(() => fs.openSync(inside(path), "r"));
       if (file === undefined) throw new BadObjectError(path, MISSING);
       try {
         for (;;) {

@@ -1,8 +1,9 @@
 /** Compresses and encrypts objects. The endings of a name say how. */
+import { createHash } from "node:crypto";
 import { type Duplex, pipeline, Readable } from "node:stream";
 import zlib from "node:zlib";
-import { BadObjectError } from "../archive.ts";
-import { ENCRYPTED, type Storage } from "./storage.ts";
+import { type Archive, BadObjectError, CHECKSUM_DIGITS, ENCRYPTED, WrongKeyError } from "../archive.ts";
+import type { Storage } from "./storage.ts";
 
 export interface Keys {
   readonly recipients: readonly string[];
@@ -16,6 +17,7 @@ const { BROTLI_PARAM_QUALITY, BROTLI_PARAM_LGWIN } = zlib.constants;
 
 /** Every machine can unpack gzip. The log has Brotli, whose fastest level needs a fraction of the time. */
 const isGzip = (path: string): boolean => /\.gz(\.age)?$/.test(path);
+const isPacked = (path: string): boolean => /\.(gz|br)(\.age)?$/.test(path);
 
 function through(content: Bytes, transform: Duplex): Bytes {
   // The reader of the result gets the error.
@@ -51,9 +53,9 @@ async function openAge({ recipients, identities }: Keys) {
   return { encrypter, decrypter };
 }
 
-class WrongKeyError extends Error {}
+export type Packed = Pick<Archive, "list" | "put" | "get" | "checksum" | "remove">;
 
-export async function packed(storage: Storage, keys: Keys): Promise<Storage> {
+export async function packed(storage: Storage, keys: Keys): Promise<Packed> {
   const age = keys.recipients.length + keys.identities.length > 0 ? await openAge(keys) : undefined;
 
   async function decrypted(path: string, content: Bytes): Promise<Bytes> {
@@ -71,22 +73,41 @@ export async function packed(storage: Storage, keys: Keys): Promise<Storage> {
     });
   }
 
+  async function store(path: string, content: Bytes) {
+    const hash = createHash("sha256");
+    async function* hashed(): Bytes {
+      for await (const chunk of content) {
+        hash.update(chunk);
+        yield chunk;
+      }
+    }
+    await storage.put(path, hashed());
+    return { path, checksum: hash.digest("hex").slice(0, CHECKSUM_DIGITS) };
+  }
+
   return {
     ...storage,
-    async put(path, content, follows) {
+    async checksum(path) {
+      const hash = createHash("sha256");
+      for await (const chunk of storage.get(path)) hash.update(chunk);
+      return hash.digest("hex").slice(0, CHECKSUM_DIGITS);
+    },
+    async put(path, content) {
+      if (!isPacked(path)) return await store(path, content);
       const params = { [BROTLI_PARAM_QUALITY]: 0, [BROTLI_PARAM_LGWIN]: 20 };
       const compressor = isGzip(path)
         ? zlib.createGzip({ level: 1, chunkSize })
         : zlib.createBrotliCompress({ params, chunkSize });
       const compressed = through(content, compressor);
       try {
-        if (age === undefined || keys.recipients.length === 0) await storage.put(path, compressed, follows);
-        else await storage.put(path + ENCRYPTED, await age.encrypter.encrypt(asWebStream(compressed)), follows);
+        if (age === undefined || keys.recipients.length === 0) return await store(path, compressed);
+        return await store(path + ENCRYPTED, await age.encrypter.encrypt(asWebStream(compressed)));
       } finally {
         compressor.destroy();
       }
     },
     async *get(path) {
+      if (!isPacked(path)) return yield* storage.get(path);
       const source = storage.get(path)[Symbol.asyncIterator]();
       /** An error of the storage says nothing about the content. */
       let failure: { readonly error: unknown } | undefined;

@@ -1,5 +1,6 @@
 /** The messages between threaded-archive.ts and its thread. */
 import type { ArchivePlace } from "../../config/archive.ts";
+import type { Page, Stored } from "../archive.ts";
 import type { Keys } from "./packing.ts";
 
 export interface ThreadSettings extends Keys {
@@ -10,10 +11,11 @@ export interface ThreadSettings extends Keys {
 export interface Calls {
   /** Rejects if the settings are invalid. */
   check(): Promise<void>;
-  list(folder: string, after: string): Promise<readonly string[]>;
+  list(folder: string, after: string): Promise<Page>;
+  checksum(path: string): Promise<string>;
   remove(path: string): Promise<void>;
   /** The first call begins the upload. A call without a chunk completes it. */
-  write(transfer: number, path: string, follows: string | undefined, chunk: Uint8Array | undefined): Promise<void>;
+  write(transfer: number, path: string, chunk: Uint8Array | undefined): Promise<Stored | undefined>;
   /** The first call begins the download. Returns undefined at the end. */
   read(transfer: number, path: string): Promise<Uint8Array | undefined>;
   /** Must end each transfer. It abandons one that is incomplete. */
@@ -29,7 +31,7 @@ export interface Call {
 export interface Reply {
   readonly id: number;
   readonly result?: unknown;
-  readonly error?: { readonly message: string; readonly badPath: string | undefined };
+  readonly error?: { readonly message: string; readonly badPath: string | undefined; readonly isWrongKey?: boolean };
 }
 
 export const CHUNK_BYTES = 512 << 10;

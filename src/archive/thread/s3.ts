@@ -106,7 +106,8 @@ export async function openS3(Bucket: string, prefix: string): Promise<Storage> {
           ...keys.map((key = "") => key.slice(Prefix.length).replace(/\/$/, "")).filter((name) => name > after),
         );
         token = page.IsTruncated ? page.NextContinuationToken : undefined;
-        if (token === undefined || (names.length > 0 && folder !== "")) return names.sort();
+        if (token === undefined || (names.length > 0 && folder !== ""))
+          return { names: [...new Set(names)].sort(), isLast: token === undefined };
       }
     },
     async put(path, content) {

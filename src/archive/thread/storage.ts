@@ -1,9 +1,10 @@
 import type { Archive } from "../archive.ts";
 
-/** The objects as they are stored. `get` throws BadObjectError only for a missing object. */
-export type Storage = Omit<Archive, "url">;
+/** The objects as they are stored. `get` throws BadObjectError only for an object that cannot be had. */
+export interface Storage extends Pick<Archive, "list" | "get" | "remove"> {
+  put(path: string, content: AsyncIterable<Uint8Array>): Promise<void>;
+}
 
-export const ENCRYPTED = ".age";
 export const MISSING = "is missing";
 
 /** Joins small chunks. Each result has its own memory, so that it can move to another thread. */

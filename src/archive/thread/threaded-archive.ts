@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { threadProgram } from "../../platform/process/thread-program.ts";
-import { type Archive, BadObjectError } from "../archive.ts";
+import { type Archive, BadObjectError, type Page, type Stored, WrongKeyError } from "../archive.ts";
 import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
 import { inChunksOf } from "./storage.ts";
 
@@ -18,6 +18,7 @@ type Caller = <Method extends keyof Calls>(
 /** A real archive. Its thread runs only while it is needed, and keeps the process alive only during a call. */
 export class ThreadedArchive implements Archive {
   readonly url: string;
+  readonly encrypts: boolean;
   readonly #settings: ThreadSettings;
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #worker: Worker | undefined;
@@ -28,6 +29,7 @@ export class ThreadedArchive implements Archive {
 
   constructor(settings: ThreadSettings) {
     this.url = settings.place.url;
+    this.encrypts = settings.recipients.length > 0;
     this.#settings = settings;
   }
 
@@ -36,20 +38,24 @@ export class ThreadedArchive implements Archive {
     return this.#call("check");
   }
 
-  list(folder: string, after: string): Promise<readonly string[]> {
+  list(folder: string, after: string): Promise<Page> {
     return this.#call("list", folder, after);
+  }
+
+  checksum(path: string): Promise<string> {
+    return this.#call("checksum", path);
   }
 
   remove(path: string): Promise<void> {
     return this.#call("remove", path);
   }
 
-  async put(path: string, content: AsyncIterable<Uint8Array>, follows?: string): Promise<void> {
+  async put(path: string, content: AsyncIterable<Uint8Array>): Promise<Stored> {
     const transfer = this.#beginTransfer();
     try {
       for await (const chunk of inChunksOf(CHUNK_BYTES, content))
-        await transfer.call("write", transfer.id, path, follows, chunk);
-      await transfer.call("write", transfer.id, path, follows, undefined);
+        await transfer.call("write", transfer.id, path, chunk);
+      return (await transfer.call("write", transfer.id, path, undefined)) as Stored;
     } finally {
       await transfer.end();
     }
@@ -105,7 +111,8 @@ export class ThreadedArchive implements Archive {
     this.#waiting.delete(id);
     this.#idleTimer?.refresh();
     if (error === undefined) return result as Result<Method>;
-    const { message, badPath } = error;
+    const { message, badPath, isWrongKey } = error;
+    if (isWrongKey) throw new WrongKeyError(message);
     throw badPath === undefined ? new Error(message) : new BadObjectError(badPath, message.slice(badPath.length + 1));
   }
 
