@@ -75,6 +75,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "archive-retention",
   "archive-recipient",
   "archive-restore",
+  "archive-read-only",
   "archive-identity-file",
   "join",
   "join-token-file",

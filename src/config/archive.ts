@@ -18,6 +18,8 @@ export interface ArchiveConfig {
   /** Whether empty founders restore the archive, and the file with the private keys for that. */
   readonly restores: boolean;
   readonly identityFile: string | undefined;
+  /** The member restores the archive, but never writes to it. `recipients` is then empty. */
+  readonly isReadOnly: boolean;
 }
 
 const MIN_INTERVAL_MS = 100;
@@ -26,15 +28,20 @@ const URL_FORMS = "neither file:///DIRECTORY nor s3://BUCKET/PREFIX";
 
 /** Returns undefined without --archive. */
 export function archiveConfig(flags: FlagReader): ArchiveConfig | undefined {
-  const recipients = flags.list("archive-recipient");
+  const isReadOnly = flags.bool("archive-read-only");
+  const keys = flags.list("archive-recipient");
+  const recipients = isReadOnly ? [] : keys;
   const restores = flags.bool("archive-restore");
   const identityFile = flags.text("archive-identity-file") || undefined;
   const [intervalMs, retentionMs] = [flags.ms("archive-interval"), flags.ms("archive-retention")];
-  if (recipients.some((recipient) => !/^age1[0-9a-z]+$/.test(recipient))) {
+  if (keys.some((key) => !/^age1[0-9a-z]+$/.test(key))) {
     // The value may be a private key.
     throw new ConfigError(
       "--archive-recipient takes public keys, which begin with age1: `age-keygen -y FILE` prints one",
     );
+  }
+  if (isReadOnly && !restores) {
+    throw new ConfigError("--archive-read-only needs --archive-restore: without it, the archive would not be used");
   }
   if (flags.text("archive") === "") {
     if (recipients.length === 0 && !restores && identityFile === undefined) return undefined;
@@ -56,7 +63,8 @@ export function archiveConfig(flags: FlagReader): ArchiveConfig | undefined {
       "less than twice --archive-interval",
     );
   }
-  return { place: parseArchiveUrl(flags.text("archive")), intervalMs, retentionMs, recipients, restores, identityFile };
+  const place = parseArchiveUrl(flags.text("archive"));
+  return { place, intervalMs, retentionMs, recipients, restores, identityFile, isReadOnly };
 }
 
 /** Whether the user means an archive, and not a file. */

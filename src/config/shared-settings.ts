@@ -22,7 +22,8 @@ export function sharedSettings(config: Config, clients?: TlsFiles, peers?: TlsFi
     join: join?.founders.map(withoutCredentials),
     ...(join && { "cluster-size": join.size }),
     archive: archive && placeText(archive.place),
-    ...(archive && {
+    ...(archive && { "archive-read-only": String(archive.isReadOnly) }),
+    ...(archive?.isReadOnly === false && {
       "archive-retention": `${archive.retentionMs / 1_000}s`,
       // The whole key would be enough to encrypt a forged archive. Its end is a checksum.
       "archive-recipient": archive.recipients.map((key) => `age1...${key.slice(-8)}`),

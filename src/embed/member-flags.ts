@@ -186,7 +186,9 @@ export interface MemberFlags {
   readonly archiveRecipient?: string | undefined;
   /** With --join: empty founders restore the archive (not in etcd). Default: `false` */
   readonly archiveRestore?: boolean | undefined;
-  /** Private keys of age for --archive-restore (not in etcd) */
+  /** With --archive-restore: never write to the archive (not in etcd). Default: `false` */
+  readonly archiveReadOnly?: boolean | undefined;
+  /** Private keys of age, to restore and verify the archive (not in etcd) */
   readonly archiveIdentityFile?: string | undefined;
   /** 'periodic' or 'revision'. Default: `periodic` */
   readonly autoCompactionMode?: string | undefined;

@@ -16,6 +16,7 @@ test("members of all releases tell these texts, which have no secrets", () => {
     join: "http://a:1,unix://b:2",
     "cluster-size": "3",
     archive: "s3://b/p",
+    "archive-read-only": "false",
     "archive-retention": "604800s",
     "archive-recipient": "age1...23456789",
     "quota-backend-bytes": "2147483648",
@@ -26,6 +27,14 @@ test("members of all releases tell these texts, which have no secrets", () => {
     "trusted-ca-file": "none",
     "peer-trusted-ca-file": "none",
   });
+});
+
+test("--archive-read-only needs --archive-restore, and makes the settings for writing irrelevant", () => {
+  const flags = `${JOIN}http://a:1 --archive=s3://b --archive-read-only --archive-recipient=age1a`;
+  expect(() => configOf(flags)).toThrow("--archive-read-only needs --archive-restore");
+  expect(configOf(`${flags} --archive-restore`).archive).toMatchObject({ isReadOnly: true, recipients: [] });
+  const settings = Object.entries(told(`${flags} --archive-restore`));
+  expect(settings.filter(([name]) => name.startsWith("archive-"))).toEqual([["archive-read-only", "true"]]);
 });
 
 test.each([

@@ -10,6 +10,7 @@ const EFFECTS = new Map([
   ["cluster-size", "A restart may remove a member that should stay."],
   ["archive", "Only the leader archives. After the loss of all disks, the writes under another leader may be gone."],
   ["archive-recipient", "Each leader encrypts for its own recipients, so your key may not open the whole archive."],
+  ["archive-read-only", "The cluster writes to the archive under some leaders, and has no backup under the others."],
   ["archive-retention", "A leader with the shortest retention deletes what the others would keep."],
   ["quota-backend-bytes", FULL],
   ["memory-limit", FULL],

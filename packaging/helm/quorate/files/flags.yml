@@ -4,6 +4,7 @@
 - archive
 - archive-identity-file
 - archive-interval
+- archive-read-only
 - archive-recipient
 - archive-restore
 - archive-retention
