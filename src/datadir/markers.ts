@@ -5,6 +5,7 @@
 import type { Disk } from "../../storage/disk/disk.ts";
 import { readWholeFile } from "../../storage/disk/files.ts";
 import { lookAtWal } from "../../storage/wal/wal-look.ts";
+import { hexId } from "../api/ids.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "./state-files.ts";
 
 export const MARKS = {
@@ -23,7 +24,9 @@ export const MARKS = {
   /** Contains the index of the entry that is being applied (entry-deaths.ts). */
   applying: "applying",
 } as const;
-export type Mark = (typeof MARKS)[keyof typeof MARKS];
+/** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
+const RESTORED_NOSPACE = "nospace-restored-";
+export type Mark = (typeof MARKS)[keyof typeof MARKS] | `${typeof RESTORED_NOSPACE}${string}`;
 
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];
@@ -68,7 +71,24 @@ export async function settleDamagedLog(disk: Disk, dirs: DataDirs): Promise<bool
   return true;
 }
 
+/**
+ * Lets a restored member clear the old cluster's alarms NOSPACE through the log. The restore itself keeps them, because the other
+ * members may be restored by a release that does. No member has the id 0, so that alarm is an operator's.
+ */
+export async function markRestoredNospace(
+  disk: Disk,
+  dirs: DataDirs,
+  ownId: bigint,
+  alarmed: readonly bigint[],
+): Promise<void> {
+  for (const id of alarmed) {
+    if (id !== 0n) await setMark(disk, dirs, id === ownId ? MARKS.nospace : `${RESTORED_NOSPACE}${hexId(id)}`);
+  }
+}
+
 export interface NospaceNote {
+  /** Whether the alarm of this other member came with the restored data. */
+  isRestored(id: bigint): boolean;
   readonly isSet: boolean;
   /** Resolves when the change is durable. Changes take effect in the order of the calls. */
   set(isSet: boolean): Promise<void>;
@@ -89,6 +109,8 @@ export async function openNospaceNote(disk: Disk, memberDir: string): Promise<No
     last = Promise.allSettled([changed]);
     return changed;
   };
-  const note = { isSet: (await disk.list(memberDir)).includes(MARKS.nospace), set };
+  const names = await disk.list(memberDir);
+  const isRestored = (id: bigint): boolean => names.includes(`${RESTORED_NOSPACE}${hexId(id)}`);
+  const note = { isSet: names.includes(MARKS.nospace), set, isRestored };
   return note;
 }

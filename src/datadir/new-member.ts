@@ -10,6 +10,7 @@
  */
 
 import { posix } from "node:path";
+import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import type { Backend, BackendSnapshot, Bucket } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
@@ -31,6 +32,7 @@ import type { Progress } from "../platform/logging/progress.ts";
 import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
 import { install, isUndecided, nameState, removeStaged, restartAfter } from "./install.ts";
+import { markRestoredNospace } from "./markers.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { hasLog, hasStore, memberDirOf, stateFiles } from "./state-files.ts";
 
@@ -142,6 +144,8 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
   const { appliedIndex: index, appliedTerm: term, mvcc } = machine;
   const ids = { nodeID: memberId, clusterID: found.clusterId };
   const [first, options] = [restartAfter({ index, term }, undefined), { segmentBytes: config.walSegmentBytes }];
+  const full = machine.alarms.list(AlarmType.NOSPACE).map(({ memberID }) => memberID);
+  await markRestoredNospace(disk, config, memberId, full);
   await install(disk, config, {
     staged: await nameState(disk, memberDir, { index, term }),
     record: async () => (await createWal(disk, config.walDir, ids, first, options)).close(),
@@ -212,7 +216,7 @@ export function resultOf(made: Made, config: Config): string[] {
     `${config.dataDir}: revision ${revision}, ${count(keys, "key")}, ${count(leases, "lease")}; ` +
       `member ${hexId(memberId)} (${config.name}) of ${members} in cluster ${hexId(clusterId)}`,
   ];
-  const advice = "etcdctl alarm disarm clears alarms";
+  const advice = "etcdctl alarm disarm clears alarms. By default, members that have room clear an old member's NOSPACE";
   if (alarms > 0) lines.push(`warning: ${count(alarms, "alarm")} restored, which may prevent writes: ${advice}`);
   if (isAuthEnabled) {
     lines.push("authentication is enabled: clients need the users and passwords of the old cluster");

@@ -146,7 +146,7 @@ describe("from etcd to Quorate: snapshot save, quorate restore", () => {
     const users = await usersOf(client);
     const withAuth = join(from.directory, "auth.db");
     await etcdctl(from.endpoints, "--user=root:secret", "snapshot", "save", withAuth);
-    const there = await createForTest(1);
+    const there = await createForTest(1, ["--auto-disarm-nospace=false"]);
     const { stderr } = await restore(withAuth, there.member(0));
     expect(stderr).toMatch(/warning: 1 alarm restored.*\nauthentication is enabled: clients need the users/);
     const restored = await serving(there);

@@ -18,8 +18,8 @@ export interface NospaceAlarmDeps {
 
 /**
  * Raises this member's alarm NOSPACE, and knows which alarms the member may clear. By default, these are an alarm that it
- * has raised itself, and the alarms of removed members. So an alarm with which an operator keeps the cluster read-only
- * stays. The alarms of other members stay too, because only they know their sizes and quotas.
+ * has raised itself, the alarms of removed members, and those that a restore has brought along. So an alarm with which an
+ * operator keeps the cluster read-only stays. The alarms of other members stay too, because only they know their sizes and quotas.
  */
 export class NospaceAlarm {
   readonly #deps: NospaceAlarmDeps;
@@ -94,14 +94,14 @@ export class NospaceAlarm {
   }
 
   /**
-   * The members whose alarms this member is to clear for them, because they no longer exist. An id that was never a
-   * member is from an operator, or from the cluster from which the data was restored.
+   * The members whose alarms this member is to clear for them, because they no longer exist. Any other id that is no
+   * member is from an operator.
    */
   get orphans(): readonly bigint[] {
-    const { autoDisarm, cluster } = this.#deps;
+    const { autoDisarm, cluster, note } = this.#deps;
     if (autoDisarm === false) return [];
     return this.#alarmed().filter((id) =>
-      autoDisarm === true ? cluster.member(id) === undefined : cluster.isRemoved(id),
+      autoDisarm === true || note.isRestored(id) ? cluster.member(id) === undefined : cluster.isRemoved(id),
     );
   }
 
