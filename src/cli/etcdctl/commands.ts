@@ -333,11 +333,14 @@ export const commands: readonly Command[] = [
     about: "bring keys back into the running cluster, from an archive or a snapshot file",
     notes: [
       "It shows the difference and asks. It deletes no key, and skips those that change meanwhile.",
+      "A key that another lease holds now stays as it is.",
+      "With -w json, the result is one object, and the text goes to stderr.",
       "The state is built in the directory for temporary files (TMPDIR).",
     ],
     flags: [
       flag("prefix", 'the keys that begin with this; "" is all', "text"),
       ...MOMENT_FLAGS,
+      flag("only-deleted", "only bring back keys that are missing now; later edits stay"),
       flag("without-lease", "also bring back keys whose lease has ended; they never expire"),
       flag("yes", "do not ask"),
     ],

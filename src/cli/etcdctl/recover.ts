@@ -6,11 +6,12 @@ import { keyBytes, wireRange } from "../../client/key-range.ts";
 import { doubtAbout } from "../key-space/past.ts";
 import { latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
-import { applyUndo, stepsOf, type Undo } from "../key-space/undo.ts";
+import { applyUndo, isWritten, stepsOf, type Undo, type UndoProgress } from "../key-space/undo.ts";
 import type { Action, Call } from "./command.ts";
 import { linesOf } from "./diff.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { quoted } from "./go-text.ts";
+import { jsonText } from "./json.ts";
 import { progressLine } from "./progress-line.ts";
 
 const SHOWN_KEYS = 50;
@@ -20,7 +21,9 @@ const SHOWN_WIDTH = 200;
 const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
 
 export const recover: Action = async (call) => {
-  const { args, flags, session, deps } = call;
+  const { args, flags, session, printer, deps } = call;
+  const isJson = printer.format === "json";
+  const say = isJson ? deps.err : deps.out;
   const [source, ...more] = args;
   if (!source || more.length > 0)
     throw badArguments("recover expects one argument: an archive's URL or a snapshot file");
@@ -32,17 +35,24 @@ export const recover: Action = async (call) => {
   const signal = deps.interruption();
   const past = await deps.openPast({ source, flag: (name) => flags.text(name) }, deps, signal);
   try {
-    deps.out(`Source: ${past.description}\n`);
+    say(`Source: ${past.description}\n`);
     const doubt = doubtAbout(past, atStart);
     if (doubt !== undefined) throw new CommandFailure(Exit.failed, doubt);
     // Without the question, the user sees no change that is made during the replay.
     const seen = flags.bool("yes") ? atStart : await latestRevision(connection, [range], { signal });
     const revisions = [past.revision, seen] as const;
-    const undo = { range, revisions, past, keepsNewKeys: true, withoutLease: flags.bool("without-lease") };
-    const total = await showDifference(connection, undo, signal, call);
-    if (total === 0) return;
-    if (!flags.bool("yes")) await confirm(total, signal, call);
-    await write(connection, undo, total, signal, call);
+    const [withoutLease, onlyDeleted] = [flags.bool("without-lease"), flags.bool("only-deleted")];
+    const undo = { range, revisions, past, keepsNewKeys: true, withoutLease, onlyDeleted };
+    const counts = await showDifference(connection, undo, signal, say);
+    const total = counts.toBringBack + counts.toSetBack;
+    const result: Result = { written: 0, skipped: 0, skippedKeys: [] };
+    try {
+      if (total === 0) return;
+      if (!flags.bool("yes")) await confirm(total, signal, call, say);
+      await write(applyUndo(connection, undo, signal), total, result, say);
+    } finally {
+      if (isJson) printer.lines([jsonText({ revision: past.revision, ...counts, ...result })]);
+    }
   } catch (error) {
     if (!isCompacted(error)) throw error;
     throw new CommandFailure(
@@ -56,41 +66,47 @@ export const recover: Action = async (call) => {
 };
 
 type Recovery = Undo & { readonly withoutLease: boolean };
+type Say = (text: string) => void;
 
-/** Returns the number of keys to write. */
-async function showDifference(
-  connection: Connection,
-  undo: Recovery,
-  signal: AbortSignal,
-  { deps }: Call,
-): Promise<number> {
-  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0 };
+interface Result {
+  written: number;
+  skipped: number;
+  skippedKeys: readonly Uint8Array[];
+}
+
+/** Returns the numbers of the keys to write, and of those that are left out. */
+async function showDifference(connection: Connection, undo: Recovery, signal: AbortSignal, say: Say) {
+  const counts = { toBringBack: 0, toSetBack: 0, leaseEnded: 0, held: 0 };
+  const heldKeys: string[] = [];
   let total = 0;
   for await (const { steps } of stepsOf(connection, undo, signal)) {
     for (const { kind, key, value, replaced } of steps) {
-      counts[kind]++;
-      if ((kind === "leaseGone" && !undo.withoutLease) || ++total > SHOWN_KEYS) continue;
+      if (!isWritten(kind, undo.withoutLease)) {
+        if (kind === "leaseGone") counts.leaseEnded++;
+        else if (++counts.held <= SHOWN_KEYS) heldKeys.push(quoted(keyBytes(key)));
+        continue;
+      }
+      counts[replaced === undefined ? "toBringBack" : "toSetBack"]++;
+      if (++total > SHOWN_KEYS) continue;
       const [name, ...lines] = linesOf({ key, before: replaced, after: value }, SHOWN_WIDTH);
       const rest = lines.length > SHOWN_LINES ? [`  and ${lines.length - SHOWN_LINES} more lines`] : [];
-      deps.out(`${[name, ...lines.slice(0, SHOWN_LINES), ...rest].join("\n")}\n`);
+      say(`${[name, ...lines.slice(0, SHOWN_LINES), ...rest].join("\n")}\n`);
     }
   }
-  if (total > SHOWN_KEYS) deps.out(`and ${keysText(total - SHOWN_KEYS)} more\n`);
-  if (total > 0) deps.out(`${keysText(total - counts.revert)} to bring back, ${counts.revert} to set back.\n`);
-  else
-    deps.out(
-      "Nothing to recover. For keys that were already gone then, choose an earlier --to-time or --to-revision.\n",
-    );
-  if (counts.leaseGone > 0 && !undo.withoutLease) {
-    deps.out(
-      `Left out: ${keysText(counts.leaseGone)} whose lease has ended. --without-lease brings such keys back for good.\n`,
+  if (total > SHOWN_KEYS) say(`and ${keysText(total - SHOWN_KEYS)} more\n`);
+  if (total > 0) say(`${keysText(counts.toBringBack)} to bring back, ${counts.toSetBack} to set back.\n`);
+  else say("Nothing to recover. For keys that were already gone then, choose an earlier --to-time or --to-revision.\n");
+  if (counts.leaseEnded > 0) {
+    say(
+      `Left out: ${keysText(counts.leaseEnded)} whose lease has ended. --without-lease brings such keys back for good.\n`,
     );
   }
-  return total;
+  if (counts.held > 0) say(`Left out: ${keysText(counts.held)} that another lease holds now: ${heldKeys.join(", ")}\n`);
+  return counts;
 }
 
-async function confirm(total: number, signal: AbortSignal, { deps, input }: Call): Promise<void> {
-  deps.out(`Write ${keysText(total)}? [y/N] `);
+async function confirm(total: number, signal: AbortSignal, { input }: Call, say: Say): Promise<void> {
+  say(`Write ${keysText(total)}? [y/N] `);
   const answer = await abortable(input.line(), signal).finally(() => process.stdin.destroy());
   if (/^y(es)?$/i.test(answer?.trim() ?? "")) return;
   throw new CommandFailure(
@@ -100,16 +116,19 @@ async function confirm(total: number, signal: AbortSignal, { deps, input }: Call
   );
 }
 
-async function write(connection: Connection, undo: Recovery, total: number, signal: AbortSignal, { deps }: Call) {
+/** Updates `result` after each transaction, so that it is also known after a failure. */
+async function write(undoing: AsyncIterable<UndoProgress>, total: number, result: Result, say: Say): Promise<void> {
   const line = progressLine();
-  let result = { written: 0, skipped: 0, skippedKeys: [] as readonly string[] };
   try {
-    for await (result of applyUndo(connection, undo, signal)) line.show(result.written + result.skipped, total, "keys");
+    for await (const { written, skipped, skippedKeys } of undoing) {
+      Object.assign(result, { written, skipped, skippedKeys: skippedKeys.map(keyBytes) });
+      line.show(written + skipped, total, "keys");
+    }
   } finally {
     line.end();
-    deps.out(`Recovered ${keysText(result.written)}.\n`);
+    say(`Recovered ${keysText(result.written)}.\n`);
   }
   if (result.skipped === 0) return;
-  const keys = result.skippedKeys.map((key) => quoted(keyBytes(key))).join(", ");
-  deps.out(`Skipped ${keysText(result.skipped)} that changed meanwhile: ${keys}\n`);
+  const keys = result.skippedKeys.map((key) => quoted(key)).join(", ");
+  say(`Skipped ${keysText(result.skipped)} that changed meanwhile: ${keys}\n`);
 }

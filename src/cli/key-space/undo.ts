@@ -12,8 +12,14 @@ import type { Past } from "./past.ts";
 import { type PastChange, replay } from "./replay.ts";
 import { throttle } from "./throttle.ts";
 
-/** What an undo does to a key. `leaseGone` is a deleted key whose lease has ended, such as a released lock. */
-export type StepKind = "restore" | "revert" | "remove" | "leaseGone";
+/**
+ * What an undo does to a key. `leaseGone`: the old value had a lease that has ended, such as a released lock. `held`: the key now has
+ * a lease that the old value did not have, so it belongs to another owner.
+ */
+export type StepKind = "restore" | "revert" | "remove" | "leaseGone" | "held";
+
+export const isWritten = (kind: StepKind, withoutLease: boolean): boolean =>
+  kind === "leaseGone" ? withoutLease : kind !== "held";
 
 export interface Undo {
   readonly range: WireRange;
@@ -23,6 +29,8 @@ export interface Undo {
   readonly past?: Past | undefined;
   /** Whether keys stay that did not exist then. */
   readonly keepsNewKeys?: boolean;
+  /** Whether all keys stay that exist at the second revision. */
+  readonly onlyDeleted?: boolean;
 }
 
 export interface Preview {
@@ -59,21 +67,22 @@ const PARALLEL_READS = 8;
 const TRANSACTION_KEYS = 128;
 const TRANSACTION_BYTES = 1 << 20;
 
-/** A key gets its old lease if that still exists. Otherwise it keeps the one that it has. */
+/** A key gets its old lease if that still exists. Otherwise it gets no lease. */
 export async function stepOf(connection: Connection, both: KeyTwice, signal: AbortSignal): Promise<Step | undefined> {
   const { key, before, after } = both;
   const seen = after?.modRevision ?? 0;
   if (before === undefined) return after && { kind: "remove", key, seen, value: undefined, replaced: after.value };
   const isLeaseGone = await hasLeaseEnded(connection, before, signal);
   if (hasSameValue(both) && (isLeaseGone || before.lease === after?.lease)) return undefined;
-  const kind = after !== undefined ? "revert" : isLeaseGone ? "leaseGone" : "restore";
+  const isHeld = after !== undefined && after.lease !== 0n && after.lease !== before.lease;
+  const kind = isHeld ? "held" : isLeaseGone ? "leaseGone" : after === undefined ? "restore" : "revert";
   return {
     kind,
     key,
     seen,
     value: before.value,
     replaced: after?.value,
-    lease: isLeaseGone ? undefined : before.lease,
+    lease: isLeaseGone ? 0n : before.lease,
   };
 }
 
@@ -99,7 +108,7 @@ function besidePast(connection: Connection, past: Past, range: WireRange, revisi
 /** Yields the steps in groups, with the number of keys compared so far. */
 export async function* stepsOf(
   connection: Connection,
-  { range, revisions, past, keepsNewKeys }: Undo,
+  { range, revisions, past, keepsNewKeys, onlyDeleted }: Undo,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly compared: number; readonly steps: readonly Step[] }> {
   let compared = 0;
@@ -123,14 +132,15 @@ export async function* stepsOf(
     compared++;
     // Another history may have another value at the same revision.
     const mayDiffer = past !== undefined || found.before?.modRevision !== found.after?.modRevision;
-    if (mayDiffer && !(keepsNewKeys && found.before === undefined)) changed.push(found);
+    const stays = (keepsNewKeys && found.before === undefined) || (onlyDeleted && found.after !== undefined);
+    if (mayDiffer && !stays) changed.push(found);
     if (changed.length === PARALLEL_READS || compared % KEYS_PER_PAGE === 0) yield await group();
   }
   yield await group();
 }
 
 export async function* previewUndo(connection: Connection, undo: Undo, signal: AbortSignal): AsyncGenerator<Preview> {
-  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0 };
+  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0, held: 0 };
   const listed: { key: string; kind: StepKind }[] = [];
   const preview = { isDone: false, revisions: undo.revisions, compared: 0, counts };
   const isDue = throttle();
@@ -172,7 +182,7 @@ export async function* applyUndo(
   let bytes = 0;
   for await (const { steps } of stepsOf(connection, undo, signal)) {
     for (const step of steps) {
-      if (step.kind === "leaseGone" && !undo.withoutLease) continue;
+      if (!isWritten(step.kind, undo.withoutLease)) continue;
       const size = 2 * step.key.length + (step.value?.length ?? 0);
       if (waiting.length === TRANSACTION_KEYS || bytes + size > TRANSACTION_BYTES) {
         yield* write(waiting.splice(0));

@@ -125,6 +125,12 @@ export const valueRoutes = {
     if ((after?.modRevision ?? 0) !== seen) return { kind: "conflict" as const };
     const step = await stepOf(connection, { key, before, after }, signal);
     if (step === undefined) return { kind: "same" as const };
+    // A value without a lease had no owner, and the dialog says that the key loses its lease.
+    if (step.kind === "held" && before?.lease !== 0n) {
+      throw new Refusal(
+        "Nothing was written, because the key now belongs to another lease than that value did. To replace the value of its new owner, edit the key.",
+      );
+    }
     return { ...(await commit(connection, [step], signal)), isLeaseGone: step.kind === "leaseGone" };
   }),
 

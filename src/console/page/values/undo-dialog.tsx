@@ -13,6 +13,7 @@ const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> =
   revert: ["to set back", "notice"],
   remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
+  held: ["held by another lease", "warning"],
 };
 
 export type UndoTarget = Props["target"];
@@ -37,7 +38,7 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
     archived,
   });
   const preview = value?.isDone ? value : undefined;
-  const { restore = 0, revert = 0, remove = 0, leaseGone = 0 } = preview?.counts ?? {};
+  const { restore = 0, revert = 0, remove = 0, leaseGone = 0, held = 0 } = preview?.counts ?? {};
   const total = restore + revert + remove + (withoutLease ? leaseGone : 0);
   const run: Work = async (signal, report) => {
     const [to, last] = (preview as Preview).revisions;
@@ -86,6 +87,7 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
         />
       )}
       {preview && <Steps preview={preview} />}
+      {held > 0 && <p>Keys that another lease holds have a new owner, and are left as they are.</p>}
       {leaseGone > 0 && (
         <label>
           <input type="checkbox" checked={withoutLease} onChange={() => setWithoutLease(!withoutLease)} /> Also restore{" "}
