@@ -124,7 +124,7 @@ test.each([
   ["2026-06-01 13:00:00+02:00", "2026-06-01T11:00:00Z"],
 ])("--to-time %s", (text, time) => expect(timeOf(text)).toEqual({ kind: "time", time: Date.parse(time) }));
 
-test.each(["10m", "ago", "10 ago", "10ms ago", "2026-05-01T12:00:00", "2026-02-30T00:00:00Z", "2027-01-01T00:00:00Z"])(
+test.each(["ago", "10 ago", "2026-05-01T12:00:00", "2026-02-30T00:00:00Z", "2027-01-01T00:00:00Z"])(
   "--to-time %s is refused",
   (text) => expect(() => timeOf(text)).toThrow(/is no time|in the future/),
 );

@@ -1,10 +1,11 @@
 import { parseArgs } from "node:util";
 import { keyOfText } from "../../api/key-text.ts";
-import { parseDurationMs } from "../../config/flag-values.ts";
 import { columnLines } from "../columns.ts";
 import { HELP, ownCommand, TEXT, wholeNumber } from "../command-line.ts";
 import { messageOf } from "../etcdctl/failure.ts";
+import { parseTime } from "../parse-time.ts";
 import type { Terminal } from "../subcommand.ts";
+import { recoverAdvice } from "./recover-advice.ts";
 import { type Findings, isAskedKey, type Question, type StoredLine, search } from "./search.ts";
 
 const USAGE = `Usage: quorate audit [flags] FILE...
@@ -19,10 +20,12 @@ const USAGE = `Usage: quorate audit [flags] FILE...
   --deleted        only deletions, also by a range, a transaction or a lease
   --denied         only denials
   --client NAME    only this user, host, or host:port
-  --since TIME     such as 90m, or 2026-01-31T03:00Z
+  --since TIME     such as 90m, "2 days ago", or 2026-01-31T03:00Z
   --limit N        the latest N lines (100)
   --json           print the lines of the files
   --help           print this and exit
+
+  After the table, stderr has the command that undoes its latest deletion.
 
   Exit code: 0 if a line matches, 1 if none does, 2 after an error.
 
@@ -81,9 +84,8 @@ function parse(args: string[]) {
 }
 
 function timeOf(text: string): string {
-  const isDuration = /^([\d.]+(h|m|s|ms))+$/.test(text);
-  const time = new Date(isDuration ? Date.now() - parseDurationMs({ name: "since" }, text) : text);
-  if ((isDuration || /^\d{4}-/.test(text)) && !Number.isNaN(time.getTime())) return time.toISOString();
+  const time = parseTime(text, Date.now(), "optional");
+  if (!Number.isNaN(time)) return new Date(time).toISOString();
   throw new Error(`--since must be a duration such as 48h, or a time such as 2026-01-31T03:00Z, not "${text}"`);
 }
 
@@ -95,6 +97,7 @@ export const audit = ownCommand(USAGE, parse, async ({ paths, question, isJson }
     const table = () => columnLines([HEAD, ...lines.map((line) => cellsOf(line, question))]);
     if (lines.length > 0) out(textOf(isJson ? lines.map((line) => JSON.stringify(line)) : table()));
     err(textOf(notesOf(findings)));
+    if (!isJson) err(textOf(recoverAdvice(lines, question)));
     return lines.length > 0 ? 0 : 1;
   } catch (error) {
     err(textOf([`Error: ${messageOf(error)}`]));

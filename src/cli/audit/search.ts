@@ -138,6 +138,12 @@ function parsed(json: string): StoredLine | undefined {
 export const isAskedKey = (text: string, { key, isPrefix }: Question): boolean =>
   isPrefix ? keyOfText(text).startsWith(key) : keyOfText(text) === key;
 
+const beginsInTime = (first: string, question: Question): boolean =>
+  keyOfText(first) <= question.key || isAskedKey(first, question);
+
+export const mayHaveAskedKey = (keys: StoredLine["morePut"], question: Question): boolean =>
+  keys !== undefined && beginsInTime(keys.first, question) && question.key <= keyOfText(keys.last);
+
 function matches(line: StoredLine, question: Question): boolean {
   const { key, onlyDeleted, onlyDenied, client } = question;
   const { user, address = "" } = line;
@@ -145,11 +151,10 @@ function matches(line: StoredLine, question: Question): boolean {
   if (client !== undefined && ![user, address, hostOf(address)].includes(client)) return false;
   if (key === "") return true;
   const isAsked = (text: string): boolean => isAskedKey(text, question);
-  const beginsInTime = (first: string): boolean => keyOfText(first) <= key || isAsked(first);
-  const mayHave = (keys: StoredLine["morePut"]): boolean =>
-    keys !== undefined && beginsInTime(keys.first) && key <= keyOfText(keys.last);
-  if (line.deleted?.some(isAsked) || mayHave(line.moreDeleted)) return true;
+  if (line.deleted?.some(isAsked) || mayHaveAskedKey(line.moreDeleted, question)) return true;
   if (onlyDeleted) return false;
-  if (line.put?.some(isAsked) || line.keys?.some(isAsked) || mayHave(line.morePut)) return true;
-  return (line.ranges ?? []).some(([first, end]) => beginsInTime(first) && (end === "\\x00" || key < keyOfText(end)));
+  if (line.put?.some(isAsked) || line.keys?.some(isAsked) || mayHaveAskedKey(line.morePut, question)) return true;
+  return (line.ranges ?? []).some(
+    ([first, end]) => beginsInTime(first, question) && (end === "\\x00" || key < keyOfText(end)),
+  );
 }
