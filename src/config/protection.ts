@@ -36,7 +36,8 @@ const ENABLE = "add the user root with the role root, and run `quorate auth enab
 
 export function protectionGaps(source: ProtectionSource): readonly ProtectionGap[] {
   const { flags, ignored } = source;
-  const recipient = flags.isSet("archive") ? emptySetting(source, "archive-recipient") : undefined;
+  const archives = flags.isSet("archive") && !flags.bool("archive-read-only");
+  const recipient = archives ? emptySetting(source, "archive-recipient") : undefined;
   const reasons = [
     ...ENDPOINTS.flatMap((endpoint) => tlsGap(source, endpoint) ?? []),
     ...(recipient ? [`${recipient} is empty, so the archive is not encrypted: set a key, or remove the setting`] : []),
@@ -178,7 +179,11 @@ function protectionsOf(source: ProtectionSource): Protection[] {
     ...ENDPOINTS.flatMap(ofEndpoint),
     ...["tls-min-version", "cipher-suites"].map((flag) => ({ flag, isGiven: has(flag) || !ENDPOINTS.some(hasTls) })),
     ...["audit-log", "host-whitelist", "cors"].map((flag) => ({ flag, isGiven: has(flag) })),
-    { flag: "archive-recipient", isGiven: has("archive-recipient") || !flags.isSet("archive") },
+    {
+      flag: "archive-recipient",
+      isGiven: has("archive-recipient") || !flags.isSet("archive") || has("archive-read-only"),
+    },
+    { flag: "archive-read-only", isGiven: has("archive-read-only") || !flags.isSet("archive") },
     { flag: "root-password-file", otherNames: ["root-password"], isGiven: passwordSetting(source) !== undefined },
   ];
 }

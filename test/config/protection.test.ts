@@ -36,6 +36,7 @@ test.each<[string, string, string?]>([
   ["http://0.0.0.0:3 needs none", `${HTTPS} --listen-client-http-urls=http://0.0.0.0:3 --client-cert-auth`],
   ["--client-crl-file keeps nobody out", `${HTTPS} --client-crl-file=l`],
   ["the archive is not encrypted", "--archive=file:///a ETCD_ARCHIVE_RECIPIENT="],
+  ["--archive-read-only is not in effect", "--archive=file:///a ETCD_ARCHIVE_READONLY=true"],
   ["--client-cert-auth is ignored", "--client-cert-auth", FILE],
   ["ETCD_AUDIT_LOG is ignored", "ETCD_AUDIT_LOG=a", FILE],
   ["--peer-trusted-ca-file is not in effect", "ETCD_PEER_TRUSTED_CA_FILE=ca", `${FILE}  trusted-ca-file: ca`],

@@ -10,7 +10,7 @@ import { run } from "../support/etcdctl.ts";
 const CHART = "packaging/helm/quorate";
 const EVERYTHING =
   "tls.certManager.issuerRef.name=ca,tls.clientCertAuth=true,auth.existingSecret=root,serviceMonitor.enabled=true," +
-  "archive.url=s3://b/p,archive.existingSecret=s3,archive.recipients={age1x},archive.identitySecret=age";
+  "archive.url=s3://b/p,archive.existingSecret=s3,archive.recipients={age1x},archive.identitySecret=age,archive.readOnly=true";
 
 const read = (file: string): string => readFileSync(join(root, file), "utf8");
 const helm = (...words: string[]) => run("helm", ["--set=image.repository=image", ...words], { cwd: root });
@@ -43,6 +43,7 @@ test.each(["replicaCount=3", EVERYTHING])(
     const parsed = parseConfig([], await environment("--set", values), () => "the content of a secret");
     assert(parsed.kind === "run");
     expect(parsed.config.name).toBe("db-quorate-1");
+    expect(parsed.config.archive?.isReadOnly).toBe(values === EVERYTHING ? true : undefined);
     // As in etcd, a metrics port without TLS draws a warning. The kubelet's probes have no certificate.
     expect(parsed.config.warnings.filter((text) => !text.endsWith("for http://0.0.0.0:2381"))).toEqual([]);
   },
@@ -139,6 +140,7 @@ test.each([
 test.each([
   ["terminationGracePeriodSeconds=30", "terminationGracePeriodSeconds"],
   ["image.repository=", "image.repository is missing"],
+  ["archive.url=s3://b,archive.readOnly=true,archive.restore=false", "archive.readOnly needs"],
   ["replicaCount=0", "replicaCount"],
   ["replicas=3", "replicas"],
   ["persistence.size=8GB", "size"],

@@ -67,6 +67,8 @@ archive:
   existingSecret: ""
   # After the loss of all volumes: restore the archive. If false, the members wait.
   restore: true
+  # For staging and restore drills: restore the archive of another cluster, and never write to it.
+  readOnly: false
   # Public keys of age. `restore` then needs a secret whose key "identity" has a private one.
   recipients: []
   identitySecret: ""

@@ -53,6 +53,9 @@ root-password-file: /etc/quorate/root-password
 {{- if .url }}
 archive: {{ quote .url }}
 archive-restore: {{ .restore }}
+{{- if .readOnly }}
+archive-read-only: true
+{{- end }}
 {{- with .recipients }}
 archive-recipient: {{ join "," . }}
 {{- end }}

@@ -12,8 +12,10 @@
   {{- fail "remove joinToken.existingSecret: with TLS, members join with their certificate" }}
 {{- end }}
 {{- with .Values.archive }}
-  {{- if and (or .existingSecret .recipients .identitySecret) (not .url) }}
+  {{- if and (or .existingSecret .recipients .identitySecret .readOnly) (not .url) }}
     {{- fail "archive.url is missing" }}
+  {{- else if and .readOnly (not .restore) }}
+    {{- fail "archive.readOnly needs archive.restore=true: without it, the archive would not be used" }}
   {{- else if and .recipients .restore (not .identitySecret) }}
     {{- fail "an encrypted archive needs archive.identitySecret to be restored: set that, or archive.restore=false" }}
   {{- end }}
