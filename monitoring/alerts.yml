@@ -253,6 +253,29 @@ groups:
           description: The log of the leader has the cause. If all disks are lost now, these writes are gone.
           runbook_url: docs/backup.md#if-the-archive-lags
 
+      # A short outage of the store ends sooner.
+      - alert: QuorateArchiveProblem
+        expr: max by (job, kind) (quorate_archive_problem{job="quorate"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive has a problem of the kind {{ $labels.kind }}.
+          description: Run `quorate doctor`, which names the members and the cause.
+          runbook_url: docs/monitor.md#the-state-of-the-archive
+
+      # Fires 26 hours after the last verification, or after one hour if there was none.
+      # quorate_archive_problem has series on all members that can verify, also if there is no problem.
+      - alert: QuorateArchiveNotVerified
+        expr: count by (job) (quorate_archive_problem{job="quorate"}) unless min by (job) (quorate_archive_verification_age_seconds{job="quorate"}) < 25 * 3600
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive has not passed a recent verification.
+          description: A restore may fail, and old objects are not pruned. Run `quorate doctor`.
+          runbook_url: docs/backup.md#if-a-verification-fails
+
       # Fires only in clusters that were backed up in the last two weeks.
       - alert: QuorateOldBackup
         expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="quorate"}[14d]) > 0) > 26 * 3600

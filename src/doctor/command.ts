@@ -27,11 +27,12 @@ export const doctor: Action = async ({ args, flags, program, session, printer })
 const styled = (format: "bold" | (typeof COLORS)[Severity], text: string): string =>
   styleText(format, text, { stream: process.stdout });
 
-function linesOf({ summary, severity, problems, members, unchecked }: Diagnosis): string[] {
+function linesOf({ summary, severity, problems, members, archive, unchecked }: Diagnosis): string[] {
   const blocks = [
     [styled(COLORS[severity], styled("bold", summary))],
     ...problems.map(problemLines),
     memberLines(members),
+    members.length === 0 ? [] : [`archive: ${archive.summary}`],
     unchecked.flatMap((text, at) => labeled(at === 0 ? "Not checked" : "", text)),
   ];
   return blocks.filter(({ length }) => length > 0).flatMap((block, at) => (at === 0 ? block : ["", ...block]));

@@ -1,6 +1,7 @@
 /** Applies the rules, and sums up their problems. Pure. */
 
 import { ONLY_ROOT } from "../cli/usage/reader.ts";
+import { archiveHealth } from "./archive-state.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import type { Rule } from "./evidence.ts";
 import { type Evidence, isMoved, namesOf, type Patient } from "./evidence.ts";
@@ -14,7 +15,7 @@ import {
   nothingReachable,
   refusedLogin,
 } from "./rules/addresses.ts";
-import { archiveLag } from "./rules/archive.ts";
+import { archiveProblems } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
@@ -50,7 +51,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const histories = apply(differentHistories);
   // The rules on members would call those of another history down, and advise to replace them.
   if (histories.length > 0)
-    return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates].flatMap(apply)];
+    return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates, archiveProblems].flatMap(apply)];
   const stopped = apply(noLeader);
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
@@ -62,7 +63,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, missingProtection, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
-    ...[fewFiles, certificates, archiveLag, damagedBackup, oldBackup, versions],
+    ...[fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
   const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
@@ -74,6 +75,7 @@ export function diagnosisOf(evidence: Evidence, problems: readonly Problem[]): D
     severity: problems[0]?.severity ?? "ok",
     problems,
     members: evidence.members.map((member) => healthOf(evidence, member, problems)),
+    archive: archiveHealth(evidence),
     unchecked: isNothingReachable(evidence) ? [] : uncheckedOf(evidence),
   };
   // Names, addresses, paths and errors come from other people, and can be in any of these texts.

@@ -11,8 +11,21 @@ export interface Diagnosis {
   /** The worst one first. */
   readonly problems: readonly Problem[];
   readonly members: readonly MemberHealth[];
+  readonly archive: ArchiveHealth;
   /** What could not be checked, and why. */
   readonly unchecked: readonly string[];
+}
+
+/** A field is missing if its value is unknown. What is wrong with the archive is in the problems. */
+export interface ArchiveHealth {
+  readonly state: "none" | "read-only" | "unknown" | "no-base" | "has-base";
+  /** Such as "encrypted, 3 s behind, verified 2 h ago, restores Mon 12:00 to now". */
+  readonly summary: string;
+  readonly lagMs?: number;
+  readonly isEncrypted?: boolean;
+  /** In ms since 1970. */
+  readonly restoresFrom?: number;
+  readonly verified?: { readonly agoMs: number; readonly isReplayed: boolean } | undefined;
 }
 
 export interface Problem {

@@ -1,6 +1,7 @@
 import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST, isWithdrawal } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
+import type { ArchiveStatus } from "../archive/status.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { StateName } from "../platform/metrics/member-state.ts";
 import { stateInText, stateNameIn } from "./states.ts";
@@ -42,6 +43,13 @@ export interface Peer {
   readonly isActive: boolean;
   readonly receivedBytes: number;
   readonly lostAt: number | undefined;
+}
+
+export interface ToldArchive extends Omit<ArchiveStatus, "problems"> {
+  /** False for releases up to 0.3.0, which tell only the lag and the interval. */
+  readonly isDetailed: boolean;
+  /** A later release may have more kinds. */
+  readonly problems: ReadonlyMap<string, string>;
 }
 
 const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
@@ -96,6 +104,30 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
   };
 }
 
+/** Returns undefined if the member writes to no archive. */
+function archiveIn(metrics: Metrics): ToldArchive | undefined {
+  const [lagMs, intervalMs = 0, restoresFrom, agoMs] = [
+    metrics.get("quorate_archive_lag_seconds"),
+    metrics.get("quorate_archive_interval_seconds"),
+    metrics.get("quorate_archive_restores_from_timestamp_seconds"),
+    metrics.get("quorate_archive_verification_age_seconds"),
+  ].map((seconds) => seconds && Math.round(seconds * 1_000));
+  if (lagMs === undefined) return undefined;
+  const isEncrypted = metrics.get("quorate_archive_encrypted") === 1;
+  const isReplayed = metrics.get("quorate_archive_verification_replayed") === 1;
+  const kinds = metrics.series("quorate_archive_problem");
+  const active = kinds.filter(({ value }) => value > 0).map(({ labels }) => labels["kind"] ?? "");
+  return {
+    lagMs,
+    intervalMs,
+    isDetailed: kinds.length > 0,
+    content: restoresFrom === undefined ? undefined : { isEncrypted, restoresFrom },
+    verified: agoMs === undefined ? undefined : { agoMs, isReplayed },
+    // A proxy for metrics may drop comments.
+    problems: new Map(active.map((kind) => [kind, metrics.notes.get(`archive-${kind}`) ?? "the log has the cause"])),
+  };
+}
+
 function measuredOf(metrics: Metrics) {
   const value = (name: string): number => metrics.get(name) ?? 0;
   const time = (seconds: number | undefined): number | undefined => seconds && seconds * 1_000;
@@ -127,11 +159,7 @@ function measuredOf(metrics: Metrics) {
       heapQuota: value("quorate_state_heap_quota_bytes"),
       /** 0 if there was no backup since the start. */
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
-      /** Undefined without --archive. */
-      archive: metrics.series("quorate_archive_lag_seconds").map(({ value: lag }) => ({
-        lagMs: lag * 1_000,
-        intervalMs: value("quorate_archive_interval_seconds") * 1_000,
-      }))[0],
+      archive: archiveIn(metrics),
       missingProtections: metrics.series("quorate_missing_protection_info").map(({ labels }) => labels["reason"] ?? ""),
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
         what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,

@@ -8,96 +8,15 @@ import { ResponseHeader, StatusResponse } from "../../proto/generated/etcdserver
 import { UsageRow } from "../../proto/generated/quoratepb.ts";
 import { OTHER_BRANCH } from "../../src/api/data-lost.ts";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
-import { diagnosisOf, problemsOf } from "../../src/doctor/diagnose.ts";
 import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
-import { evidenceOf, type Findings, type Sample } from "../../src/doctor/evidence.ts";
-import type { Look } from "../../src/doctor/look.ts";
 import { stateInText } from "../../src/doctor/states.ts";
 import type { SurveyedMember } from "../../src/doctor/survey.ts";
-import { type Measured, type Peer, vitalsOf as readVitals, type Vitals } from "../../src/doctor/vitals.ts";
+import { type Measured, type Peer, vitalsOf as readVitals } from "../../src/doctor/vitals.ts";
 import { HOUR_MS, MINUTE_MS } from "../../src/doctor/wording.ts";
 import { type MemberState, STATE_NAMES, stateText } from "../../src/platform/metrics/member-state.ts";
 import { root } from "../support/cluster.ts";
+import { type Case, type Changes, diagnose, IDS, NOW, QUORATE, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual, kindsOf } from "./visit.ts";
-
-const NOW = new Date(2030, 0, 15, 4, 0).getTime();
-const IDS = ["a", "b", "c"];
-const QUORATE = {
-  version: "1.0.0",
-  isFit: true,
-  heap: 0,
-  heapQuota: 1e9,
-  backupAt: NOW,
-  certificates: [],
-  missingProtections: [],
-  archive: undefined,
-};
-
-type Changes = Partial<Omit<Vitals, "measured">> & { readonly measured?: Partial<Measured> | undefined };
-
-/** Of a healthy member, of which "a" leads. Bytes arrive from the others all the time. */
-function vitalsOf(id: string, at: number, changes: Changes = {}): Vitals {
-  const peers = new Map<string, Peer>(
-    IDS.filter((other) => other !== id).map((other) => [
-      other,
-      { isActive: true, receivedBytes: at, lostAt: undefined },
-    ]),
-  );
-  const measured: Measured = {
-    ...{ startedAt: NOW - 100 * HOUR_MS, leaderChanges: 1, pending: 0, syncs: 10, syncSeconds: 0.01, keys: 10 },
-    ...{ compactRevision: 5, openFiles: 30, maxOpenFiles: 1_000, peers, quorate: QUORATE, ...changes.measured },
-  };
-  return {
-    ...{ hasLeader: true, isLeader: id === "a", leaderId: "a", term: 2, committed: 20, applied: 20 },
-    ...{ revision: 10, size: 1e6, sizeInUse: 1e6, quota: 1e9, version: "3.6.0", alarms: [], errors: [], ...changes },
-    measured: "measured" in changes && changes.measured === undefined ? undefined : measured,
-  };
-}
-
-const sample = (agoMs: number, changes: Changes = {}): Sample => ({
-  at: NOW - agoMs,
-  vitals: new Map(IDS.map((id) => [id, vitalsOf(id, NOW - agoMs, changes)])),
-});
-
-interface Case extends Partial<Findings> {
-  readonly all?: Changes;
-  readonly host?: string;
-  readonly look?: Partial<Look>;
-  readonly changed?: Readonly<Record<string, Partial<SurveyedMember>>>;
-  readonly accessFlags?: readonly string[];
-  readonly isListed?: boolean;
-}
-
-const SILENT = {
-  metrics: undefined,
-  vitals: undefined,
-  address: undefined,
-  failure: { kind: "refused", text: "" },
-} as const;
-
-function diagnose(given: Case): Diagnosis {
-  const { all, host = "http://127.0.0.1", look, changed, accessFlags = [], isListed = true, ...findings } = given;
-  const members = IDS.map((id, at): SurveyedMember => {
-    const address = `${host}:${at + 1}`;
-    const vitals = vitalsOf(id, NOW, all);
-    return {
-      ...{ id, name: `m${at + 1}`, peerUrls: [], clientUrls: [address], isLearner: false, isStarted: true, address },
-      ...{ failure: undefined, metrics: vitals.measured && new Metrics(""), vitals, ...changed?.[id] },
-    };
-  });
-  const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }];
-  const limits = { backupAgeMs: 26 * HOUR_MS, certificateWarningMs: 336 * HOUR_MS };
-  const evidence = evidenceOf({
-    survey: { at: NOW, clusterId: 1n, members, isListed, looks },
-    history: [sample(1_000, all)],
-    lostAt: new Map(),
-    backups: undefined,
-    ownCertificateEndsAt: undefined,
-    options: { ...limits, backups: undefined, cert: undefined, program: "quorate", accessFlags },
-    ...findings,
-  });
-  return diagnosisOf(evidence, problemsOf(evidence));
-}
 
 test("a healthy cluster has nothing to report", () => {
   expect(diagnose({})).toMatchObject({
@@ -293,17 +212,6 @@ test("damaged blocks and a damaged backup are one problem each", () => {
   expect(kindsOf(diagnose({ backups: { isDirectory: true, damaged: "b/1.db" } }))).toEqual(["damaged-backup"]);
 });
 
-test("an archive replaces backups, unless it lags or a member lacks it", () => {
-  const withLag = (lagMs: number) => ({
-    measured: { quorate: { ...QUORATE, backupAt: 0, archive: { lagMs, intervalMs: 5_000 } } },
-  });
-  expect(kindsOf(diagnose({ all: withLag(9_000) }))).toEqual([]);
-  expect(kindsOf(diagnose({ all: withLag(90_000) }))).toEqual(["archive-lag"]);
-  expect(diagnose({ all: withLag(0), changed: { b: { vitals: vitalsOf("b", NOW) } } }).problems).toMatchObject([
-    { kind: "archive-incomplete", members: ["m2"] },
-  ]);
-});
-
 test("a client is named only if it dominates a busy cluster", () => {
   const problemsWith = (requestsByPath: Record<string, number>) => {
     const clients = Object.entries(requestsByPath).map(([path, requests]) => UsageRow.create({ path, requests }));
@@ -367,6 +275,12 @@ test.each(STATE_NAMES.filter((name) => name !== "serving"))(
     expect(stateInText(`etcdserver: ${stateText(state)}`)?.reason).toBe(state.reason);
   },
 );
+
+test("a member that says that it waits is not called silent", () => {
+  const look = refusing({ name: "waiting", reason: "m9 is away" });
+  const [problem] = diagnose({ all: { hasLeader: false }, look }).problems;
+  expect(problem?.meaning).toBe(`m1, m2 and m3 cannot elect one. At http://127.0.0.1:1, ${look.failure.text}.`);
+});
 
 test("a joining learner is a notice, unless it is stuck", () => {
   const found = ({ problems }: Diagnosis) => problems.map(({ kind, severity }) => `${kind} ${severity}`).join();

@@ -19,6 +19,7 @@ const CAUSED = /MemberDown|MemberUnreachable|NoMajority|NoLeader|Alarm|StoreAlmo
 /** In this order: each test leaves the cluster as the next one needs it. */
 describe("Prometheus with the project's own rules", () => {
   let cluster: Cluster;
+  let archive: string;
   let prometheus: Prometheus;
   const fires = (...names: string[]): Promise<void> =>
     until(
@@ -31,12 +32,15 @@ describe("Prometheus with the project's own rules", () => {
     );
 
   beforeAll(async () => {
-    cluster = await startCluster(3, ["--metrics=extensive", `--quota-backend-bytes=${16 << 20}`], quorate, MAY_HANG);
+    archive = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
+    const flags = ["--metrics=extensive", `--quota-backend-bytes=${16 << 20}`, `--archive=file://${archive}`];
+    cluster = await startCluster(3, flags, quorate, MAY_HANG);
     prometheus = await Prometheus.start(cluster);
   });
   afterAll(async () => {
     await prometheus?.stop();
     await cluster?.destroy();
+    await rm(archive, { recursive: true });
   });
 
   test("every query of the dashboard has a result, and no alert fires in a healthy cluster", async () => {
@@ -97,14 +101,19 @@ const series = (name: string, instance: string, values: string) => ({
   values,
 });
 
-/** The series have a value for each minute. The alert is silent after 20 minutes, and fires after 50. */
-async function expectLateAlert(alert: string, input_series: ReturnType<typeof series>[], state = ".*"): Promise<void> {
+/** The series have a value for each minute. The alert is silent after 20 minutes, and fires at `firesAt`. */
+async function expectLateAlert(
+  alert: string,
+  input_series: ReturnType<typeof series>[],
+  state = ".*",
+  firesAt = "50m",
+): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const expr = `count(ALERTS{alertname="${alert}",alertstate=~"${state}"})`;
   const promql_expr_test = [
     { expr, eval_time: "20m", exp_samples: [] },
-    { expr, eval_time: "50m", exp_samples: [{ value: 1 }] },
+    { expr, eval_time: firesAt, exp_samples: [{ value: 1 }] },
   ];
   const file = join(directory, "test.yml");
   await writeFile(
@@ -127,6 +136,18 @@ test("an archive with a long interval lags only when it misses two uploads", asy
     series("quorate_archive_interval_seconds", "a", "600x60"),
     series("quorate_archive_lag_seconds", "a", "0+60x60"),
   ]);
+});
+
+test("a problem of the archive is one alert, unless it passes quickly", async () => {
+  const problems = ["a", "b"].map((instance) => series("quorate_archive_problem", instance, "0x17 1x3 0x10 1x30"));
+  await expectLateAlert("QuorateArchiveProblem", problems, "firing");
+});
+
+test("an archive is not verified if its last verification is old, or if it has had none", async () => {
+  const archive = series("quorate_archive_problem", "a", "0x70");
+  const age = series("quorate_archive_verification_age_seconds", "a", `${24.5 * 3_600}+60x70`);
+  await expectLateAlert("QuorateArchiveNotVerified", [archive, age]);
+  await expectLateAlert("QuorateArchiveNotVerified", [archive], "firing", "65m");
 });
 
 test("different settings are one alert, after the time for a rolling change", async () => {

@@ -21,8 +21,11 @@ export interface Series {
 export class Metrics {
   /** Labels are parsed on demand, because callers use few of the thousands of lines. */
   readonly #lines = new Map<string, (readonly [labels: string, value: number])[]>();
+  /** The texts of the comments `# NOTE NAME TEXT`, by name. */
+  readonly notes = new Map<string, string>();
 
   constructor(page: string) {
+    for (const [, name = "", text = ""] of page.matchAll(/^# NOTE (\S+) (.{1,4000})/gm)) this.notes.set(name, text);
     for (const [, name = "", labels = "", value] of page.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
       const lines = this.#lines.get(name) ?? [];
       lines.push([labels, Number(value)]);

@@ -1,6 +1,6 @@
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
-import { addArchiveMetrics } from "./archive-metrics.ts";
+import { addArchiveMetrics, archiveNotes } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
 import { addHistoryMetrics } from "./history-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
@@ -28,12 +28,13 @@ export function createMetrics(server: Server, observer: Observer, ofProcess: Rea
   addHistoryMetrics(page, server);
   addSettingsMetrics(page, server);
   addSnapshotMetrics(page, observer);
-  addArchiveMetrics(page, server, observer);
+  const archive = () => server.measure().archive;
+  addArchiveMetrics(page, archive, observer);
   addGrpcMetrics(page, observer);
   page.counter(
     "quorate_audit_dropped_lines_total",
     "Lines that are missing in the audit log.",
     () => server.audit?.output.dropped ?? 0,
   );
-  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
+  return async () => `${await page.registry.metrics()}${archiveNotes(archive())}${await ofProcess()}`;
 }

@@ -76,14 +76,16 @@ export const noLeader: Rule = (evidence) => {
       members: namesOf([...new Set(links.flat())]),
     };
   }
-  const silent = failedLooks(evidence).map(({ url }) => url);
+  const failed = failedLooks(evidence);
+  const silent = failed.filter(({ failure }) => !failure?.state).map(({ url }) => url);
+  const states = failed.map(({ url, failure }) => (failure?.state ? ` At ${url}, ${failure.text}.` : "")).join("");
   // Without the list, members may be missing that nothing here mentions.
-  const mayLack = silent.length > 0 || !survey.isListed;
+  const mayLack = failed.length > 0 || !survey.isListed;
   return {
     ...common,
     kind: "no-leader",
     title: "The cluster has no leader",
-    meaning: `${listed(namesOf(answering))} cannot elect one.${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
+    meaning: `${listed(namesOf(answering))} cannot elect one.${states}${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
     nextStep: mayLack
       ? start
       : "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",

@@ -1,5 +1,7 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
+
 import { isLocal } from "../../platform/network/address.ts";
+import { archiveHealth } from "../archive-state.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
 import type { CertificateEnd } from "../handshake.ts";
@@ -101,9 +103,11 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
 };
 
 /** When the members last sent a backup, 0 for never. Undefined if a member cannot tell for the whole allowed age. */
-export function reportedBackup({ members, survey, options }: Evidence): number | undefined {
-  // `archiveLag` judges a continuous backup.
-  if (members.some(({ vitals }) => vitals?.measured?.quorate?.archive)) return survey.at;
+export function reportedBackup(evidence: Evidence): number | undefined {
+  const { members, survey, options } = evidence;
+  const { state, lagMs = Number.POSITIVE_INFINITY } = archiveHealth(evidence);
+  const isRecent = lagMs <= options.backupAgeMs;
+  if (isRecent && state === "has-base") return survey.at - lagMs;
   const reports = members.map(({ vitals }) => ({
     at: vitals?.measured?.quorate?.backupAt,
     since: vitals?.measured?.startedAt,
@@ -112,7 +116,8 @@ export function reportedBackup({ members, survey, options }: Evidence): number |
   const limit = survey.at - options.backupAgeMs;
   const isComplete =
     reports.length > 0 && reports.every(({ at, since }) => at !== undefined && since !== undefined && since < limit);
-  return newest >= limit || isComplete ? newest : undefined;
+  const mayBeArchived = isRecent && state === "unknown";
+  return newest >= limit || (isComplete && !mayBeArchived) ? newest : undefined;
 }
 
 export const oldBackup: Rule = (evidence) => {

@@ -33,7 +33,7 @@ export function HealthPage() {
 }
 
 function Report({ report, isCurrent }: { readonly report: HealthReport; readonly isCurrent: boolean }) {
-  const { summary, severity, at, members, problems, unchecked, changes } = report;
+  const { summary, severity, at, members, problems, archive, unchecked, changes } = report;
   const tone = !isCurrent ? "" : severity === "notice" ? "ok" : severity;
   return (
     <>
@@ -55,6 +55,9 @@ function Report({ report, isCurrent }: { readonly report: HealthReport; readonly
           ))}
         </ul>
       )}
+      <p class={isCurrent ? "health-archive" : "health-archive muted"}>
+        <strong>Archive:</strong> {archive.summary}
+      </p>
       {problems.map((problem) => (
         <ProblemCard key={`${problem.kind} ${problem.members}`} problem={problem} />
       ))}
