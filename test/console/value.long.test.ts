@@ -266,6 +266,25 @@ describeConsole("one key", (stage) => {
     expect(await under("/u/")).toEqual({ ...all, lock: "held" });
   });
 
+  stage.testOnce("no undo gives a leader's key the value of its former owner", async () => {
+    const [dead, live] = [await client.lease({ ttlSeconds: 600 }), await client.lease({ ttlSeconds: 600 })];
+    await client.put("/o/leader", "dead", { lease: dead.id });
+    const { revision } = await client.put("/o/leader", "live", { lease: live.id });
+    await dead.revoke();
+    const page = await stage.open("keys?prefix=/o/");
+    const dialog = page.getByRole("dialog");
+    await click(region(page, "Recent changes"), `Undo revision ${revision}`);
+    await shows(dialog, "1 held by another lease");
+    await press(page, "Escape");
+    const view = await showKey(page, "/o/leader");
+    await view.getByText("History", { exact: true }).click();
+    await click(view, "Undo this change…");
+    await shows(dialog, "another lease holds the key now");
+    await click(dialog, "Restore");
+    await shows(dialog, "Nothing was written");
+    expect(await client.get("/o/leader")).toMatchObject({ value: "live", lease: live.id });
+  });
+
   stage.testOnce("an undo shows its progress, and can be canceled", async () => {
     const { relay, at } = await relayedConsole();
     const numbers = Array.from({ length: 128 }, (_, at) => String(at));
