@@ -7,7 +7,7 @@ import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { JOIN_PATH } from "./history-claim.ts";
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
 import { NameLookup } from "./name-lookup.ts";
-import { type PeerRouter, RequestRouter, type RouterOptions } from "./peer-router.ts";
+import { type PeerRouter, RequestRouter, type RouterOptions, STREAM_PREFIX } from "./peer-router.ts";
 import type { PeerHttpHandler } from "./transport.ts";
 
 export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger"> {
@@ -20,12 +20,18 @@ export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger
   readonly limits?: Partial<PeerLimits>;
 }
 
+/** Peers wait 5 s for the answer to a stream's request. */
+const REFUSAL_DELAY_MS = 2_000;
+/** Each peer dials two streams. */
+const MAX_DELAYED = 64;
+
 /** The peer port of a process. It stays open while transports come and go. */
 export class PeerListener {
   /** Answers while no transport is attached, and always at the path of --join. */
   handle: PeerHttpHandler = async () => ({ status: 503, body: "the member is starting\n" });
   readonly options: PeerListenerOptions & { readonly limits: PeerLimits };
   readonly names: NameLookup;
+  readonly #delayed = new Set<() => void>();
   #open: { readonly listener: Listener; readonly server: http.Server } | undefined;
   #attached: PeerRouter | undefined;
 
@@ -55,7 +61,9 @@ export class PeerListener {
     });
     server.on("request", (request, response) => {
       listener.used(request.socket);
-      (request.url === JOIN_PATH ? own : (this.#attached ?? own)).route(request, response);
+      if (!this.#attached && request.url?.startsWith(STREAM_PREFIX) && this.#delayed.size < MAX_DELAYED)
+        this.#delay(() => request.destroyed || own.route(request, response));
+      else (request.url === JOIN_PATH ? own : (this.#attached ?? own)).route(request, response);
     });
     // Node checks the timeouts only after this event, and this server never listens itself.
     server.emit("listening");
@@ -68,9 +76,21 @@ export class PeerListener {
     this.#open = { listener, server };
   }
 
+  /** Peers dial a refused stream ten times a second. That many TLS handshakes would slow down the start on a busy machine. */
+  #delay(refuse: () => void): void {
+    const end = (): void => {
+      timer.cancel();
+      this.#delayed.delete(end);
+      refuse();
+    };
+    const timer = this.options.env.setTimer(end, REFUSAL_DELAY_MS);
+    this.#delayed.add(end);
+  }
+
   /** Returns the function that detaches the router. That closes all connections, because they may have its streams. */
   attach(router: PeerRouter): () => Promise<void> {
     this.#attached = router;
+    for (const end of this.#delayed) end();
     return async () => {
       if (this.#attached !== router) return;
       this.#attached = undefined;
@@ -81,6 +101,7 @@ export class PeerListener {
   async close(): Promise<void> {
     this.#open?.server.close();
     await this.#open?.listener.close();
+    for (const end of this.#delayed) end();
   }
 }
 

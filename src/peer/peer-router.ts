@@ -28,7 +28,7 @@ export interface RouterOptions extends Pick<PeerContext, "env" | "limits" | "log
   readonly hooks: RouterHooks;
 }
 
-const STREAM_PREFIX = "/raft/stream/";
+export const STREAM_PREFIX = "/raft/stream/";
 const TEXT = "text/plain; charset=utf-8";
 const NO_CONTENT: PeerHttpAnswer = { status: 204, body: "" };
 

@@ -1,12 +1,15 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { JOIN_PATH } from "../../src/peer/history-claim.ts";
 import { openPeerTransport } from "../../src/peer/http-transport.ts";
 import { PeerListener } from "../../src/peer/peer-listener.ts";
+import type { PeerRouter } from "../../src/peer/peer-router.ts";
 import type { PeerCallbacks } from "../../src/peer/transport.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { collectGarbage } from "../support/garbage.ts";
 import { freePort } from "../support/ports.ts";
 import { silent } from "../support/silent-logger.ts";
+import { until } from "../support/until.ts";
 
 test("the peer port answers before, during and between transports, and holds none of them in memory", async () => {
   const url = `http://127.0.0.1:${await freePort()}`;
@@ -30,4 +33,23 @@ test("the peer port answers before, during and between transports, and holds non
   expect(first.deref()).toBeUndefined();
   await listener.close();
   await expect(answer("/members")).rejects.toThrow("fetch failed");
+});
+
+test("a starting member refuses a stream only after 2 s or when it has a transport, so that peers dial rarely", async () => {
+  const [url, env] = [`http://127.0.0.1:${await freePort()}`, new FakeEnv()];
+  const listener = new PeerListener({ env, logger: silent, listenUrls: [url] });
+  onTestFinished(() => listener.close());
+  await listener.open();
+  const handle = vi.spyOn(listener, "handle");
+  const status = async (path: string) => (await fetch(url + path)).status;
+  for (const release of [() => env.advance(1), () => listener.attach({} as PeerRouter)]) {
+    handle.mockClear();
+    const streams = Array.from({ length: 65 }, () => status("/raft/stream/message/1"));
+    await until("the stream beyond the limit is refused", () => handle.mock.calls.length > 0);
+    await env.advance(1_999);
+    expect(handle).toHaveBeenCalledTimes(1);
+    expect([await status("/raft/probing"), await status("/members")]).toEqual([200, 503]);
+    await release();
+    expect(new Set(await Promise.all(streams))).toEqual(new Set([503]));
+  }
 });
