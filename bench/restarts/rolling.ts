@@ -9,6 +9,7 @@ const PASSWORD = "secret";
 
 export interface Rolling {
   readonly binary: string;
+  readonly flags?: readonly string[];
   readonly client: keyof typeof CLIENTS;
   /** With TLS on all ports, and a login. */
   readonly isSecure: boolean;
@@ -19,9 +20,11 @@ export interface Rolling {
 }
 
 /** Restarts the three members of a new cluster with SIGTERM, one at a time and under load. */
-export async function roll({ binary, client, isSecure, restarts, pauseMs }: Rolling) {
+export async function roll({ binary, flags = [], client, isSecure, restarts, pauseMs }: Rolling) {
   const tls = isSecure ? new Certificates() : undefined;
-  const cluster = await (tls ? createSecureCluster(tls, [binary, binary, binary]) : createCluster(3, [], binary));
+  const cluster = await (tls
+    ? createSecureCluster(tls, [binary, binary, binary], flags)
+    : createCluster(3, flags, binary));
   let load: LoadProcess | undefined;
   try {
     const command = await CLIENTS[client](cluster.directory);

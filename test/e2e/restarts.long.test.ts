@@ -6,7 +6,8 @@ import { freePort } from "../support/ports.ts";
 import { until } from "../support/until.ts";
 
 test.each([
-  { client: "go", isSecure: true },
+  // A restart forgets the token, and each running call then logs in. At the default cost, that takes seconds on a busy machine.
+  { client: "go", isSecure: true, flags: ["--bcrypt-cost=4"] },
   { client: "library", isSecure: false },
 ] as const)(
   "graceful restarts fail no request of the client $client, and each put is applied and watched once",
