@@ -24,6 +24,8 @@ export interface ArchiveConfig {
 
 const MIN_INTERVAL_MS = 100;
 const MAX_INTERVAL_MS = 24 * 3_600_000;
+/** A post-quantum key has 2 KB with its comments, and the file keeps all former keys. */
+const MAX_IDENTITY_BYTES = 1 << 20;
 const URL_FORMS = "neither file:///DIRECTORY nor s3://BUCKET/PREFIX";
 
 /** Returns undefined without --archive. */
@@ -91,7 +93,7 @@ export function parseArchiveUrl(url: string): ArchivePlace {
 /** Returns the private keys in a file of `age-keygen`. Throws a ConfigError, which never quotes the file. */
 export function readIdentities(flag: string, path: string | undefined): string[] {
   if (path === undefined) return [];
-  const lines = readSecret(flag, path)
+  const lines = readSecret(flag, path, MAX_IDENTITY_BYTES)
     .split(/[\r\n]+/)
     .map((line) => line.trim());
   const keys = lines.filter((line) => line !== "" && !line.startsWith("#"));

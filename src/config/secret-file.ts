@@ -3,18 +3,16 @@ import { codeOf } from "../../storage/is-error.ts";
 import { decodeText } from "../platform/text-encoding.ts";
 import { ConfigError } from "./flag-values.ts";
 
-const MAX_BYTES = 4_096;
-
 /** Returns the text of a file without the line breaks at its end. Throws a ConfigError, which never quotes the file. */
-export function readSecret(flag: string, path: string): string {
+export function readSecret(flag: string, path: string, maxBytes = 4_096): string {
   const refusal = (why: string): ConfigError => new ConfigError(`--${flag} ${path}: ${why}`);
   let bytes: Buffer;
   try {
-    bytes = readStart(path);
+    bytes = readStart(path, maxBytes);
   } catch (error) {
     throw refusal(`cannot read the file (${codeOf(error)})`);
   }
-  if (bytes.length > MAX_BYTES) throw refusal(`the file has more than ${MAX_BYTES} bytes`);
+  if (bytes.length > maxBytes) throw refusal(`the file has more than ${maxBytes} bytes`);
   let text: string;
   try {
     text = decodeText(bytes).replace(/[\r\n]+$/, "");
@@ -26,8 +24,8 @@ export function readSecret(flag: string, path: string): string {
 }
 
 /** The path may be a pipe or a device without an end. */
-function readStart(path: string): Buffer {
-  const bytes = Buffer.alloc(MAX_BYTES + 1);
+function readStart(path: string, maxBytes: number): Buffer {
+  const bytes = Buffer.alloc(maxBytes + 1);
   const file = openSync(path, "r");
   try {
     for (let length = 0; ; ) {
