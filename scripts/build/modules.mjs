@@ -21,7 +21,7 @@ export const threads = {
 export const INLINED = ["@grpc/grpc-js", "msgpackr", "yaml", "pino"];
 
 /** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */
-export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil", "utf-8-validate"];
+export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil", "utf-8-validate", "kerberos"];
 
 /** The packages with a native module, which storage/native-module.ts loads. */
 export const NATIVE = [

@@ -4,12 +4,14 @@ import { parentPort, workerData } from "node:worker_threads";
 import { BadObjectError, type Stored, WrongKeyError } from "../archive.ts";
 import { openDirectory } from "./directory.ts";
 import { type Packed, packed } from "./packing.ts";
-import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
+import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type Retry, type ThreadData } from "./protocol.ts";
 import { inChunksOf } from "./storage.ts";
 
-async function open({ place, ...keys }: ThreadSettings): Promise<Packed> {
+async function open({ place, hasAnswered, listsWait, ...keys }: ThreadData): Promise<Packed> {
   if (place.kind === "file") return await packed(openDirectory(place.path), keys);
-  return await packed(await (await import("./s3.ts")).openS3(place.bucket, place.prefix), keys);
+  const { openS3 } = await import("./s3.ts");
+  const onRetry = (problem: string): void => parentPort?.postMessage({ problem } satisfies Retry);
+  return await packed(openS3(place.bucket, place.prefix, { hasAnswered, listsWait, onRetry }), keys);
 }
 
 interface Upload {
@@ -39,7 +41,7 @@ function callsOf(storage: Packed): Calls {
   }
 
   return {
-    check: async () => undefined,
+    check: () => storage.keyProblem(),
     list: (folder, after) => storage.list(folder, after),
     checksum: (path) => storage.checksum(path),
     remove: (path) => storage.remove(path),
@@ -71,22 +73,6 @@ function callsOf(storage: Packed): Calls {
   };
 }
 
-/** Errors of the SDK and of connections often have their cause only in the name or the code. */
-function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const { name, message, code = "" } = error as NodeJS.ErrnoException;
-  if (name === "CredentialsProviderError") {
-    return `${message}: check AWS_PROFILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_EC2_METADATA_DISABLED=false for the role of an instance`;
-  }
-  if (code === "EPROTO")
-    return "the server does not answer with TLS: check the scheme and the port of AWS_ENDPOINT_URL";
-  if (code === "ERR_INVALID_URL") return "the endpoint is no URL: AWS_ENDPOINT_URL must begin with http:// or https://";
-  if (name === "NoSuchBucket")
-    return `${workerData.place.url}: there is no such bucket: create it, or check AWS_ENDPOINT_URL`;
-  const advice = /CERT|SIGNATURE/.test(code) ? ": name the CA of the server in AWS_CA_BUNDLE" : "";
-  return `${"$fault" in error ? `${name}: ` : ""}${message || code}${advice}`;
-}
-
 let calls: Promise<Calls> | undefined;
 
 parentPort?.on("message", async ({ id, method, args }: Call) => {
@@ -101,7 +87,7 @@ parentPort?.on("message", async ({ id, method, args }: Call) => {
     reply = {
       id,
       error: {
-        message: messageOf(error),
+        message: error instanceof Error ? error.message : String(error),
         badPath: error instanceof BadObjectError ? error.path : undefined,
         isWrongKey: error instanceof WrongKeyError,
       },

@@ -16,14 +16,15 @@ const PARTS = ".parts";
 const ABANDONED_MS = 24 * 3_600_000;
 
 export function openDirectory(root: string): Storage {
-  // A share that is not mounted must not look like an empty archive.
+  // A share that is not mounted must not look like an empty archive. Reads check this afterwards, because it may go at any time.
   const inside = (path: string): string => {
     if (fs.statSync(root, { throwIfNoEntry: false })?.isDirectory()) return join(root, path);
     throw new Error(`there is no directory ${root}: mount or create it`);
   };
   return {
     async list(folder, after) {
-      const names = namesIn(inside(folder)).filter((name) => name > after);
+      const names = namesIn(join(root, folder), after);
+      inside(folder);
       return { names: names.sort().slice(0, PAGE_NAMES), isLast: names.length <= PAGE_NAMES };
     },
     async put(path, content) {
@@ -41,8 +42,11 @@ export function openDirectory(root: string): Storage {
       }
     },
     async *get(path) {
-      const file = unlessMissing(() => fs.openSync(inside(path), "r"));
-      if (file === undefined) throw new BadObjectError(path, MISSING);
+      const file = unlessMissing(() => fs.openSync(join(root, path), "r"));
+      if (file === undefined) {
+        inside(path);
+        throw new BadObjectError(path, MISSING);
+      }
       try {
         for (;;) {
           const chunk = Buffer.allocUnsafeSlow(READ_BYTES);
@@ -57,7 +61,7 @@ export function openDirectory(root: string): Storage {
         fs.closeSync(file);
       }
     },
-    remove: async (path) => fs.rmSync(join(root, path), { force: true }),
+    remove: async (path) => fs.rmSync(inside(path), { force: true }),
   };
 }
 
@@ -70,7 +74,19 @@ function unlessMissing<T>(work: () => T): T | undefined {
   }
 }
 
-const namesIn = (directory: string): string[] => unlessMissing(() => fs.readdirSync(directory)) ?? [];
+/** Keeps only the wanted names in memory, because the leader often asks for the last few of a large folder. */
+function namesIn(path: string, after = ""): string[] {
+  const directory = unlessMissing(() => fs.opendirSync(path, { bufferSize: 256 }));
+  const names: string[] = [];
+  try {
+    for (let entry = directory?.readSync(); entry; entry = directory?.readSync()) {
+      if (entry.name > after) names.push(entry.name);
+    }
+  } finally {
+    directory?.closeSync();
+  }
+  return names;
+}
 
 async function write(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
   const file = fs.openSync(path, "wx", 0o600);

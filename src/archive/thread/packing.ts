@@ -53,7 +53,11 @@ async function openAge({ recipients, identities }: Keys) {
   return { encrypter, decrypter };
 }
 
-export type Packed = Pick<Archive, "list" | "put" | "get" | "checksum" | "remove">;
+export interface Packed extends Pick<Archive, "list" | "put" | "get" | "checksum" | "remove"> {
+  keyProblem(): Promise<string | undefined>;
+}
+
+const isWrongKey = (error: unknown): boolean => error instanceof Error && error.message.includes("no identity matched");
 
 export async function packed(storage: Storage, keys: Keys): Promise<Packed> {
   const age = keys.recipients.length + keys.identities.length > 0 ? await openAge(keys) : undefined;
@@ -66,7 +70,7 @@ export async function packed(storage: Storage, keys: Keys): Promise<Packed> {
       );
     }
     return await age.decrypter.decrypt(asWebStream(content)).catch((error: unknown) => {
-      if (!(error instanceof Error && error.message.includes("no identity matched"))) throw error;
+      if (!isWrongKey(error)) throw error;
       throw new WrongKeyError(
         `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then, and start again`,
       );
@@ -87,6 +91,17 @@ export async function packed(storage: Storage, keys: Keys): Promise<Packed> {
 
   return {
     ...storage,
+    async keyProblem() {
+      if (age === undefined || keys.recipients.length === 0 || keys.identities.length === 0) return undefined;
+      try {
+        await age.decrypter.decrypt(await age.encrypter.encrypt("probe"));
+        return undefined;
+      } catch (error) {
+        if (!isWrongKey(error))
+          return `the keys of --archive-recipient cannot be used: ${error instanceof Error ? error.message : error}`;
+        return "no key of --archive-identity-file decrypts what --archive-recipient encrypts: add the recipient's private key to the file, or use the recipient that `age-keygen -y FILE` prints";
+      }
+    },
     async checksum(path) {
       const hash = createHash("sha256");
       for await (const chunk of storage.get(path)) hash.update(chunk);

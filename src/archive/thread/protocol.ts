@@ -7,10 +7,21 @@ export interface ThreadSettings extends Keys {
   readonly place: ArchivePlace;
 }
 
+export interface ThreadData extends ThreadSettings {
+  readonly hasAnswered: boolean;
+  /** Whether lists wait out an outage, as downloads do. */
+  readonly listsWait: boolean;
+}
+
+/** The thread will repeat a request that has failed. */
+export interface Retry {
+  readonly problem: string;
+}
+
 /** The caller numbers its transfers. Each has one call at a time, so the reply to `write` is the flow control. */
 export interface Calls {
-  /** Rejects if the settings are invalid. */
-  check(): Promise<void>;
+  /** Rejects if a key is invalid. Returns `Archive.keyProblem`. */
+  check(): Promise<string | undefined>;
   list(folder: string, after: string): Promise<Page>;
   checksum(path: string): Promise<string>;
   remove(path: string): Promise<void>;

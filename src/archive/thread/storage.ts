@@ -7,7 +7,7 @@ export interface Storage extends Pick<Archive, "list" | "get" | "remove"> {
 
 export const MISSING = "is missing";
 
-/** Joins small chunks. Each result has its own memory, so that it can move to another thread. */
+/** All chunks but the last have exactly `bytes`. Each has its own memory, so that it can move to another thread. */
 export async function* inChunksOf(bytes: number, input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let chunks: Uint8Array[] = [];
   let length = 0;
@@ -22,9 +22,13 @@ export async function* inChunksOf(bytes: number, input: AsyncIterable<Uint8Array
     return all;
   };
   for await (const chunk of input) {
-    chunks.push(chunk);
-    length += chunk.length;
-    if (length >= bytes) yield joined();
+    for (let at = 0; at < chunk.length; ) {
+      const piece = chunk.subarray(at, at + bytes - length);
+      chunks.push(piece);
+      at += piece.length;
+      length += piece.length;
+      if (length === bytes) yield joined();
+    }
   }
   if (length > 0) yield joined();
 }

@@ -1,13 +1,24 @@
 import { Worker } from "node:worker_threads";
 import { threadProgram } from "../../platform/process/thread-program.ts";
 import { type Archive, BadObjectError, type Page, type Stored, WrongKeyError } from "../archive.ts";
-import { type Call, type Calls, CHUNK_BYTES, movable, type Reply, type ThreadSettings } from "./protocol.ts";
+import {
+  type Call,
+  type Calls,
+  CHUNK_BYTES,
+  movable,
+  type Reply,
+  type Retry,
+  type ThreadData,
+  type ThreadSettings,
+} from "./protocol.ts";
 import { inChunksOf } from "./storage.ts";
 
 /** Followers and idle clusters do without the memory of the thread. */
 const IDLE_MS = 60_000;
 /** A file system that hangs has no timeout of its own. A part of an upload needs this time at 30 KB/s. */
 const CALL_MS = 300_000;
+/** A command reports a call that takes this long, and repeats the report at this interval. */
+const STALL_MS = 3_000;
 
 type Result<Method extends keyof Calls> = Awaited<ReturnType<Calls[Method]>>;
 type Caller = <Method extends keyof Calls>(
@@ -19,23 +30,29 @@ type Caller = <Method extends keyof Calls>(
 export class ThreadedArchive implements Archive {
   readonly url: string;
   readonly encrypts: boolean;
+  keyProblem: string | undefined;
   readonly #settings: ThreadSettings;
+  readonly #onStall: ((line: string) => void) | undefined;
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #worker: Worker | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   #transfers = 0;
   #lastId = 0;
   #isClosed = false;
+  #hasAnswered = false;
+  #lastRetry = { problem: "", at: 0 };
 
-  constructor(settings: ThreadSettings) {
+  /** Commands pass `onStall`, and their lists wait out an outage. A member repeats its lists itself, and must report the failure. */
+  constructor(settings: ThreadSettings, onStall?: (line: string) => void) {
+    this.#onStall = onStall;
     this.url = settings.place.url;
     this.encrypts = settings.recipients.length > 0;
     this.#settings = settings;
   }
 
-  /** Rejects if a key is invalid. Does not contact the archive. */
-  check(): Promise<void> {
-    return this.#call("check");
+  /** Rejects if a key is invalid, and sets `keyProblem`. Does not contact the archive. */
+  async check(): Promise<void> {
+    this.keyProblem = await this.#call("check");
   }
 
   list(folder: string, after: string): Promise<Page> {
@@ -103,11 +120,15 @@ export class ThreadedArchive implements Archive {
     // A thread that hangs in a system call cannot end, so it is kept, and the next calls queue behind it.
     const timeout = { id, error: { message: `no answer within ${CALL_MS / 1_000} s`, badPath: undefined } };
     const timer = setTimeout(() => this.#waiting.get(id)?.(timeout), CALL_MS);
+    const since = performance.now();
+    const reports = this.#onStall && setInterval(() => this.#reportStall(id, since), STALL_MS);
     const { result, error } = await new Promise<Reply>((resolve) => {
       this.#waiting.set(id, resolve);
       worker.postMessage({ id, method, args } satisfies Call, movable(args.at(-1)));
     });
     clearTimeout(timer);
+    clearInterval(reports);
+    this.#hasAnswered ||= method !== "check" && result !== undefined;
     this.#waiting.delete(id);
     this.#idleTimer?.refresh();
     if (error === undefined) return result as Result<Method>;
@@ -116,18 +137,33 @@ export class ThreadedArchive implements Archive {
     throw badPath === undefined ? new Error(message) : new BadObjectError(badPath, message.slice(badPath.length + 1));
   }
 
+  /** Only the oldest of the waiting calls is reported. */
+  #reportStall(id: number, since: number): void {
+    if (this.#waiting.keys().next().value !== id) return;
+    const { problem, at } = this.#lastRetry;
+    const seconds = Math.round((performance.now() - since) / 1_000);
+    this.#onStall?.(`waiting for ${this.url} (${seconds} s)${at > since ? `: ${problem}` : ""}`);
+  }
+
   #thread(): Worker {
     if (this.#isClosed) throw new Error("the archive is closed");
     if (this.#worker !== undefined) return this.#worker;
     const worker = new Worker(threadProgram("archive-thread"), {
       eval: true,
       execArgv: ["--no-warnings"],
-      workerData: this.#settings,
+      workerData: {
+        ...this.#settings,
+        hasAnswered: this.#hasAnswered,
+        listsWait: this.#onStall !== undefined,
+      } satisfies ThreadData,
       // Otherwise it would get the settings of the member, which needs much more memory.
       resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 256 },
     });
     this.#worker = worker;
-    worker.on("message", (reply: Reply) => this.#waiting.get(reply.id)?.(reply));
+    worker.on("message", (message: Reply | Retry) => {
+      if ("id" in message) this.#waiting.get(message.id)?.(message);
+      else this.#lastRetry = { ...message, at: performance.now() };
+    });
     worker.on("error", (error) => {
       if (this.#worker === worker) this.#endThread(`the archive's thread has failed: ${error.message}`);
     });

@@ -18,7 +18,9 @@ export async function withArchive<T>(
   work: (archive: Archive) => Promise<T>,
 ): Promise<T> {
   const identities = readIdentities(IDENTITY_FLAG.name, flag(IDENTITY_FLAG.name) || undefined);
-  const archive = new ThreadedArchive({ place: parseArchiveUrl(url), recipients: [], identities });
+  const archive = new ThreadedArchive({ place: parseArchiveUrl(url), recipients: [], identities }, (line) =>
+    process.stderr.write(`${line}\n`),
+  );
   const removeListener = onAbort(signal, () => archive.close());
   try {
     return await work(archive);
