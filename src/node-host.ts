@@ -162,6 +162,12 @@ export async function createNodeHost(
     signer,
     auditLog,
     archive,
+    replayRoom: {
+      openBackend: (path) =>
+        openLevelBackend(path, { disk: nodeDisk, cacheBytes: limits.cacheBytes, loadBytes: limits.flushAtBytes }),
+      freeBytes: nodeDiskUsage.freeBytes,
+      hasMemory: () => pressure.level === 0,
+    },
     // The store is always synced: it would be damaged by a crash otherwise.
     async openBackend(path, onFailure, isForRepair) {
       const { cacheBytes, listCacheBytes, flushAtBytes: loadBytes } = limits;

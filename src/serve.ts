@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../storage/is-error.ts";
+import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
@@ -35,7 +36,8 @@ const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
   running member with the latest log becomes the only one, and empty members
   join it. Writes that only the lost members had are gone.
 
-  --confirm-lost  voters that do not answer will never start with their data
+  --confirm-lost  voters that do not answer will never start with their data,
+                  and writes that only the archive has are given up
 
   Give it the flags, variables or --config-file with which any member starts.
   quorate --help lists them.
@@ -101,6 +103,7 @@ export async function forceOnce(words: readonly string[]): Promise<void> {
       channel: new Channel({ env, ...access }, () => undefined),
       urls: [...config.join.founders, ...(isAdvertised ? config.advertisePeerUrls : [])],
       isLossConfirmed: flags.length < words.length,
+      archive: config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities: [] }),
       say: (line) => process.stdout.write(`${line}\n`),
     });
   } catch (error) {

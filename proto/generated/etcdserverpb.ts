@@ -5740,12 +5740,14 @@ export interface History {
   readonly id: string;
   readonly origin: string;
   readonly since: string;
+  readonly descent: string;
 }
 export function sizeHistory(m: History): number {
   let size = 0;
   if (m.id !== "") size += 1 + sizeString(m.id);
   if (m.origin !== "") size += 1 + sizeString(m.origin);
   if (m.since !== "") size += 1 + sizeString(m.since);
+  if (m.descent !== "") size += 1 + sizeString(m.descent);
   return size;
 }
 export function writeHistory(m: History, out: Buffer, start: number): number {
@@ -5762,12 +5764,17 @@ export function writeHistory(m: History, out: Buffer, start: number): number {
     out[at++] = 26;
     at = writeString(m.since, out, at);
   }
+  if (m.descent !== "") {
+    out[at++] = 34;
+    at = writeString(m.descent, out, at);
+  }
   return at;
 }
 export function readHistory(reader: Reader, end: number): History {
   let id: string = "";
   let origin: string = "";
   let since: string = "";
+  let descent: string = "";
   while (reader.position < end) {
     const tag = reader.tag(end);
     switch (tag >>> 3) {
@@ -5783,14 +5790,18 @@ export function readHistory(reader: Reader, end: number): History {
         reader.expect(tag, 2);
         since = reader.string();
         break;
+      case 4:
+        reader.expect(tag, 2);
+        descent = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return { id, origin, since };
+  return { id, origin, since, descent };
 }
 export const History: Codec<History> = {
-  create: (init = {}) => ({ id: "", origin: "", since: "", ...init }),
+  create: (init = {}) => ({ id: "", origin: "", since: "", descent: "", ...init }),
   size: sizeHistory,
   write: writeHistory,
   read: readHistory,

@@ -1,3 +1,8 @@
+import { abortable } from "../client/abortable.ts";
+
+const MAX_LISTED = 100_000;
+const MAX_SMALL_BYTES = 1 << 20;
+
 /**
  * The objects of an archive, without their compression and encryption. Members and commands use an archive only through this
  * interface. README.md describes the objects. A call that fails may still take effect, even much later.
@@ -66,4 +71,55 @@ export async function* namesIn(archive: Archive, folder: string, after = ""): As
     }
     if (isLast) return;
   }
+}
+
+export async function listAll(archive: Archive, folder: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const name of namesIn(archive, folder)) {
+    if (names.push(name) > MAX_LISTED)
+      throw new Error(`${archive.url} has too many names in ${folder}/: check the URL`);
+  }
+  return names;
+}
+
+export async function putText(archive: Archive, path: string, text = ""): Promise<void> {
+  async function* content() {
+    if (text !== "") yield Buffer.from(text);
+  }
+  await archive.put(path, content());
+}
+
+export async function getSmall(archive: Archive, path: string): Promise<Buffer> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of archive.get(path)) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length > MAX_SMALL_BYTES) throw new BadObjectError(path, "is damaged: it is too large");
+  }
+  return bytes;
+}
+
+/** Returns an archive whose calls reject as soon as the signal is aborted, even if the store hangs. */
+export function untilAborted(archive: Archive, signal: AbortSignal): Archive {
+  const call = async <T>(work: () => Promise<T>): Promise<T> => {
+    signal.throwIfAborted();
+    return await abortable(work(), signal);
+  };
+  return {
+    url: archive.url,
+    encrypts: archive.encrypts,
+    keyProblem: archive.keyProblem,
+    list: (folder, after) => call(() => archive.list(folder, after)),
+    put: (path, content) => call(() => archive.put(path, content)),
+    checksum: (path) => call(() => archive.checksum(path)),
+    remove: (path) => call(() => archive.remove(path)),
+    async *get(path) {
+      const chunks = archive.get(path)[Symbol.asyncIterator]();
+      const next = () => call(() => chunks.next());
+      try {
+        for (let chunk = await next(); !chunk.done; chunk = await next()) yield chunk.value;
+      } finally {
+        await abortable(Promise.resolve(chunks.return?.()), signal);
+      }
+    },
+  };
 }

@@ -1,6 +1,18 @@
 /** Finds out from the names of the objects which moments can be restored, and from which objects. */
-import { type Archive, namesIn } from "./archive.ts";
-import { type Base, basesOf, continues, type LogObject, logsOf, type Point } from "./objects.ts";
+import type { Archive } from "./archive.ts";
+import { type Lineage, lineageOf, readHistories, readRegister } from "./lineage.ts";
+import { CLOCK_TOLERANCE_MS } from "./marks.ts";
+import {
+  type Base,
+  basesOf,
+  continues,
+  type LogObject,
+  linkTo,
+  logsOf,
+  type Point,
+  type Seal,
+  sealsOf,
+} from "./objects.ts";
 
 export type Moment =
   | { readonly kind: "newest" }
@@ -22,6 +34,8 @@ export interface Route {
   readonly base: Base;
   /** A replay reads them until it has reached its moment. */
   readonly logs: readonly LogObject[];
+  /** The entries up to this index are before the moment, whatever times their marks have. */
+  readonly certainIndex?: number;
 }
 
 /** The archive does not have the moment. The message names the nearest ones that it has. */
@@ -36,22 +50,28 @@ export const pointText = ({ revision, time }: Pick<Point, "revision" | "time">):
 /** The objects of one history. */
 export class Catalog {
   readonly history: string;
-  /** Of all objects, including bad ones. */
+  /** Of all objects, including bad ones, and those of which only the seal is left. */
   readonly first: Point;
   readonly last: Point;
+  readonly isSealed: boolean;
+  /** `readCatalogs` sets it. */
+  lineage: Lineage = {};
   /** Why objects were excluded. */
   readonly problems: string[] = [];
   #bases: readonly Base[];
   #logs: readonly LogObject[];
 
-  /** There must be an object. */
-  constructor(history: string, bases: readonly Base[], logs: readonly LogObject[]) {
+  /** There must be an object, or the last seal. */
+  constructor(history: string, bases: readonly Base[], logs: readonly LogObject[], sealed?: Point) {
+    this.isSealed = sealed !== undefined;
     this.history = history;
     this.#bases = bases;
-    this.#logs = logs;
-    const ends = [logs.at(-1), bases.at(-1)].filter((end) => end !== undefined).sort((a, b) => a.index - b.index);
-    this.first = (bases[0] ?? logs[0]) as Point;
-    this.last = { ...(ends.at(-1) as Point), time: Math.max(...ends.map(({ time }) => time)) };
+    this.#logs = chainOf(logs);
+    const ends = [sealed, logs.at(-1), bases.at(-1)]
+      .filter((end) => end !== undefined)
+      .sort((a, b) => a.index - b.index);
+    this.first = (bases[0] ?? logs[0] ?? sealed) as Point;
+    this.last = ends.at(-1) as Point;
   }
 
   get bases(): readonly Base[] {
@@ -71,7 +91,7 @@ export class Catalog {
     for (const base of this.#bases) {
       const last = spans.at(-1);
       if (last === undefined || base.index > last.to.index) spans.push({ from: base, to: endOf(this.routeFrom(base)) });
-      else last.to = { ...last.to, time: Math.max(last.to.time, base.time) };
+      else if (base.index === last.to.index) last.to = base;
     }
     return spans;
   }
@@ -83,14 +103,16 @@ export class Catalog {
   }
 
   /** Throws NoMomentError. */
-  routeTo(moment: Moment): Route {
-    const base = this.#bases.findLast((each) => compare(each, moment) <= 0);
-    const route = base && this.routeFrom(base);
+  routeTo(moment: Moment, now = Number.POSITIVE_INFINITY): Route {
+    const certainIndex = moment.kind === "time" ? this.#indexAt(moment.time, now) : 0;
+    const isBefore = (base: Base) => (moment.kind === "time" ? base.index <= certainIndex : compare(base, moment) <= 0);
+    const base = this.#bases.findLast(isBefore);
+    const route = base && { ...this.routeFrom(base), certainIndex };
     const end = route && endOf(route);
     // An idle cluster ships nothing, so the newest state is also that of every later time.
     const isNewest = end?.index === this.last.index && moment.kind !== "revision";
-    if (route && end && (isNewest || compare(end, moment) >= 0)) return route;
-    const next = this.#bases.find((each) => compare(each, moment) > 0);
+    if (route && end && end.index >= certainIndex && (isNewest || compare(end, moment) >= 0)) return route;
+    const next = this.#bases.find((each) => !isBefore(each));
     const nearest = [end, next].filter((point) => point !== undefined).map(pointText);
     throw new NoMomentError(
       [
@@ -103,6 +125,25 @@ export class Catalog {
     );
   }
 
+  /** Returns the end of the last object before a time, or 0. Throws NoMomentError if a wrong clock leaves that in doubt. */
+  #indexAt(time: number, now: number): number {
+    const points = [...this.#logs, ...this.#bases].sort((a, b) => a.index - b.index);
+    let before: Point | undefined;
+    for (const point of points) if (point.time <= time && point.time >= (before?.time ?? 0)) before = point;
+    if (before === undefined) return 0;
+    const { index } = before;
+    const next = points.find((point) => point.index > index);
+    // A time in the future is certainly wrong, so it casts no doubt on the others.
+    const isLater = (point: Point) => point.time > time + 2 * CLOCK_TOLERANCE_MS && point.time <= now + CLOCK_ERROR_MS;
+    const isSetBack = next !== undefined && next.time < before.time - 2 * CLOCK_TOLERANCE_MS;
+    const other = isSetBack ? next : points.find((point) => point.index < index && isLater(point));
+    if (other === undefined) return index;
+    throw new NoMomentError(
+      `the archive does not know the state of ${timeText(time)}, because a clock was wrong: it has ${pointText(before)}, and ` +
+        `${pointText(other)}. Choose with --to-revision.`,
+    );
+  }
+
   #reason(end: Point | undefined, next: Base | undefined): string {
     if (end === undefined) return next === undefined ? "it has no usable base" : "it begins later";
     return end.index === this.last.index ? "it ends before that" : holeText(end, next);
@@ -112,13 +153,23 @@ export class Catalog {
 /** Says why nothing can be restored after `end`, and before the base `next` if there is one. */
 export function holeText(end: Point, next: Base | undefined): string {
   return next?.followsGap
-    ? `the cluster could not archive the entries ${end.index + 1} to ${next.index}`
+    ? `the cluster could not archive the entries ${end.index + 1} to ${next.index}, or they were damaged`
     : `the object with entry ${end.index + 1} is missing or damaged`;
 }
 
-function endOf({ base, logs }: Route): Point {
-  const end = logs.at(-1) ?? base;
-  return { ...end, time: Math.max(end.time, base.time) };
+const endOf = ({ base, logs }: Route): Point => logs.at(-1) ?? base;
+
+/** Follows the seals back from the last object, and leaves out those that they pass: late uploads, and those of another writer. */
+function chainOf(logs: readonly LogObject[]): LogObject[] {
+  const links = new Set(logs.map(linkTo));
+  const chain: LogObject[] = [];
+  for (const log of logs.toReversed()) {
+    const { seal, first = 0 } = chain.at(-1) ?? {};
+    const isSibling = seal && log.index === first - 1 && links.has(seal.previous) && seal.previous !== "0";
+    const isPassed = seal && (log.index >= first || (isSibling && linkTo(log) !== seal.previous));
+    if (!isPassed) chain.push(log);
+  }
+  return chain.reverse();
 }
 
 /** Negative if the point is before the moment. */
@@ -132,58 +183,84 @@ function momentText(moment: Moment): string {
   return moment.kind === "time" ? `the state of ${timeText(moment.time)}` : `revision ${moment.revision}`;
 }
 
-async function* historiesIn(archive: Archive): AsyncGenerator<string, void, undefined> {
-  for await (const name of namesIn(archive, "")) if (/^[0-9a-f]{16}$/.test(name)) yield name;
-}
-
 /** Whether the archive ends before the moment. The cluster was idle since then, or could not archive. */
 export const endsBefore = ({ last }: Catalog, moment: Moment): boolean =>
   moment.kind === "time" && last.time < moment.time;
 
-export async function hasObjects(archive: Archive): Promise<boolean> {
-  for await (const history of historiesIn(archive)) {
-    if ((await basesOf(archive, history)).length > 0 || !(await logsOf(archive, history).next()).done) return true;
+/** Returns undefined if the history has no objects. With `isRecent`, the catalog begins at the newest base. */
+export async function readCatalog(archive: Archive, history: string, isRecent = false): Promise<Catalog | undefined> {
+  // A base and a seal are uploaded after the log before them. In another order, the lists of a running cluster could show a hole.
+  const bases = (await basesOf(archive, history)).slice(isRecent ? -1 : 0);
+  const from = (isRecent && bases[0]?.index) || 1;
+  const seals = new Map<string, Seal>();
+  let sealed: Point | undefined;
+  for await (const object of sealsOf(archive, history, from - 1)) {
+    seals.set(object.path, object.seal);
+    sealed = object;
   }
-  return false;
+  const logs: LogObject[] = [];
+  for await (const log of logsOf(archive, history, from)) logs.push({ ...log, seal: seals.get(log.path) });
+  if (bases.length + logs.length + seals.size === 0) return undefined;
+  return new Catalog(
+    history,
+    bases.map((base) => ({ ...base, seal: seals.get(base.path) })),
+    logs,
+    sealed,
+  );
 }
 
 /** Returns the histories that have objects, in the order of their first revisions. */
 export async function readCatalogs(archive: Archive): Promise<Catalog[]> {
-  const catalogs: Catalog[] = [];
-  for await (const history of historiesIn(archive)) {
-    // A base is uploaded after the log before it. In the other order, the lists of a running cluster could show a hole.
-    const bases = await basesOf(archive, history);
-    const logs: LogObject[] = [];
-    for await (const log of logsOf(archive, history)) logs.push(log);
-    if (bases.length + logs.length > 0) catalogs.push(new Catalog(history, bases, logs));
-  }
-  return catalogs.sort((a, b) => a.first.revision - b.first.revision || a.first.time - b.first.time);
+  const register = await readRegister(archive);
+  const catalogs = await readHistories(archive, register, readCatalog);
+  const lineage = lineageOf(catalogs, register.records);
+  for (const catalog of catalogs) catalog.lineage = lineage.get(catalog.history) ?? {};
+  return catalogs;
 }
 
+export const choicesText = (histories: readonly Pick<Catalog, "history" | "last">[]): string =>
+  histories.map(({ history, last }) => `${history} (up to ${pointText(last)})`).join(", ");
+
 /**
- * Returns the history with this id, or else the one that has the moment. Without an id, each history must continue the one before
- * it in time and revision, as after a restore. So a cluster that was founded by mistake cannot hide the data. Throws NoMomentError.
+ * Returns the history with this name. Without one, a single history must have replaced all others, and the moment is looked for in
+ * that one and those before it. So a second cluster cannot hide the data. Throws NoMomentError.
  */
-export function chooseHistory(url: string, catalogs: readonly Catalog[], moment: Moment, id?: string): Catalog {
-  const [oldest] = catalogs;
-  if (oldest === undefined) throw new NoMomentError(`${url} has no history: check the URL`);
-  const isLine = catalogs.slice(1).every(({ first }, at) => {
-    const { last } = catalogs[at] as Catalog;
-    return first.time >= last.time - CLOCK_ERROR_MS && first.revision >= last.revision;
-  });
-  if (id === undefined && isLine) {
-    const found = catalogs.findLast(({ first }) => compare(first, moment) <= 0) ?? oldest;
-    const next = catalogs[catalogs.indexOf(found) + 1];
-    // The next history may have had this moment before it was pruned.
-    if (next === undefined || compare(found.last, moment) >= 0) return found;
+export function chooseHistory(url: string, catalogs: readonly Catalog[], moment: Moment, name?: string): Catalog {
+  if (catalogs.length === 0) throw new NoMomentError(`${url} has no history: check the URL`);
+  const named = (wanted: string | undefined) => catalogs.find(({ history }) => history === wanted);
+  if (name !== undefined) {
+    const found = named(name);
+    if (found !== undefined) return found;
+    throw new NoMomentError(`${url} has no history ${name}: choose one of ${choicesText(catalogs)} with --history`);
+  }
+  const open = catalogs.filter(({ lineage }) => lineage.replacedBy === undefined);
+  if (open.length !== 1) {
     throw new NoMomentError(
-      `${url} does not have ${momentText(moment)}, which is between two histories. The nearest that can be restored: ` +
-        `${pointText(found.last)}, and ${pointText(next.first)}. Choose with --to-revision.`,
+      `${url} has histories that do not continue each other: choose one of ${choicesText(open.length > 0 ? open : catalogs)} ` +
+        `with --history, or for good with \`quorate archive choose ${url} --history ID\``,
     );
   }
-  const named = catalogs.find(({ history }) => history === id);
-  if (named !== undefined) return named;
-  const all = catalogs.map(({ history, last }) => `${history} (up to ${pointText(last)})`).join(", ");
-  const problem = id === undefined ? "has histories that do not continue each other" : `has no history ${id}`;
-  throw new NoMomentError(`${url} ${problem}: choose one of ${all} with --history`);
+  for (const line = open; ; ) {
+    const [found, next] = line as [Catalog, Catalog?];
+    const before = named(found.lineage.predecessor);
+    if (compare(found.first, moment) > 0 && before !== undefined && !line.includes(before)) line.unshift(before);
+    // The next history may have had this moment before it was pruned.
+    else if (next === undefined || compare(sharedEnd(found, next), moment) >= 0) return found;
+    else {
+      throw new NoMomentError(
+        `${url} does not have ${momentText(moment)}, which is between two histories. The nearest that can be restored: ` +
+          `${pointText(sharedEnd(found, next))}, and ${pointText(next.first)}. Choose with --to-revision.`,
+      );
+    }
+  }
+}
+
+/** Returns the last point of a history that belongs to the past of the next one. Another cluster may have written the rest. */
+function sharedEnd(catalog: Catalog, { lineage }: Catalog): Point {
+  const { sharedIndex = 0 } = lineage;
+  if (sharedIndex >= catalog.last.index) return catalog.last;
+  const base = catalog.bases.findLast(({ index }) => index <= sharedIndex);
+  return (
+    (base && (catalog.routeFrom(base).logs.findLast(({ index }) => index <= sharedIndex) ?? base)) ?? catalog.first
+  );
 }

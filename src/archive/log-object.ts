@@ -1,8 +1,12 @@
 /** The content of a log object. README.md describes the format. */
 import { Packr } from "msgpackr";
+import { encode } from "../../proto/codec.ts";
+import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { Entry, EntryType } from "../../raft/types.ts";
 import { ChunkReader } from "../../storage/chunk-reader.ts";
 import { crc32c } from "../../storage/crc32c.ts";
+import { digestOf } from "../../storage/wal/wal-digest.ts";
+import { isKeyValueEntry, requestUnlessOnKeys } from "../state/entry.ts";
 import { BadObjectError } from "./archive.ts";
 import type { Mark } from "./marks.ts";
 import type { LogObject } from "./objects.ts";
@@ -12,14 +16,29 @@ const HEAD_BYTES = 8;
 /** Above the largest request. */
 const MAX_FRAME_BYTES = 300 << 20;
 
-interface Header {
+export interface Header {
   readonly history: string;
   readonly first: number;
+  /** The digest of the log before `first`, which chains the object to all earlier ones. Missing or 0 if it is unknown. */
+  readonly previous?: number | undefined;
   /** The last one ends with the object. */
   readonly marks: readonly Mark[];
 }
 
 const packr = new Packr({ useRecords: false });
+
+/** The token of a login would let each reader of the archive use the running cluster. The state does not depend on it. */
+function withoutToken(entry: Entry): Entry {
+  const request = isKeyValueEntry(entry) ? undefined : requestUnlessOnKeys(entry);
+  if (request?.authenticate === undefined) return entry;
+  const authenticate = { ...request.authenticate, password: "", simpleToken: "" };
+  return { ...entry, data: encode(InternalRaftRequest, { ...request, authenticate }) };
+}
+
+/** The digest of a log whose last entry with data is this one, or 0. Its request id makes it stand for all entries before it. */
+export const digestAt = (command: Entry): number => digestOf(withoutToken(command)) ?? 0;
+
+export const areOtherLogs = (a = 0, b = 0): boolean => a !== 0 && b !== 0 && a !== b;
 
 function* frameOf(value: unknown): Generator<Uint8Array> {
   const body = packr.pack(value);
@@ -34,7 +53,7 @@ export async function* writeLog(header: Header, blocks: AsyncIterable<readonly E
   yield* frameOf({ format: FORMAT, ...header });
   for await (const entries of blocks) {
     const fields: unknown[] = [];
-    for (const { term, type, data } of entries) fields.push(term, type, data);
+    for (const entry of entries) fields.push(entry.term, entry.type, withoutToken(entry).data);
     yield* frameOf(fields);
   }
 }
@@ -51,8 +70,12 @@ export class LogReader {
     this.#input = new ChunkReader({ [Symbol.asyncIterator]: () => this.#content });
   }
 
+  get path(): string {
+    return this.#object.path;
+  }
+
   /** Must be called first. */
-  async marks(): Promise<readonly Mark[]> {
+  async header(): Promise<Header> {
     const { path, first, index } = this.#object;
     const header = ((await this.#frame()) ?? {}) as Partial<Header> & { readonly format?: number };
     if (Number(header.format) > FORMAT) {
@@ -60,7 +83,7 @@ export class LogReader {
     }
     const { marks } = header;
     const isOwn = path.startsWith(`${header.history}/`) && header.first === first;
-    if (isOwn && Array.isArray(marks) && marks.every(isMark) && marks.at(-1)?.index === index) return marks;
+    if (isOwn && Array.isArray(marks) && marks.every(isMark) && marks.at(-1)?.index === index) return header as Header;
     throw this.#damage("its content belongs to another name");
   }
 

@@ -16,6 +16,9 @@ export interface Mark {
   readonly hash: number | null;
 }
 
+/** Clocks that differ by less count as equal. */
+export const CLOCK_TOLERANCE_MS = 1_500;
+
 export const MAX_MARK_ENTRIES = 1 << 16;
 const MAX_MARK_BYTES = 4 << 20;
 /** More than a day. The times of older entries are then unknown. */
@@ -104,7 +107,8 @@ export class Marks {
 
   /**
    * Returns the marks of an object that begins after `index`, ends at `through` or before, and has about `maxBytes`. There is at
-   * least one if `through` is the result of `close`, and greater than `index`. Their times do not go below `time`.
+   * least one if `through` is the result of `close`, and greater than `index`. Their times do not go below `time`, unless
+   * the clock was set back. Such a mark gets an object of its own, so that the names in the archive show the step.
    */
   following(index: number, time: number, through: number, maxBytes: number): Mark[] {
     const marks: Mark[] = [];
@@ -112,13 +116,24 @@ export class Marks {
     for (const { bytes, appliedAt: _, ...mark } of this.#marks) {
       if (mark.index <= index) continue;
       if (mark.index > through || room <= 0) break;
-      latest = Math.max(latest, mark.latest);
+      const isSetBack = mark.latest < latest - 2 * CLOCK_TOLERANCE_MS;
+      if (isSetBack && marks.length > 0) break;
+      latest = isSetBack ? mark.latest : Math.max(latest, mark.latest);
       // Entries without a mark of their own count for the next one.
       marks.push({ ...mark, latest, earliest: mark.after > previous ? 0 : mark.earliest });
       previous = mark.index;
-      room -= bytes;
+      room = isSetBack ? 0 : room - bytes;
     }
     return marks;
+  }
+
+  /** Corrects the times of the entries that were applied since `now`. */
+  shift(now: number, ms: number): void {
+    this.close();
+    for (const mark of this.#marks.filter(({ appliedAt }) => appliedAt >= now)) {
+      mark.earliest &&= mark.earliest + ms;
+      mark.latest += ms;
+    }
   }
 
   /** When the first entry after `index` was applied. Undefined if there is none. */

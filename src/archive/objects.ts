@@ -1,5 +1,6 @@
 /** The names of the objects. They have all that shipping and pruning need, because a member may be unable to decrypt the content. */
-import { type Archive, namesIn } from "./archive.ts";
+import type { Env } from "../platform/env.ts";
+import { type Archive, listAll, namesIn } from "./archive.ts";
 
 /** The state after one entry. */
 export interface Point {
@@ -11,21 +12,51 @@ export interface Point {
   readonly fingerprint: number;
 }
 
-export interface Base extends Point {
+/** What the writer of an object has recorded after its upload. */
+export interface Seal {
+  readonly checksum: string;
+  /** The start of the checksum of the object that it continues. "0" if that has no seal. */
+  readonly previous: string;
+  /** Identifies the whole log up to the object's last entry (log-object.ts). 0 if it is unknown. */
+  readonly digest: number;
+  /** How long the cluster had written to this history, by monotonic clocks. It never grows faster than real time. */
+  readonly ageMs: number;
+  /** A member id, and a random number for each of its starts. */
+  readonly writer: string;
+}
+
+export interface ArchiveObject extends Point {
   readonly path: string;
-  /** The member has skipped entries before it, because its log no longer had them. */
+  /** Objects of 0.3.0 have none, and neither do those whose writer has failed after the upload. */
+  readonly seal?: Seal | undefined;
+}
+
+export type Sealed = (Base | LogObject) & { readonly seal: Seal };
+
+export interface Base extends ArchiveObject {
+  /** Entries before it are missing, because the member's log no longer had them, or an object was damaged. */
   readonly followsGap: boolean;
 }
 
 /** Its point is that of its last entry. */
-export interface LogObject extends Point {
-  readonly path: string;
+export interface LogObject extends ArchiveObject {
   readonly first: number;
 }
 
 const POINT = String.raw`(\d{16})-r(\d{1,16})-(\d{8}T\d{6}\.\d{3}Z)-([0-9a-f]{8})`;
 const BASE = new RegExp(String.raw`^${POINT}(-gap)?\.db\.gz(?:\.age)?$`);
 const LOG = new RegExp(String.raw`^${POINT}-from(\d{1,16})\.log\.br(?:\.age)?$`);
+const SEAL = /^([^_]+)_([0-9a-f]{32})_([0-9a-f]{1,16})_([0-9a-f]{1,8})_(\d{1,15})_([0-9a-f-]{1,25})$/;
+/** The name of a history is its folder: the history id, which a branch extends. */
+export const HISTORY = /^[0-9a-f]{16}(\/[0-9a-f]{8})?$/;
+
+export const randomHex = (env: Pick<Env, "random">): string =>
+  env
+    .random(2 ** 32)
+    .toString(16)
+    .padStart(8, "0");
+export const historyIdOf = (history: string): string => history.slice(0, 16);
+export const linkTo = (object: ArchiveObject | undefined): string => object?.seal?.checksum.slice(0, 16) ?? "0";
 
 const padded = (index: number): string => String(index).padStart(16, "0");
 
@@ -49,14 +80,35 @@ export const basePath = (history: string, point: Point, followsGap: boolean): st
 export const logPath = (history: string, first: number, last: Point): string =>
   `${history}/log/${nameOf(last)}-from${first}.log.br`;
 
+export function sealPath({ path, seal: { checksum, previous, digest, ageMs, writer } }: Sealed): string {
+  return [path.replace(/\/(base|log)\//, "/seals/"), checksum, previous, digest.toString(16), ageMs, writer].join("_");
+}
+
+function baseOf(history: string, name: string): Base | undefined {
+  const match = BASE.exec(name);
+  const base = match && { ...pointOf(match), path: `${history}/base/${name}`, followsGap: match[5] !== undefined };
+  return base && !Number.isNaN(base.time) ? base : undefined;
+}
+
+function logOf(history: string, name: string): LogObject | undefined {
+  const match = LOG.exec(name);
+  const log = match && { ...pointOf(match), path: `${history}/log/${name}`, first: Number(match[5]) };
+  return log && !Number.isNaN(log.time) ? log : undefined;
+}
+
 /** In the order of their indexes. Objects with other names are ignored. */
 export async function basesOf(archive: Archive, history: string): Promise<Base[]> {
-  const bases: Base[] = [];
-  for await (const name of namesIn(archive, `${history}/base`)) {
-    const match = BASE.exec(name);
-    if (match) bases.push({ ...pointOf(match), path: `${history}/base/${name}`, followsGap: match[5] !== undefined });
+  return (await listAll(archive, `${history}/base`)).flatMap((name) => baseOf(history, name) ?? []);
+}
+
+/** Yields the objects that the seals after this index describe, whether or not they exist. One that was uploaded twice has two. */
+export async function* sealsOf(archive: Archive, history: string, after = 0): AsyncGenerator<Sealed, void, undefined> {
+  for await (const name of namesIn(archive, `${history}/seals`, padded(after + 1))) {
+    const [, own = "", checksum = "", previous = "", digest = "", age, writer = ""] = SEAL.exec(name) ?? [];
+    const object = logOf(history, own) ?? baseOf(history, own);
+    const seal = { checksum, previous, digest: Number.parseInt(digest, 16), ageMs: Number(age), writer };
+    if (object) yield { ...object, seal };
   }
-  return bases.filter(({ time }) => !Number.isNaN(time));
 }
 
 /** Yields the objects that end after this index, in the order of their last indexes. */
@@ -66,32 +118,10 @@ export async function* logsOf(
   after = 0,
 ): AsyncGenerator<LogObject, void, undefined> {
   for await (const name of namesIn(archive, `${history}/log`, padded(after + 1))) {
-    const match = LOG.exec(name);
-    const log = match && { ...pointOf(match), path: `${history}/log/${name}`, first: Number(match[5]) };
-    if (log && !Number.isNaN(log.time)) yield log;
+    const log = logOf(history, name);
+    if (log) yield log;
   }
 }
 
 /** Whether the object has the entry after this index. */
 export const continues = (log: LogObject, index: number): boolean => log.first <= index + 1 && log.index > index;
-
-/** Removes what no moment from `since` on needs. The newest base always stays. */
-export async function prune(archive: Archive, history: string, since: number, signal: AbortSignal): Promise<number> {
-  const bases = await basesOf(archive, history);
-  const kept = bases.findLast(({ time }) => time <= since);
-  if (kept === undefined) return 0;
-  let count = 0;
-  const remove = (path: string): Promise<void> => {
-    signal.throwIfAborted();
-    count++;
-    return archive.remove(path);
-  };
-  // Bases go first. Otherwise an interruption would leave one whose log is missing.
-  // Two bases can have the same index, for example if the answer to an upload was lost.
-  for (const { path } of bases.slice(0, bases.indexOf(kept))) await remove(path);
-  for await (const { index, path } of logsOf(archive, history)) {
-    if (index > kept.index) break;
-    await remove(path);
-  }
-  return count;
-}

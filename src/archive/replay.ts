@@ -7,10 +7,11 @@ import { openBolt } from "../../storage/bbolt/reader.ts";
 import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import type { Config } from "../config/config.ts";
-import { applyWhole, finishCompaction } from "../datadir/apply-whole.ts";
+import { applyWhole, COMPACTED_KEYS } from "../datadir/apply-whole.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile } from "../datadir/store-file.ts";
 import type { Progress } from "../platform/logging/progress.ts";
+import { isKeyValueEntry, requestUnlessOnKeys } from "../state/entry.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { type Archive, BadObjectError } from "./archive.ts";
 import {
@@ -22,7 +23,7 @@ import {
   type Route,
   timeText,
 } from "./catalog.ts";
-import { LogReader } from "./log-object.ts";
+import { areOtherLogs, digestAt, type Header, LogReader } from "./log-object.ts";
 import { EffectHasher, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
 import type { Base, LogObject } from "./objects.ts";
 
@@ -40,7 +41,17 @@ export interface ReplayDeps {
   readonly signal: AbortSignal;
   readonly wallClock: () => number;
   readonly skipHashCheck?: boolean;
+  /** For a replay within a running member, whose state is thrown away. */
+  readonly trial?: {
+    /** Called between small steps. */
+    readonly pause: () => Promise<void> | undefined;
+    /** Throws if the replayed state must not take this much heap. */
+    readonly checkHeap: (bytes: number) => void;
+  };
 }
+
+/** The replay has not led to the state that the cluster had. */
+export class OtherEffectError extends Error {}
 
 export interface Replayed {
   readonly machine: StateMachine;
@@ -55,16 +66,16 @@ export interface Replayed {
 export async function byAnyRoute<T>(
   catalog: Catalog,
   moment: Moment,
-  progress: Progress,
+  { progress, wallClock }: Pick<ReplayDeps, "progress" | "wallClock">,
   attempt: (route: Route) => Promise<T>,
 ): Promise<T> {
-  for (let route = catalog.routeTo(moment); ; ) {
+  for (let route = catalog.routeTo(moment, wallClock()); ; ) {
     try {
       return await attempt(route);
     } catch (error) {
       if (!(error instanceof BadObjectError)) throw error;
       catalog.exclude(error);
-      route = catalog.routeTo(moment);
+      route = catalog.routeTo(moment, wallClock());
       progress.say(`warning: ${error.message}; beginning again without it`);
     }
   }
@@ -72,21 +83,22 @@ export async function byAnyRoute<T>(
 
 /** Fills an empty store. `part` is the path for a temporary copy of the base. Rejects with BadObjectError and NoMomentError. */
 export async function replay(
-  { base, logs }: Route,
+  route: Route,
   moment: Moment,
   { backend, part }: { readonly backend: Backend; readonly part: string },
   deps: ReplayDeps,
 ): Promise<Replayed> {
-  const { disk, config, progress } = deps;
+  const { disk, config, progress, trial } = deps;
+  const { base, logs } = route;
   await closing(await disk.create(part), (file) => loadBase(base, file, backend, deps)).finally(() =>
     disk.remove(part),
   );
-  const machine = await restoreMachine(backend, config, progress.log);
+  const machine = await restoreMachine(backend, config, progress.log, trial?.checkHeap);
   if (machine.appliedIndex !== base.index) throw new BadObjectError(base.path, "is damaged: it has another state");
-  const replayer = new Replayer(machine, backend, base, moment, deps);
+  const replayer = new Replayer(machine, backend, route, moment, deps);
   await replayer.run(logs);
   await backend.flush();
-  await backend.defragment();
+  if (trial === undefined) await backend.defragment();
   return replayer;
 }
 
@@ -126,13 +138,23 @@ class Replayer implements Replayed {
   readonly #deps: ReplayDeps;
   /** The sum of all effect hashes up to each recent index. The objects of two leaders have marks that overlap. */
   readonly #sums = new Int32Array(2 * MAX_MARK_ENTRIES);
+  readonly #certainIndex: number;
   #checkedIndex: number;
+  /** The last entry with data that was applied. */
+  #command: Entry | undefined;
 
-  constructor(machine: StateMachine, backend: Backend, base: Base, moment: Moment, deps: ReplayDeps) {
+  constructor(
+    machine: StateMachine,
+    backend: Backend,
+    { base, certainIndex = 0 }: Route,
+    moment: Moment,
+    deps: ReplayDeps,
+  ) {
     this.machine = machine;
     this.time = base.time;
     this.#backend = backend;
     this.#base = base;
+    this.#certainIndex = certainIndex;
     this.#moment = moment;
     this.#deps = deps;
     this.#checkedIndex = base.index;
@@ -142,24 +164,34 @@ class Replayer implements Replayed {
     return this.machine.appliedIndex - this.#base.index;
   }
 
-  get #hasRevision(): boolean {
-    return this.#moment.kind === "revision" && this.machine.mvcc.currentRevision >= this.#moment.revision;
+  get #digest(): number | undefined {
+    return this.#command === undefined ? this.#base.seal?.digest : digestAt(this.#command);
+  }
+
+  /** A revision means the last state that has it, because changes of users and leases do not raise the revision. */
+  #isBeyondRevision(entry: Entry, mark: Mark): boolean {
+    const { currentRevision } = this.machine.mvcc;
+    if (this.#moment.kind !== "revision" || currentRevision < this.#moment.revision) return false;
+    if (mark.revision === currentRevision) return false;
+    const request = requestUnlessOnKeys(entry);
+    if (request === undefined) return isKeyValueEntry(entry);
+    return Boolean(request.put ?? request.deleteRange ?? request.txn ?? request.leaseRevoke);
   }
 
   async run(logs: readonly LogObject[]): Promise<void> {
-    finishCompaction(this.machine);
-    const ahead: { readonly reader: LogReader; readonly marks: Promise<readonly Mark[]> }[] = [];
+    await this.#finishCompaction();
+    const ahead: { readonly reader: LogReader; readonly header: Promise<Header> }[] = [];
     try {
-      for (let at = 0; at < logs.length && !this.#hasRevision; at++) {
+      for (let at = 0; at < logs.length; at++) {
         for (const log of logs.slice(at + ahead.length, at + OBJECTS_AHEAD)) {
           const reader = new LogReader(log, this.#deps.archive.get(log.path));
-          const marks = reader.marks();
+          const header = reader.header();
           // An error counts only if the replay gets that far.
-          marks.catch(() => undefined);
-          ahead.push({ reader, marks });
+          header.catch(() => undefined);
+          ahead.push({ reader, header });
         }
-        const { reader, marks } = ahead.shift() as (typeof ahead)[number];
-        const isAtEnd = await closing(reader, async () => this.#replayObject(reader, await marks, logs.at(-1)));
+        const { reader, header } = ahead.shift() as (typeof ahead)[number];
+        const isAtEnd = await closing(reader, async () => this.#replayObject(reader, await header, logs.at(-1)));
         if (isAtEnd) return;
       }
     } finally {
@@ -168,20 +200,28 @@ class Replayer implements Replayed {
   }
 
   /** Returns whether the moment is reached. */
-  async #replayObject(reader: LogReader, all: readonly Mark[], end: LogObject | undefined): Promise<boolean> {
+  async #replayObject(reader: LogReader, header: Header, end: LogObject | undefined): Promise<boolean> {
     const { machine } = this;
-    const marks = all.filter(({ index }) => index > machine.appliedIndex);
+    const marks = header.marks.filter(({ index }) => index > machine.appliedIndex);
     const wanted = this.#countWanted(marks);
     if (wanted === 0) return true;
-    let at = 0;
+    const joint = machine.appliedIndex + 1;
+    let [at, digest] = [0, header.previous];
     for await (const entries of reader.blocks()) {
       for (const entry of entries) {
-        if (entry.index <= machine.appliedIndex) continue;
+        if (entry.index < joint) {
+          if (entry.data.length > 0) digest = digestAt(entry);
+          continue;
+        }
+        if (entry.index === joint && areOtherLogs(digest, this.#digest)) {
+          throw new BadObjectError(reader.path, "continues the log of another cluster");
+        }
         const mark = marks[at] as Mark;
+        if (this.#isBeyondRevision(entry, mark)) return true;
         await this.#apply(entry);
         this.time = mark.latest;
         if (entry.index === mark.index) this.#check(marks[at++] as Mark);
-        if (at === wanted || this.#hasRevision) return at < marks.length;
+        if (at === wanted && at < marks.length) return true;
       }
       await this.#keepSmall();
       const fields = { revision: machine.mvcc.currentRevision, "last-revision": end?.revision };
@@ -195,9 +235,9 @@ class Replayer implements Replayed {
     if (this.#moment.kind !== "time") return marks.length;
     const { time } = this.#moment;
     let before = { revision: this.machine.mvcc.currentRevision, time: this.time };
-    for (const [at, { revision, earliest, latest }] of marks.entries()) {
+    for (const [at, { index, revision, earliest, latest }] of marks.entries()) {
       const changesKeys = revision !== before.revision;
-      if (latest <= time || (!changesKeys && earliest <= time)) {
+      if (index <= this.#certainIndex || latest <= time || (!changesKeys && earliest <= time)) {
         before = { revision, time: latest };
         continue;
       }
@@ -215,12 +255,23 @@ class Replayer implements Replayed {
   async #apply(entry: Entry): Promise<void> {
     const { machine } = this;
     const hasher = new EffectHasher();
-    const applied = await applyWhole({ machine, backend: this.#backend }, entry, this.#deps.config.limits, (events) =>
-      hasher.add(events, machine.auth.revision),
-    );
+    const applied = await applyWhole({ machine, backend: this.#backend }, entry, this.#deps.config.limits, (events) => {
+      hasher.add(events, machine.auth.revision);
+      return this.#deps.trial?.pause();
+    });
+    if (entry.data.length > 0) this.#command = entry;
     const sum = this.#sumAt(entry.index - 1) + hasher.finish(applied, machine.auth.revision);
     this.#sums[entry.index % this.#sums.length] = sum;
-    if (applied.command === "compaction") finishCompaction(machine);
+    if (applied.command === "compaction") await this.#finishCompaction();
+    if (this.#deps.trial) await this.#deps.trial.pause();
+  }
+
+  async #finishCompaction(): Promise<void> {
+    const { mvcc } = this.machine;
+    while (mvcc.pendingCompaction !== undefined) {
+      mvcc.compactSlice(COMPACTED_KEYS);
+      await this.#deps.trial?.pause();
+    }
   }
 
   #sumAt(index: number): number {
@@ -232,7 +283,7 @@ class Replayer implements Replayed {
     const isComparable = hash !== null && after >= this.#base.index;
     const isSame = !isComparable || ((this.#sumAt(index) - this.#sumAt(after)) | 0) === hash;
     if (!isSame || revision !== this.machine.mvcc.currentRevision) {
-      throw new Error(
+      throw new OtherEffectError(
         `the entries up to ${index} (revision ${revision}) have another effect here than in the cluster: use the version ` +
           "of Quorate that the cluster ran, choose an earlier moment, or accept the difference with `quorate restore --skip-hash-check`",
       );
@@ -243,7 +294,9 @@ class Replayer implements Replayed {
 
   async #keepSmall(): Promise<void> {
     const backend = this.#backend;
+    const { mvcc, leases, auth } = this.machine;
     this.#deps.signal.throwIfAborted();
+    this.#deps.trial?.checkHeap(mvcc.heapBytes + leases.heapBytes + auth.heapBytes);
     if (backend.droppedBytes > Math.max(MIN_DROPPED_BYTES, backend.inUseBytes / 2)) await backend.defragment();
   }
 }

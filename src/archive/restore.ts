@@ -1,6 +1,8 @@
+import { descentText } from "../datadir/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/new-member.ts";
 import { memberDirOf, stateFiles } from "../datadir/state-files.ts";
 import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
+import { endOfHistory } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
 
 /** More than a cluster writes while its archive is away for hours. */
@@ -27,9 +29,16 @@ export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps &
     );
   }
   const { part } = stateFiles(memberDirOf(config));
-  return await byAnyRoute(catalog, moment, progress, (route) =>
+  return await byAnyRoute(catalog, moment, deps, (route) =>
     makeMember(config, deps, bumpRevision ?? ((latest) => bumped - latest), async (backend) => {
-      progress.say(replayedText(catalog, await replay(route, moment, { backend, part }, deps)));
+      const replayed = await replay(route, moment, { backend, part }, deps);
+      const { appliedIndex: index, auth } = replayed.machine;
+      progress.say(replayedText(catalog, replayed));
+      if (index < catalog.last.index && !auth.isEnabled) {
+        progress.say("authentication was not enabled at that moment: if it was later, enable it again");
+      }
+      const replaces = catalogs.filter(({ lineage }) => lineage.replacedBy === undefined).map(endOfHistory);
+      return descentText({ parent: { history: catalog.history, index }, replaces });
     }),
   );
 }

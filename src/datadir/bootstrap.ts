@@ -7,6 +7,7 @@ import type { Wal, WalOptions } from "../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
+import { checkHeap } from "../platform/process/heap-limit.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "./damaged-data.ts";
 import { type AdoptionDeps, adoptEtcd } from "./etcd/adoption.ts";
@@ -95,7 +96,8 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
     }
     held.backend = await deps.openBackend(state);
     held.isNew = isNew;
-    const machine = await restoreMachine(held.backend, config, log, deps.heapBytes, adopted);
+    const onGrown = (bytes: number) => checkHeap(deps.heapBytes ?? Number.POSITIVE_INFINITY, bytes);
+    const machine = await restoreMachine(held.backend, config, log, onGrown, adopted);
     refuseNewerCluster(machine.cluster);
     if (!isLogThere) {
       refuseLostLog(config, machine);

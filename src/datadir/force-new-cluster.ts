@@ -32,6 +32,7 @@ import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import type { Cluster } from "../state/machine.ts";
+import { descentText, parseDescent } from "./descent.ts";
 import { entriesOf } from "./founding.ts";
 import { writeHistoryFile } from "./history-file.ts";
 import { askMembers, type JoinDeps, OPENING } from "./join.ts";
@@ -77,7 +78,11 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
-  const history = drawHistory(deps.env, "forced");
+  const former = opened.history.history;
+  // The former history may not have reached the archive yet.
+  const replaces = parseDescent(former?.descent)?.replaces ?? [];
+  const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
+  const history = drawHistory(deps.env, "forced", descent);
   deps.log.warn(
     {
       "member-id": hexId(memberId),

@@ -6,6 +6,7 @@ import { crc32c } from "../../storage/crc32c.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { isHistoryId } from "../peer/history-claim.ts";
+import { parseDescent } from "./descent.ts";
 import { replaceFile } from "./state-files.ts";
 
 export const HISTORY_FILE = "history";
@@ -18,9 +19,13 @@ export interface History {
   readonly origin: (typeof ORIGINS)[number];
   /** When the id was drawn, such as 2026-01-31T12:00:00Z. Only for operators. */
   readonly since: string;
+  /** See descent.ts. */
+  readonly descent?: string | undefined;
 }
 
 export interface HistoryRecord {
+  /** From a restore until the first start, which puts it into `candidate`. */
+  readonly descent?: string | undefined;
   readonly history?: History | undefined;
   /** What this member proposes if it becomes the first leader. Set only while the member is new. */
   readonly candidate?: History | undefined;
@@ -41,18 +46,20 @@ export async function readHistoryFile(
 
 /** Replaces the file atomically. Resolves when that is durable. Calls must not overlap. */
 export async function writeHistoryFile(disk: Disk, memberDir: string, record: HistoryRecord): Promise<void> {
-  const { history, candidate, forced } = record;
-  const copy = copyOf(JSON.stringify({ history, candidate, forced }));
+  const { history, candidate, forced, descent } = record;
+  const copy = copyOf(JSON.stringify({ history, candidate, forced, descent }));
   await replaceFile(disk, `${memberDir}/${HISTORY_FILE}`, Buffer.concat([copy, copy]));
 }
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a history. */
 export function asHistory(value: unknown): History | undefined {
-  const { id, origin: given, since } = (value ?? {}) as Record<string, unknown>;
+  const { id, origin: given, since, descent } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
-  return isHistoryId(id) && origin !== undefined && isTime ? { id, origin, since } : undefined;
+  return isHistoryId(id) && origin !== undefined && isTime ? { id, origin, since, ...ifDescent(descent) } : undefined;
 }
+
+const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {
   const checksum = crc32c(Buffer.from(json)).toString(16).padStart(8, "0");
@@ -68,9 +75,10 @@ async function readCopy(disk: Disk, path: string, position: number): Promise<His
     await closing(file, () => file.read(bytes, position));
     const json = bytes.toString("utf8", 9).trimEnd();
     if (!copyOf(json).equals(bytes)) return undefined;
-    const { history, candidate, forced } = JSON.parse(json) ?? {};
+    const { history, candidate, forced, descent } = JSON.parse(json) ?? {};
     const next = asHistory(forced?.history);
     return {
+      ...ifDescent(descent),
       history: asHistory(history),
       candidate: asHistory(candidate),
       forced: next && { history: next, term: Number(forced.term) },

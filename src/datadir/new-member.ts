@@ -31,6 +31,7 @@ import type { Config } from "../config/config.ts";
 import type { Progress } from "../platform/logging/progress.ts";
 import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
+import { writeHistoryFile } from "./history-file.ts";
 import { install, isUndecided, nameState, removeStaged, restartAfter } from "./install.ts";
 import { markRestoredNospace } from "./markers.ts";
 import { restoreMachine } from "./restored-machine.ts";
@@ -76,8 +77,8 @@ async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
   throw new RestoreError(`${config.dataDir} or ${config.walDir} has the data of a member`);
 }
 
-/** Puts the rows into an empty store. They may include those of the old cluster. */
-type Fill = (backend: Backend) => Promise<void>;
+/** Puts the rows into an empty store. They may include those of the old cluster. Returns their descent if it is known. */
+type Fill = (backend: Backend) => Promise<string> | Promise<void>;
 
 /** The amount by which the latest revision is raised, or a function of that revision. 0 leaves it unchanged. */
 type Bump = number | ((latest: number) => number);
@@ -127,7 +128,8 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
   const { memberId, memberIds, entries } = foundingOf(config);
   await removeStaged(disk, memberDir);
   const { machine, ...found } = await closing(await openBackend(stateFiles(memberDir).building), async (backend) => {
-    await fill(backend);
+    const descent = await fill(backend);
+    if (typeof descent === "string") await writeHistoryFile(disk, memberDir, { descent });
     signal.throwIfAborted();
     await stripCluster(backend);
     if (bumpRevision !== 0) await bump(backend, bumpRevision, progress);

@@ -14,10 +14,10 @@ export interface HistoryDeps {
   readonly log: Logger;
 }
 
-export function drawHistory(env: HistoryDeps["env"], origin: History["origin"]): History {
+export function drawHistory(env: HistoryDeps["env"], origin: History["origin"], descent?: string): History {
   const id = (BigInt(env.random(2 ** 32)) << 32n) | BigInt(env.random(2 ** 32));
   const since = new Date(env.wallClock()).toISOString().replace(/\.\d+/, "");
-  return { id: id.toString(16).padStart(16, "0"), origin, since };
+  return { id: id.toString(16).padStart(16, "0"), origin, since, ...(descent && { descent }) };
 }
 
 /** The history of a member whose log ends in this term. */
@@ -77,8 +77,8 @@ export async function openHistory(
   let candidate: History | undefined;
   if (history === undefined && !hasRun(machine.cluster.member(memberId))) {
     // No leader is elected in term 1.
-    const origin = machine.mvcc.currentRevision > 1 ? "restored" : "founded";
-    candidate = found.candidate ?? (lastTerm <= 1 ? drawHistory(env, origin) : undefined);
+    const origin = machine.mvcc.currentRevision > 1 || found.descent ? "restored" : "founded";
+    candidate = found.candidate ?? (lastTerm <= 1 ? drawHistory(env, origin, found.descent) : undefined);
   }
   if (found.isDamaged) {
     const path = `${memberDirOf(dirs)}/${HISTORY_FILE}`;

@@ -7,7 +7,6 @@ import { BUCKETS } from "../../storage/schema.ts";
 import { scratchStore } from "../../storage/store/memory-store.ts";
 import type { Config } from "../config/config.ts";
 import type { Logger } from "../platform/logging/log.ts";
-import { checkHeap } from "../platform/process/heap-limit.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { type BucketRows, openStateMachine } from "../state/open-machine.ts";
 import { reportEvery } from "./report-every.ts";
@@ -16,16 +15,15 @@ import { reportEvery } from "./report-every.ts";
 const PROGRESS_ROWS = 1_000_000;
 const SLICE_ROWS = 1_000;
 
-/** Reads the whole store, unless `complete` already has its keys. Throws if its keys do not fit into a heap of `heapBytes`. */
+/** Reads the whole store, unless `complete` already has its keys. `onGrown` throws if its keys take too much heap. */
 export async function restoreMachine(
   backend: Backend,
   config: Config,
   log: Logger,
-  heapBytes = Number.POSITIVE_INFINITY,
+  onGrown?: (indexBytes: number) => void,
   complete?: MvccRestore,
 ): Promise<StateMachine> {
   const onProgress = reportEvery(PROGRESS_ROWS, (rows) => log.info({ rows }, "reading the state store"));
-  const onGrown = (indexBytes: number): void => checkHeap(heapBytes, indexBytes);
   const restored = complete?.finish(backend) ?? (await restoreMvcc(backend, onProgress, onGrown));
   const rows = await rowsBesideKeys(backend);
   return openStateMachine(backend, restored.mvcc, restored.leased, rows, config.maxLearners, config.limits.answerBytes);

@@ -1,4 +1,4 @@
-import type { Shipper } from "../archive/shipper.ts";
+import type { Archiver } from "../archive/member/archiver.ts";
 import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -20,7 +20,7 @@ export function measure(
   { hub }: Watches,
   { memory }: Upkeep,
   history: HistoryKeeper,
-  shipper?: Shipper,
+  archiver?: Archiver,
 ) {
   const { machine, backend, wal, proposals } = replica;
   return {
@@ -42,7 +42,7 @@ export function measure(
     /** The estimated heap of the keys, leases, users and roles, and the limit above which writes are refused. */
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes + machine.auth.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
-    ...(shipper && { archive: shipper.status }),
+    ...(archiver && { archive: archiver.status }),
     missingProtections: openGaps(replica.config.protectionGaps, machine.auth.isEnabled),
     peers: peersOf(replica),
     /** That of this member, and then those of the peers that have another one. */

@@ -2,7 +2,7 @@ import type { SoftState } from "../../raft/types.ts";
 import { mvccValues, wouldWait } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
-import type { Shipper } from "../archive/shipper.ts";
+import type { Archiver } from "../archive/member/archiver.ts";
 import type { Part } from "../replica/part.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
@@ -25,7 +25,7 @@ export interface MemberParts {
   readonly replica: Replica;
   readonly access: AccessControl;
   readonly audit: AuditTrail | undefined;
-  readonly shipper: Shipper | undefined;
+  readonly archiver: Archiver | undefined;
   readonly watches: Watches;
   readonly leases: LeaseKeeper;
   readonly upkeep: Upkeep;
@@ -98,7 +98,7 @@ export function createServer(parts: MemberParts): Server {
     settings: parts.settings,
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
-    measure: () => measure(replica, watches, upkeep, cluster.history, parts.shipper),
+    measure: () => measure(replica, watches, upkeep, cluster.history, parts.archiver),
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

@@ -6,7 +6,8 @@ import type { NodeId } from "../../raft/types.ts";
 import { readDigest } from "../../storage/wal/wal-digest.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import type { Archive } from "../archive/archive.ts";
-import { Shipper } from "../archive/shipper.ts";
+import { Archiver } from "../archive/member/archiver.ts";
+import type { ReplayRoom } from "../archive/member/context.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
@@ -67,6 +68,8 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly sharedSettings?: SettingsCheck["own"];
   /** That of `config.archive`. */
   readonly archive?: Archive | undefined;
+  /** Without it, a verification of the archive only compares checksums. */
+  readonly replayRoom?: ReplayRoom | undefined;
   readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
@@ -164,24 +167,27 @@ function createParts(
   const settings = deps.sharedSettings && new SettingsCheck(replica, deps.sharedSettings);
   const isWaiting = (id: bigint): boolean => replica.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
-  const shipper =
-    deps.archive &&
-    config.archive &&
-    new Shipper(replica, {
-      archive: deps.archive,
-      settings: config.archive,
-      wal: data.wal,
-      databases: upkeep.databases,
-      isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
-      historyId: () => known.history?.id,
-      ready: cluster.ready,
-    });
+  const archiver =
+    deps.archive && config.archive && !config.archive.isReadOnly
+      ? new Archiver(replica, {
+          archive: deps.archive,
+          settings: config.archive,
+          disk: deps.disk,
+          replayRoom: deps.replayRoom,
+          freeHeapBytes: () => upkeep.memory.quotaBytes * (1 - upkeep.memory.share),
+          wal: data.wal,
+          databases: upkeep.databases,
+          isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
+          history: () => known.history,
+          ready: cluster.ready,
+        })
+      : undefined;
   const parts = {
     replica,
     restart,
     settings,
     audit,
-    shipper,
+    archiver,
     access,
     watches,
     leases,
@@ -220,11 +226,13 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     new CountedChanges(replica.observer),
     ...(parts.settings ? [parts.settings] : []),
     ...(parts.audit ? [parts.audit] : []),
-    ...(parts.shipper ? [parts.shipper] : []),
+    ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),
     ...(entryDeaths ? [entryDeaths] : []),
   ]);
-  const { ready: joined } = autopilot ?? cluster;
+  const { ready: isMember } = autopilot ?? cluster;
+  const { archiver } = parts;
+  const joined = archiver ? isMember.then(() => archiver.checked) : isMember;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
   const ready = replica.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
   // If the member stops before it is ready, only callers that await `ready` get the error.
@@ -308,7 +316,7 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
 }
 
 function routesOf(
-  { replica, access, leases, upkeep, cluster, shipper, audit, settings }: MemberParts,
+  { replica, access, leases, upkeep, cluster, archiver, audit, settings }: MemberParts,
   copies: Copies,
 ): PeerHttpHandler {
   const { config, env } = replica;
@@ -316,7 +324,7 @@ function routesOf(
   const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     settings,
-    shippedIndex: shipper && (() => shipper.shippedIndex),
+    archiver,
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,

@@ -13,7 +13,7 @@ import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
-import { ARCHIVE_PATH } from "../archive/shipper.ts";
+import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, type Report } from "../archive/member/report.ts";
 import { HISTORY_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/lost-disk-check.ts";
@@ -44,8 +44,8 @@ export interface PeerRouteDeps {
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
-  /** Only a member with --archive has this route. */
-  readonly shippedIndex?: (() => number) | undefined;
+  /** Only a member with --archive has its routes. */
+  readonly archiver?: { readonly report: Report } | undefined;
   readonly settings?: SettingsCheck | undefined;
   readonly versions: () => Versions;
 }
@@ -80,7 +80,12 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
       case HISTORY_PATH:
         return method === "GET" ? deps.history(body) : wrongMethod("GET");
       case ARCHIVE_PATH:
-        return deps.shippedIndex && (method === "GET" ? text(200, String(deps.shippedIndex())) : wrongMethod("GET"));
+        return (
+          deps.archiver &&
+          (method === "GET" ? text(200, String(deps.archiver.report.shipped?.index ?? 0)) : wrongMethod("GET"))
+        );
+      case ARCHIVE_REPORT_PATH:
+        return deps.archiver && (method === "GET" ? json(JSON.stringify(deps.archiver.report)) : wrongMethod("GET"));
       case SETTINGS_PATH:
         return deps.settings && (method === "GET" ? json(deps.settings.answer()) : wrongMethod("GET"));
       case STALLS_PATH:

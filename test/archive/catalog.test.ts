@@ -1,20 +1,29 @@
 import { expect, test } from "vitest";
 import { BadObjectError } from "../../src/archive/archive.ts";
 import { chooseHistory, type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
+import { addRecord, readRegister, withId } from "../../src/archive/lineage.ts";
 import { Marks } from "../../src/archive/marks.ts";
-import { basePath, logPath, prune } from "../../src/archive/objects.ts";
+import { basePath, logPath, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
+import { probe } from "../../src/archive/probe.ts";
+import { oldestNeededBase, prune } from "../../src/archive/prune.ts";
 import { momentOf } from "../../src/cli/archive/moment.ts";
 import { parseArchiveUrl } from "../../src/config/archive.ts";
 import { parseConfig } from "../../src/config/config.ts";
+import type { Logger } from "../../src/platform/logging/log.ts";
 import type { Applied } from "../../src/state/machine.ts";
 import { MemoryArchive } from "../simulator/sim-archive.ts";
 
-const [A, B] = ["a".repeat(16), "b".repeat(16)];
+const [A, B, C] = ["a".repeat(16), "b".repeat(16), "c".repeat(16)];
 const HOUR = 3_600_000;
 /** Entry n has revision n, and is from hour n. */
 const point = (index: number, revision = index) => ({ index, revision, time: index * HOUR, fingerprint: 1 });
 const base = (index: number, followsGap = false) => basePath(A, point(index), followsGap);
 const log = (first: number, last: number) => logPath(A, first, point(last));
+const sealOf = (path: string, seal: Partial<Seal> = {}) =>
+  sealPath({
+    path,
+    seal: { checksum: "1".repeat(32), previous: "0", digest: 0, ageMs: 0, writer: "1-1", ...seal },
+  } as Sealed);
 const revision = (revision: number): Moment => ({ kind: "revision", revision });
 const hour = (hours: number): Moment => ({ kind: "time", time: hours * HOUR });
 
@@ -65,7 +74,7 @@ test("a bad object is passed only if the same state can be reached without it", 
   );
 });
 
-test("a restored cluster continues its history, and one that was founded again does not hide it", async () => {
+test("without records, a restored cluster continues its history, and one that was founded again does not hide it", async () => {
   const old = [base(1), log(2, 5)];
   const restored = await readCatalogs(archiveOf(...old, basePath(B, point(6, 2e9), false)));
   expect([NEWEST, hour(3), hour(7), revision(4)].map((moment) => chooseHistory("", restored, moment).history)).toEqual([
@@ -82,36 +91,143 @@ test("a restored cluster continues its history, and one that was founded again d
   expect(chooseHistory("", founded, NEWEST, A).last.revision).toBe(5);
 });
 
+async function record(
+  archive: MemoryArchive,
+  history: string,
+  replaced: Record<string, number> = {},
+  event = "restored",
+) {
+  const replaces = Object.entries(replaced).map(([history, index]) => ({ history, index }));
+  const register = await withId(archive, await readRegister(archive), { random: () => 1 });
+  await addRecord(archive, register, { history, event, writer: "", parent: replaces[0], replaces });
+}
+
+const chosen = async (archive: MemoryArchive, moment = NEWEST) =>
+  chooseHistory("", await readCatalogs(archive), moment).history;
+const DOUBT = /do not continue each other.*archive choose/;
+
+/** B was restored from the end of A. */
+async function restoredArchive() {
+  const first = basePath(B, point(9, 2e9), false);
+  const archive = archiveOf(base(1), log(2, 5), first, sealOf(first));
+  await record(archive, A);
+  await expect(chosen(archive)).rejects.toThrow(DOUBT);
+  await record(archive, B, { [A]: 5 });
+  expect(await chosen(archive)).toBe(B);
+  return archive;
+}
+
+test("a replaced history that grows leaves the newest state in doubt, until an operator chooses", async () => {
+  const archive = await restoredArchive();
+  archive.objects.set(log(6, 7), Buffer.alloc(0));
+  await expect(chosen(archive)).rejects.toThrow(DOUBT);
+  await record(archive, A, { [B]: 9 }, "chosen");
+  expect(await chosen(archive)).toBe(A);
+  await record(archive, B, { [A]: 7 }, "chosen");
+  expect([await chosen(archive), await chosen(archive, hour(4))]).toEqual([B, A]);
+  await expect(chosen(archive, hour(6))).rejects.toThrow(/between two histories.*revision 5 at/);
+});
+
+test("an idle cluster disputes its successor, also if that record is damaged or cut off", async () => {
+  const archive = await restoredArchive();
+  await record(archive, A, {}, "running");
+  await expect(chosen(archive)).rejects.toThrow(DOUBT);
+  const last = [...archive.objects.keys()].at(-1) ?? "";
+  archive.objects.set(last, Buffer.from("{}"));
+  await expect(chosen(archive)).rejects.toThrow(DOUBT);
+  for (const path of archive.objects.keys()) if (path.startsWith(".") && path >= last) archive.objects.delete(path);
+  await expect(chosen(archive)).rejects.toThrow(DOUBT);
+});
+
+test("a history replaces another only once it has a base, and still does after its own removal", async () => {
+  const archive = await restoredArchive();
+  await record(archive, C, { [B]: 9 });
+  expect(await chosen(archive)).toBe(B);
+  archive.objects.set(basePath(C, point(12, 4e9), false), Buffer.alloc(0));
+  for (const path of archive.objects.keys()) if (path.startsWith(B)) archive.objects.delete(path);
+  expect(await chosen(archive)).toBe(C);
+});
+
+test("a seal shows that the last object is lost, and which of two objects the next one continues", async () => {
+  const lost = await catalogOf(base(1), log(2, 5), sealOf(log(6, 7)));
+  expect(() => lost.routeTo(NEWEST)).toThrow(/entry 6 is missing/);
+  const stray = logPath(A, 2, point(5, 3));
+  const seals = [
+    sealOf(stray, { checksum: "2".repeat(32) }),
+    sealOf(log(2, 5)),
+    sealOf(log(6, 9), { previous: "1".repeat(16) }),
+  ];
+  const catalog = await catalogOf(base(1), stray, log(2, 5), log(2, 7), log(6, 9), ...seals);
+  expect(catalog.routeTo(NEWEST).logs.map(({ path }) => path)).toEqual([log(2, 5), log(6, 9)]);
+});
+
+test.each([
+  { wrong: 9_000, known: [2.5, 5.5], doubtful: [] },
+  { wrong: 5.7, known: [2.5, 6.5], doubtful: [5.5] },
+  { wrong: 0.5, known: [2.5, 5.5], doubtful: [3.5, 4.5] },
+])("an object of hour 4 has the time $wrong", async ({ wrong, known, doubtful }) => {
+  const odd = logPath(A, 4, { ...point(4), time: wrong * HOUR });
+  const catalog = await catalogOf(base(1), odd, ...[2, 3, 5, 6, 7].map((index) => log(index, index)));
+  const indexAt = (hours: number) => catalog.routeTo(hour(hours), 100 * HOUR).certainIndex;
+  expect(known.map(indexAt)).toEqual(known.map(Math.floor));
+  for (const hours of doubtful) expect(() => indexAt(hours)).toThrow("a clock was wrong");
+});
+
+test.each([
+  ["list", { list: async () => ({ names: [], isLast: true }) }],
+  ["return", { get: async function* () {} }],
+])("a store that does not %s the probe is no archive", async (what, fault) => {
+  const archive = new MemoryArchive();
+  await probe(archive, { random: () => 1 }, {} as Logger);
+  await expect(probe(Object.assign(archive, fault), { random: () => 1 }, {} as Logger)).rejects.toThrow(
+    `does not ${what} it`,
+  );
+  expect(archive.objects.size).toBe(0);
+});
+
+async function pruned(archive: MemoryArchive, hours: number, ageHours = hours) {
+  const kept = await oldestNeededBase(archive, A, { time: hours * HOUR, ageMs: ageHours * HOUR });
+  if (kept !== undefined) await prune(archive, A, kept.path);
+  return [...archive.objects.keys()];
+}
+
 test("pruning keeps the base before the retention, the newest state, and other histories", async () => {
   const other = basePath(B, point(1), false);
-  const archive = archiveOf(other, base(1), log(2, 4), base(4), log(3, 6), log(7, 8), base(8), log(9, 9));
-  const { signal } = new AbortController();
-  await prune(archive, A, 7 * HOUR, signal);
-  expect([...archive.objects.keys()]).toEqual([other, base(4), log(3, 6), log(7, 8), base(8), log(9, 9)]);
-  await prune(archive, A, 1_000 * HOUR, signal);
-  expect([...archive.objects.keys()]).toEqual([other, base(8), log(9, 9)]);
+  const seals = [1, 4, 8].map((index) => sealOf(base(index), { ageMs: index * HOUR }));
+  const all = [other, base(1), log(2, 4), base(4), log(3, 6), log(7, 8), base(8), log(9, 9), ...seals];
+  const archive = archiveOf(...all);
+  expect(await pruned(archive, 9_000, 3), "the clock is ahead").toEqual(all);
+  expect(await pruned(archive, 7)).toEqual([
+    other,
+    base(4),
+    log(3, 6),
+    log(7, 8),
+    base(8),
+    log(9, 9),
+    ...seals.slice(1),
+  ]);
+  expect(await pruned(archive, 1_000)).toEqual([other, base(8), log(9, 9), seals[2]]);
 });
 
 test("of two bases with the same index, the later one stays", async () => {
   const again = basePath(A, { ...point(4), time: 6 * HOUR }, false);
-  const archive = archiveOf(base(4), again);
-  const { signal } = new AbortController();
-  await prune(archive, A, 5 * HOUR, signal);
-  expect([...archive.objects.keys()]).toEqual([base(4), again]);
-  await prune(archive, A, 6 * HOUR, signal);
-  expect([...archive.objects.keys()]).toEqual([again]);
+  const all = [base(4), sealOf(base(4)), again, sealOf(again)];
+  const archive = archiveOf(...all);
+  expect(await pruned(archive, 5)).toEqual(all);
+  expect(await pruned(archive, 6)).toEqual(all.slice(2));
 });
 
-test("marks end with each second, and their times never decrease", () => {
+test("marks end with each second, and a clock that was set back gets an object of its own", () => {
   const marks = new Marks(1, 1, 0, 0);
-  for (const [at, time] of [5_100, 5_900, 6_100, 2_000].entries()) {
+  for (const [at, time] of [5_100, 5_900, 6_100, 5_000, 2_000, 3_000].entries()) {
     marks.add({ index: at + 2, revision: at + 2 } as Applied, 1, 10, time, time, 0);
   }
   expect(marks.following(1, 0, marks.close(), 1_000)).toEqual([
     { after: 1, index: 3, revision: 3, earliest: 5_100, latest: 5_900, hash: 2 },
     { after: 3, index: 4, revision: 4, earliest: 6_100, latest: 6_100, hash: 1 },
-    { after: 4, index: 5, revision: 5, earliest: 2_000, latest: 6_100, hash: 1 },
+    { after: 4, index: 5, revision: 5, earliest: 5_000, latest: 6_100, hash: 1 },
   ]);
+  expect(marks.following(5, 6_100, 7, 1_000)).toMatchObject([{ index: 6, latest: 2_000 }]);
 });
 
 const NOW = Date.parse("2026-06-01T12:00:00Z");

@@ -29,7 +29,7 @@ export async function openPast(
     return await withArchive(source, flag, signal, async (archive) => {
       const catalog = chooseHistory(source, await readCatalogs(archive), moment, history);
       const replayDeps = { ...deps, archive, progress, signal, config: configOf({}), wallClock: Date.now };
-      return await byAnyRoute(catalog, moment, progress, (route) =>
+      return await byAnyRoute(catalog, moment, replayDeps, (route) =>
         pastIn(deps, async (store) => {
           const replayed = await replay(route, moment, store, replayDeps);
           const { mvcc } = replayed.machine;

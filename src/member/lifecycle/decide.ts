@@ -250,6 +250,7 @@ function withEmptyFounders(config: Config, { own, answers }: JoinSurvey): Action
   });
   if (user === undefined) {
     if (unsure !== undefined) return wait(`and ${unsure.name} has not read the archive yet`);
+    if (config.archive?.isReadOnly) return wait("and so is the archive that they are to restore: check --archive");
     return { kind: "found", start: foundingOf(asFounder(config)) };
   }
   if (!config.archive?.restores) {
@@ -257,6 +258,16 @@ function withEmptyFounders(config: Config, { own, answers }: JoinSurvey): Action
       `but the archive of ${user.name} has data: start all with --archive-restore, use \`quorate restore\`, or choose ` +
         "another --archive for an empty cluster",
     );
+  }
+  if (own.archived !== undefined) {
+    if (unsure !== undefined) return wait(`and ${unsure.name} has not read the archive yet`);
+    const other = founders.find(({ archived = own.archived }) => archived !== own.archived);
+    if (other !== undefined) {
+      return wait(
+        `but ${own.name} sees ${own.archived}, and ${other.name} sees ${other.archived}: give all of them the newest ` +
+          "archive. If another cluster is writing to it, add --archive-read-only",
+      );
+    }
   }
   if (!isAt(own, own.founders.slice(0, 1))) return wait(`and ${own.founders[0]} restores the archive`);
   return user === own ? { kind: "restore" } : wait(`but only the archive of ${user.name} has data`);

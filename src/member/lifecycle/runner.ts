@@ -83,6 +83,7 @@ export class MemberRunner {
       finding: this.#inspection?.finding,
       autopilot: this.#current.incarnation.autopilot,
       archive: this.#archived?.finding,
+      archived: this.#archived?.content,
     });
     this.#endpoint = this.#deps.config.join && new JoinEndpoint(this.#deps, progress);
     return new Promise((resolve, reject) => {
@@ -273,7 +274,9 @@ export class MemberRunner {
       const { join, ...rest } = await this.#survey(finding);
       const [returned] = runningMembers(join?.answers);
       if (returned !== undefined) throw new Error(`${returned.name} has returned with its data`);
-      const action = decide({ ...rest, join: join && { ...join, own: { ...join.own, phase: "empty" } } });
+      // The others do not read the archive while this founder restores it.
+      const own = join && ({ ...join.own, phase: "empty", archived: undefined } as const);
+      const action = decide({ ...rest, join: own && { ...join, own } });
       if (action.kind !== "restore")
         await this.#wait("restoring", "reason" in action ? action.reason : action.kind).then(confirm);
     };

@@ -85,7 +85,7 @@ export class ArchiveChecker {
     this.#reached = Math.max(this.#reached, point.index);
     if (!log) return;
     const reader = new LogReader(log, alone.get(path));
-    await reader.marks();
+    await reader.header();
     for await (const entries of reader.blocks()) {
       for (const { index, term, hash } of entries.map(logEntryOf)) {
         const committed = history.log[index]?.entry;

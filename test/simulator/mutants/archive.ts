@@ -8,7 +8,7 @@ const archive = (retentionMs: number): Plan["archive"] => ({ intervalMs: 300, re
 export const archiveMutants: readonly Mutant[] = [
   {
     name: "an-uncommitted-entry-is-shipped",
-    file: "src/archive/shipper.ts",
+    file: "src/archive/member/shipper.ts",
     from: `const { index, revision, latest: time } = marks.at(-1) as Mark;`,
     to: `const { revision, latest: time } = Object.assign(marks.at(-1) as Mark, { index: this.#replica.wal.lastIndex });
       const { index } = marks.at(-1) as Mark;`,

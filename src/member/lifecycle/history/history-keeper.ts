@@ -133,7 +133,8 @@ export class HistoryKeeper implements Part {
   /** Only the leader of `term` may append the id. It has applied all entries of earlier leaders, and none had one. */
   async #name(term: number): Promise<void> {
     this.#upgraded ??= drawHistory(this.#replica.env, "upgraded");
-    const history = this.#known.candidate ?? this.#upgraded;
+    const { descent = "", ...drawn } = this.#known.candidate ?? this.#upgraded;
+    const history = { ...drawn, descent };
     await this.#replica.propose({ clusterMemberAttrSet: this.#announcement, history }, (now) =>
       now.role === "leader" && now.term === term ? undefined : errors.notLeader,
     );

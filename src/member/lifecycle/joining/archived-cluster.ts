@@ -1,9 +1,10 @@
 /** Keeps empty founders from starting an empty cluster while their archive has the data, and restores that. */
 import { messageOf } from "../../../../storage/is-error.ts";
-import type { Archive } from "../../../archive/archive.ts";
-import { hasObjects, NEWEST } from "../../../archive/catalog.ts";
+import { type Archive, untilAborted } from "../../../archive/archive.ts";
+import { choicesText, NEWEST } from "../../../archive/catalog.ts";
+import { openHistories, readOverview } from "../../../archive/overview.ts";
+import { probe } from "../../../archive/probe.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
-import { abortable } from "../../../client/abortable.ts";
 import { asFounder } from "../../../datadir/founding.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
 import type { LoopDeps } from "../host.ts";
@@ -11,22 +12,47 @@ import type { ArchiveFinding } from "./messages.ts";
 
 /** Each failed restore doubles the pause before the next, because it may have downloaded much. */
 const LONGEST_PAUSE_MS = 300_000;
+/** A look at an archive with data takes many requests. */
+const LOOK_EVERY_MS = 5_000;
 
 export class ArchivedCluster {
   /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just founded. */
   finding: ArchiveFinding = "unknown";
+  /** What the last look has found, for the comparison with the other founders. */
+  content: string | undefined;
   readonly #deps: LoopDeps & { readonly archive: Archive };
+  #lookedAt = 0;
+  #doubt: string | undefined;
   #failure = { reason: "", pauseMs: 0, until: 0 };
 
   constructor(deps: LoopDeps, archive: Archive) {
-    this.#deps = { ...deps, archive };
+    this.#deps = { ...deps, archive: untilAborted(archive, deps.stopSignal) };
   }
 
-  /** Returns the reason if the archive cannot be read. */
+  /** Returns the reason if the archive cannot be read, or does not say which state is the newest. */
   async look(): Promise<string | undefined> {
+    const { archive, config, env, log } = this.#deps;
+    if (this.finding === "used" && env.now() - this.#lookedAt < LOOK_EVERY_MS) return this.#doubt;
     try {
-      this.finding = (await abortable(hasObjects(this.#deps.archive), this.#deps.stopSignal)) ? "used" : "empty";
-      return undefined;
+      const isReadOnly = config.archive?.isReadOnly;
+      let overview = await readOverview(archive);
+      if (overview.tips.length === 0 && !isReadOnly)
+        overview = await readOverview(archive, await probe(archive, env, log));
+      const open = openHistories(overview.tips, overview.records);
+      // The archive of a running cluster grows between the looks of two founders.
+      const ends = open.map(({ history, last }) => (isReadOnly ? history : `${history} up to entry ${last.index}`));
+      this.finding = overview.tips.length > 0 ? "used" : "empty";
+      this.content =
+        this.finding === "empty"
+          ? "an empty archive"
+          : `the archive ${overview.ids[0] ?? "without an id"} with ${ends.slice(-4).join(", ")}`;
+      this.#lookedAt = env.now();
+      this.#doubt =
+        open.length < 2
+          ? undefined
+          : `all founders are empty, and the archive has histories that do not continue each other: ${choicesText(open)}. Choose ` +
+            `one with \`quorate archive choose ${archive.url} --history ID\``;
+      return this.#doubt;
     } catch (error) {
       this.finding = "unknown";
       return `all founders are empty, but the archive ${this.#deps.archive.url} may have data, and cannot be read: ${messageOf(error)}`;
@@ -36,7 +62,8 @@ export class ArchivedCluster {
   /** Creates the data of this member. Returns the reason if that has failed, or if `confirm` has rejected at its end. */
   async restore(confirm: () => Promise<void>): Promise<string | undefined> {
     const { env, log, archive, stopSignal: signal, setState } = this.#deps;
-    if (env.now() < this.#failure.until) return this.#failure.reason;
+    if (env.now() < this.#failure.until) return (await this.look()) ?? this.#failure.reason;
+    if (this.#doubt !== undefined) return (await this.look()) ?? "the archive has changed";
     const { name, advertisePeerUrls: urls } = asFounder(this.#deps.config);
     const config = { ...asFounder(this.#deps.config), initialCluster: [{ name, urls }] };
     const report = (line: string): void => {

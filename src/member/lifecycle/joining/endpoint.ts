@@ -21,6 +21,7 @@ export interface Progress {
   readonly finding: Finding | undefined;
   readonly autopilot: Autopilot | undefined;
   readonly archive: Presence["archive"];
+  readonly archived?: Presence["archived"];
 }
 
 /** This process as other processes with --join see it. It answers them in every state, asks them, and remembers whom it has met. */
@@ -124,7 +125,7 @@ export class JoinEndpoint {
   readonly #presence = (): Presence => {
     const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#deps.config;
     const { founders, size } = this.#join;
-    const { finding, autopilot, archive } = this.#progress();
+    const { finding, autopilot, archive, archived } = this.#progress();
     const state = this.#deps.observer.state.name;
     const common = { processId: this.#processId, name, urls, founders };
     if (autopilot !== undefined) {
@@ -143,6 +144,6 @@ export class JoinEndpoint {
     const knowsData = finding.kind !== "empty" || state === "restoring" || [...this.#heard.values()].includes(true);
     const isRepairing = finding.kind === "damaged" && state !== "waiting" && state !== "joining";
     const phase = isRepairing ? "starting" : knowsData || !this.#hasListened ? "waiting" : "empty";
-    return { ...common, phase, archive, application: { memberId, limit, mayReplace } };
+    return { ...common, phase, archive, archived, application: { memberId, limit, mayReplace } };
   };
 }

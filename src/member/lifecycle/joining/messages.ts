@@ -1,5 +1,6 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
+import { type Check, count, flag, list, optional, shape, text } from "../../../platform/json-shape.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
 
 /** An entry of the member list. The name is empty until a founder, or a member of `member add`, has started. */
@@ -48,6 +49,8 @@ export interface Presence {
   readonly application?: Application | undefined;
   /** Set while it waits with --archive. */
   readonly archive?: ArchiveFinding | undefined;
+  /** The id of the archive and its newest states. Founders compare this text. */
+  readonly archived?: string | undefined;
 }
 
 /** Whether the archive has a history. */
@@ -96,7 +99,6 @@ export interface JoinSurvey {
 
 export const idOf = (hex: string): bigint => BigInt(`0x${hex}`);
 
-const MAX_ITEMS = 128;
 const MAX_RECORD_URLS = 16;
 const MAX_URL_LENGTH = 300;
 
@@ -107,27 +109,8 @@ export function shortened(view: View): View {
   return { ...view, records: view.records.map((record) => ({ ...record, urls: urlsOf(record) })) };
 }
 
-type Check = (value: unknown) => boolean;
-const text: Check = (value) => typeof value === "string";
-const flag: Check = (value) => typeof value === "boolean";
-const count: Check = Number.isSafeInteger;
 const id: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value);
 const url: Check = (value) => typeof value === "string" && parseAddress(value) !== undefined;
-
-function optional(check: Check): Check {
-  return (value) => value === undefined || check(value);
-}
-
-function list(check: Check): Check {
-  return (value) => Array.isArray(value) && value.length <= MAX_ITEMS && value.every(check);
-}
-
-function shape<T>(fields: Record<keyof T, Check>): (value: unknown) => value is T {
-  return (value): value is T =>
-    typeof value === "object" &&
-    value !== null &&
-    Object.entries<Check>(fields).every(([name, check]) => check(Reflect.get(value, name)));
-}
 
 const presence = shape<Presence>({
   processId: text,
@@ -137,6 +120,7 @@ const presence = shape<Presence>({
   phase: text,
   heardOf: optional(list(text)),
   archive: optional(text),
+  archived: optional(text),
   view: optional(
     shape<View>({
       clusterId: id,

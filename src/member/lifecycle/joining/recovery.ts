@@ -1,10 +1,15 @@
 /** `quorate force-new-cluster`: after the loss of a majority, makes the running member with the latest log continue alone. */
 import { majority } from "../../../../raft/quorum.ts";
+import { messageOf } from "../../../../storage/is-error.ts";
+import type { Archive } from "../../../archive/archive.ts";
+import { pointText } from "../../../archive/catalog.ts";
+import { historyIdOf } from "../../../archive/objects.ts";
+import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
-import type { Answers } from "./messages.ts";
+import type { Answers, View } from "./messages.ts";
 import { attendanceOf, isSameCluster, labelOf, runningMembers } from "./presences.ts";
 
 const POLL_MS = 250;
@@ -17,13 +22,25 @@ export interface Recovery {
   readonly urls: readonly string[];
   /** The operator knows that the voters that do not answer will not return. */
   readonly isLossConfirmed: boolean;
+  readonly archive?: Archive | undefined;
   readonly say: (line: string) => void;
 }
 
 /** Throws ConfigError. */
-export async function recover({ env, channel, urls, isLossConfirmed, say }: Recovery): Promise<void> {
+export async function recover({ env, channel, urls, isLossConfirmed, archive, say }: Recovery): Promise<void> {
   const { chosen, others } = chooseSurvivor(await channel.surveyAll(urls), isLossConfirmed);
   const { url, name, processId, view } = chosen;
+  if (archive !== undefined) {
+    const loss = await archivedBeyond(archive, view);
+    if (loss !== undefined && !isLossConfirmed) {
+      throw refusal(
+        `${loss}. To keep them, move the data of the remaining members away and restore the archive. To continue without ` +
+          "them, add --confirm-lost",
+      );
+    }
+    if (loss !== undefined)
+      say(`Warning: ${loss}. \`quorate recover ${archive.url} --history ${view.historyId}\` can read them.`);
+  }
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only member.`,
   );
@@ -43,6 +60,22 @@ export async function recover({ env, channel, urls, isLossConfirmed, say }: Reco
       ? `the request to restart failed, because ${url} ${reply}. Run this command again`
       : "see its log";
   throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
+}
+
+/** Says which writes the archive has beyond the log of the survivor, or may have. */
+async function archivedBeyond(archive: Archive, { historyId, lastIndex }: View): Promise<string | undefined> {
+  try {
+    const { tips, records } = await readOverview(archive);
+    const tip = openHistories(tips, records).find(
+      ({ history, last }) => historyIdOf(history) === historyId && last.index > lastIndex,
+    );
+    return (
+      tip &&
+      `the archive has ${tip.last.index - lastIndex} later entries than any remaining member, up to ${pointText(tip.last)}`
+    );
+  } catch (error) {
+    return `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
+  }
 }
 
 const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);

@@ -1,5 +1,5 @@
-import { PATIENT } from "../api/call-limits.ts";
-import type { Replica } from "../replica/replica.ts";
+import { PATIENT } from "../../api/call-limits.ts";
+import type { Replica } from "../../replica/replica.ts";
 
 /** A member that has had no leader, or was paused, for this many election timeouts may have missed commits. */
 const ABSENT_ELECTIONS = 3;

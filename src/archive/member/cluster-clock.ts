@@ -1,0 +1,59 @@
+import { CLOCK_TOLERANCE_MS } from "../marks.ts";
+import type { Context } from "./context.ts";
+import { reportsOfPeers } from "./report.ts";
+
+const COMPARE_EVERY_MS = 60_000;
+
+/** The time that most members have. So one wrong clock does not give the archive wrong times, even if it is the leader's. */
+export class ClusterClock {
+  readonly #context: Context;
+  #correctionMs = 0;
+  /** The wall clock minus the monotonic one. It changes when the wall clock is set. */
+  #offsetMs: number;
+  #setAt = Number.NEGATIVE_INFINITY;
+  #dueAt = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Context) {
+    const { env } = context.replica;
+    this.#context = context;
+    this.#offsetMs = env.wallClock() - env.now();
+  }
+
+  time(now = this.#context.replica.env.now()): number {
+    const time = this.#context.replica.env.wallClock();
+    if (Math.abs(time - now - this.#offsetMs) > CLOCK_TOLERANCE_MS) {
+      this.#correctionMs = 0;
+      this.#setAt = now;
+      this.#dueAt = now;
+    }
+    this.#offsetMs = time - now;
+    return Math.floor(time + this.#correctionMs);
+  }
+
+  /** Compares the clocks if that is due. `onShift` learns by how much the times since a moment (env.now()) were wrong. */
+  async compare(isUrgent: boolean, onShift: (since: number, ms: number) => void): Promise<void> {
+    const { replica, problems } = this.#context;
+    this.time();
+    const askedAt = replica.env.now();
+    if (!isUrgent && askedAt < this.#dueAt) return;
+    const reports = (await reportsOfPeers(this.#context)).filter(({ errorMs }) => errorMs < CLOCK_TOLERANCE_MS / 3);
+    this.time();
+    if (this.#setAt > askedAt) return;
+    const clocks = [0, ...reports.map(({ aheadMs }) => Math.round(aheadMs))];
+    const isCommon = (clock: number): boolean =>
+      clocks.filter((other) => Math.abs(other - clock) <= CLOCK_TOLERANCE_MS).length > clocks.length / 2;
+    const common = clocks.find(isCommon);
+    if (common !== undefined) this.#dueAt = askedAt + COMPARE_EVERY_MS;
+    if (clocks.length === 1 && replica.machine.cluster.members().length > 1) return;
+    const aheadMs = common ?? clocks.find((clock) => Math.abs(clock) > CLOCK_TOLERANCE_MS) ?? 0;
+    const text =
+      `the clock of this member is ${Math.round(Math.abs(aheadMs) / 1_000)} s ${aheadMs > 0 ? "behind" : "ahead of"} ` +
+      (common === undefined
+        ? "that of another, so the times in the archive may be wrong"
+        : "the others, whose time the archive gets");
+    problems.set("clock", aheadMs === 0 ? undefined : `${text}: synchronize the clocks`);
+    if (common === undefined || common === this.#correctionMs) return;
+    onShift(this.#setAt, common - this.#correctionMs);
+    this.#correctionMs = common;
+  }
+}

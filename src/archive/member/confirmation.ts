@@ -1,0 +1,49 @@
+import type { HistoryPoint } from "../../datadir/descent.ts";
+import { listAll } from "../archive.ts";
+import { idsIn, REGISTER } from "../lineage.ts";
+import { sealsOf } from "../objects.ts";
+import type { Context } from "./context.ts";
+import type { Report } from "./report.ts";
+import type { Surveyor } from "./survey.ts";
+
+const BUSY_MS = 300_000;
+const IDLE_MS = 3_600_000;
+/** A network file system may show a folder as it was a minute ago. */
+const CACHE_MS = 70_000;
+
+/** A follower confirms that it sees what the leader has shipped. The same URL can lead to a different place on each machine. */
+export class Confirmation {
+  readonly #context: Context;
+  readonly #surveyor: Surveyor;
+  #confirmed = { term: 0, index: 0, at: 0 };
+  #missing: { readonly point: HistoryPoint; readonly since: number } | undefined;
+
+  constructor(context: Context, surveyor: Surveyor) {
+    this.#context = context;
+    this.#surveyor = surveyor;
+  }
+
+  async confirm({ archiveId, sealed }: Report): Promise<void> {
+    const { archive, problems, replica } = this.#context;
+    const [now, { term }, last] = [replica.env.now(), replica.role, this.#confirmed];
+    if (sealed === undefined || archiveId === undefined) return;
+    if (term === last.term && now - last.at < (sealed.index === last.index ? IDLE_MS : BUSY_MS)) return;
+    if (this.#missing?.point.history !== sealed.history) this.#missing = undefined;
+    const point = this.#missing?.point ?? sealed;
+    const ids = idsIn(await listAll(archive, REGISTER));
+    this.#surveyor.checkId(ids);
+    if (!(await sealsOf(archive, point.history, point.index - 1).next()).done) {
+      this.#confirmed = { term, index: point.index, at: now };
+      this.#missing = undefined;
+      return problems.set("unseen", undefined);
+    }
+    this.#missing ??= { point, since: now };
+    if (ids.includes(archiveId) && now - this.#missing.since < CACHE_MS) return;
+    const found = ids.includes(archiveId) ? "an older copy of it" : ids[0] ? `the archive ${ids[0]}` : "none";
+    problems.set(
+      "unseen",
+      `the leader writes to the archive ${archiveId}, and this member finds ${found} at ${archive.url}: all members must ` +
+        "share one directory or bucket",
+    );
+  }
+}

@@ -1,0 +1,41 @@
+import type { Backend } from "../../../storage/backend.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { Wal } from "../../../storage/wal/wal.ts";
+import type { ArchiveConfig } from "../../config/archive.ts";
+import type { History } from "../../datadir/history-file.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Databases } from "../../replica/snapshots/databases.ts";
+import type { Archive } from "../archive.ts";
+import type { Problems } from "./problems.ts";
+
+/** What a member needs to replay its archive beside its own state. */
+export interface ReplayRoom {
+  readonly openBackend: (path: string) => Promise<Backend>;
+  readonly freeBytes: (directory: string) => Promise<number>;
+  readonly hasMemory: () => boolean;
+}
+
+export interface ArchiverDeps {
+  readonly archive: Archive;
+  readonly settings: ArchiveConfig;
+  readonly disk: Disk;
+  readonly wal: Pick<Wal, "read" | "firstIndex" | "segmentCount">;
+  readonly databases: Pick<Databases, "open">;
+  readonly replayRoom: ReplayRoom | undefined;
+  /** The part of the memory quota that the member's own state leaves. */
+  readonly freeHeapBytes: () => number;
+  readonly isCorrupt: () => boolean;
+  readonly history: () => History | undefined;
+  /** Resolves when a new cluster has its history id and its root user. */
+  readonly ready: Promise<void>;
+}
+
+/** What the files of this folder share. */
+export interface Context extends ArchiverDeps {
+  readonly replica: Replica;
+  /** Aborted when the member stops. That also ends all calls of `archive`. */
+  readonly signal: AbortSignal;
+  readonly problems: Problems;
+  /** See `Seal.writer`. */
+  readonly writer: string;
+}

@@ -1,0 +1,113 @@
+/** What members tell each other about the archive. Followers ask the leader in each round. */
+import type { HistoryPoint } from "../../datadir/descent.ts";
+import type { PeerResponse } from "../../peer/transport.ts";
+import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
+import { isHistoryPoint } from "../lineage.ts";
+import type { ArchiveStatus } from "../status.ts";
+import type { Context } from "./context.ts";
+
+/** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
+export const ARCHIVE_PATH = "/quorate/archive";
+export const ARCHIVE_REPORT_PATH = "/quorate/archive/report";
+
+/** A verification that the leader has asked for. */
+export interface Task {
+  readonly id: string;
+  readonly verifier: string;
+  /** The objects after this index have not been verified yet. */
+  readonly after: number;
+  readonly through: HistoryPoint;
+  /** The path of the base before which the leader wants to prune. */
+  readonly kept?: string | undefined;
+}
+
+export interface Outcome {
+  readonly isReplayed: boolean;
+  readonly failure?: string | undefined;
+  /** The failure lies in the objects, so a new base ends it. */
+  readonly isDamage?: boolean | undefined;
+  /** Why the base `Task.kept` is useless. */
+  readonly keptFailure?: string | undefined;
+}
+
+export interface Report {
+  /** The wall clock of the member, without a correction. */
+  readonly time: number;
+  readonly archiveId?: string | undefined;
+  readonly shipped?: HistoryPoint | undefined;
+  /** Only from the leader: the end of the archive, if it has a seal. */
+  readonly sealed?: HistoryPoint | undefined;
+  readonly ageMs: number;
+  /** The recent writers of this cluster. */
+  readonly writers: readonly string[];
+  readonly content: ArchiveStatus["content"];
+  readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: HistoryPoint }) | undefined;
+  /** The problems that concern the whole cluster. */
+  readonly rival?: string | undefined;
+  readonly verification?: string | undefined;
+  readonly task?: Task | undefined;
+  /** Whether this member can use the archive, and has private keys. */
+  readonly isFit: boolean;
+  readonly hasKeys: boolean;
+  /** The task that this member has taken. */
+  readonly job?: { readonly id: string; readonly outcome?: Outcome | undefined } | undefined;
+}
+
+const text: Check = (value) => typeof value === "string" && value.length <= 10_000;
+const time: Check = (value) => count(value) && !Number.isNaN(new Date(2 * Number(value)).getTime());
+
+const isReport = shape<Report>({
+  time,
+  archiveId: optional(text),
+  shipped: optional(isHistoryPoint),
+  sealed: optional(isHistoryPoint),
+  ageMs: count,
+  writers: list(text),
+  content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
+  verified: optional(
+    shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isHistoryPoint }),
+  ),
+  rival: optional(text),
+  verification: optional(text),
+  task: optional(
+    shape<Task>({ id: text, verifier: text, after: count, through: isHistoryPoint, kept: optional(text) }),
+  ),
+  isFit: flag,
+  hasKeys: flag,
+  job: optional(
+    shape<NonNullable<Report["job"]>>({
+      id: text,
+      outcome: optional(
+        shape<Outcome>({
+          isReplayed: flag,
+          failure: optional(text),
+          isDamage: optional(flag),
+          keptFailure: optional(text),
+        }),
+      ),
+    }),
+  ),
+});
+
+/** Resolves with undefined if the peer does not answer. The lag and the age of the verification show a lasting silence. */
+export function ask({ replica, signal }: Context, peer: bigint, path: string) {
+  const request = { method: "GET", path, timeoutMs: replica.config.electionMs, signal };
+  return replica.transport.request(peer, request).catch(() => undefined);
+}
+
+export const reportIn = (response: PeerResponse | undefined): Report | undefined =>
+  response?.status === 200 ? parseAs(isReport, response.body) : undefined;
+
+export const reportOf = (context: Context, peer: bigint) => ask(context, peer, ARCHIVE_REPORT_PATH).then(reportIn);
+
+/** Returns the reports of all peers that answer. `aheadMs` compares their clock with this one, give or take `errorMs`. */
+export async function reportsOfPeers(context: Context) {
+  const { env, machine, memberId } = context.replica;
+  const askedAt = env.now();
+  const one = async ({ id }: { readonly id: bigint }) => {
+    const report = id === memberId ? undefined : await reportOf(context, id);
+    const errorMs = (env.now() - askedAt) / 2;
+    return report ? [{ ...report, id, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
+  };
+  return (await Promise.all(machine.cluster.members().map(one))).flat();
+}

@@ -1,0 +1,137 @@
+/** One verification of the archive, within a running member. */
+import { closing } from "../../../storage/disk/files.ts";
+import { codeOf, messageOf } from "../../../storage/is-error.ts";
+import { onAbort } from "../../client/abortable.ts";
+import type { Config } from "../../config/config.ts";
+import { memberDirOf } from "../../datadir/state-files.ts";
+import { createProgress } from "../../platform/logging/progress.ts";
+import { Timers } from "../../replica/timers.ts";
+import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";
+import { NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
+import { type ArchiveObject, basesOf, sealsOf } from "../objects.ts";
+import { OtherEffectError, replay } from "../replay.ts";
+import type { Context, ReplayRoom } from "./context.ts";
+import type { Outcome, Task } from "./report.ts";
+
+/** A replay takes at most this share of the member's thread. */
+const WORK_MS = 4;
+const PAUSE_MS = 16;
+const ROOM_CHECK_MS = 250;
+/** The downloaded base, its store, and the rewrite of that. */
+const COPIES = 4;
+/** A replay leaves the member room for a rewrite of its own store, and this much for its log. */
+const SPARE_BYTES = 256 << 20;
+
+class NoRoomError extends Error {}
+
+export const replayDirOf = (config: Config): string => `${memberDirOf(config)}/archive-replay`;
+
+/** Proves that the newest state can be restored, and reads each object that is new since the last time. Never rejects. */
+export async function verify(context: Context, { after, through, kept }: Task): Promise<Outcome> {
+  const { archive } = context;
+  const { history } = through;
+  try {
+    const catalog = await readCatalog(archive, history, true);
+    if (catalog === undefined || catalog.last.index < through.index)
+      throw new Error(`the archive ends before entry ${through.index}`);
+    const route = catalog.routeTo(NEWEST);
+    for await (const sealed of sealsOf(archive, history, after)) {
+      if (sealed.index > route.base.index) break;
+      if (sealed.path !== route.base.path) await compareChecksum(archive, history, sealed);
+    }
+    const isReplayed = await tryReplay(context, route);
+    if (!isReplayed) for (const object of [route.base, ...route.logs]) await compareChecksum(archive, history, object);
+    const isKeptRead = kept === undefined || kept === route.base.path;
+    return { isReplayed, keptFailure: isKeptRead ? undefined : await damageOf(archive, history, kept) };
+  } catch (error) {
+    const isDamage = [BadObjectError, NoMomentError, OtherEffectError, WrongKeyError].some(
+      (kind) => error instanceof kind,
+    );
+    return { isReplayed: false, failure: messageOf(error).slice(0, 800), isDamage };
+  }
+}
+
+async function compareChecksum(archive: Archive, history: string, { path, index, seal }: ArchiveObject): Promise<void> {
+  const checksum = await archive.checksum(path);
+  if (checksum === seal?.checksum) return;
+  // An upload that is repeated has other bytes, and its own seal.
+  for await (const other of sealsOf(archive, history, index - 1)) {
+    if (other.index > index) break;
+    if (other.path === path && other.seal.checksum === checksum) return;
+  }
+  throw new BadObjectError(path, seal ? "is damaged: it has a wrong checksum" : "has no seal with its checksum");
+}
+
+async function damageOf(archive: Archive, history: string, path: string): Promise<string | undefined> {
+  const base = (await basesOf(archive, history)).find((each) => each.path === path);
+  if (base === undefined) return `${path} is missing`;
+  try {
+    await compareChecksum(archive, history, base);
+    return undefined;
+  } catch (error) {
+    if (error instanceof BadObjectError) return error.message;
+    throw error;
+  }
+}
+
+/** Returns false if this member lacks the key, the memory or the disk space. */
+async function tryReplay(context: Context, route: Route): Promise<boolean> {
+  const { archive, settings, replayRoom, disk, replica } = context;
+  const isEncrypted = [route.base, ...route.logs].some(({ path }) => path.endsWith(ENCRYPTED));
+  const hasKeys = settings.identityFile !== undefined && archive.keyProblem === undefined;
+  if (replayRoom === undefined || (isEncrypted && !hasKeys)) return false;
+  try {
+    await replayWithin(replayRoom, context, route);
+    return true;
+  } catch (error) {
+    if (!(error instanceof NoRoomError || ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? ""))) throw error;
+    replica.log.info({ reason: messageOf(error) }, "no room to replay the archive; comparing its checksums");
+    return false;
+  } finally {
+    await disk.removeTree(replayDirOf(replica.config));
+  }
+}
+
+async function replayWithin(room: ReplayRoom, context: Context, route: Route): Promise<void> {
+  const { archive, disk, replica, freeHeapBytes } = context;
+  const { env, config, machine, backend: own } = replica;
+  const [directory, timers, ending] = [replayDirOf(config), new Timers(env), new AbortController()];
+  const { signal } = ending;
+  const checkHeap = (bytes: number): void => {
+    signal.throwIfAborted();
+    if (bytes > freeHeapBytes() || !room.hasMemory()) throw new NoRoomError("too little memory");
+  };
+  const checkDisk = async (copies: number): Promise<void> => {
+    const needed = (copies + 1) * own.inUseBytes + SPARE_BYTES;
+    if ((await room.freeBytes(memberDirOf(config))) < needed) throw new NoRoomError("too little disk space");
+  };
+  // The archived state may be much larger than the member's own, and that may grow meanwhile.
+  const watch = async (): Promise<void> => {
+    for (; !timers.isStopped; await timers.sleep(ROOM_CHECK_MS)) await checkDisk(0).then(() => checkHeap(0));
+  };
+  let pauseAt = 0;
+  const resume = (): void => {
+    signal.throwIfAborted();
+    pauseAt = env.now() + WORK_MS;
+  };
+  const pause = () => (env.now() < pauseAt ? undefined : timers.sleep(PAUSE_MS).then(resume));
+  checkHeap(machine.mvcc.heapBytes + machine.leases.heapBytes);
+  await checkDisk(COPIES);
+  await disk.removeTree(directory);
+  await disk.makeDirectory(directory);
+  const removeListener = onAbort(context.signal, () => ending.abort(context.signal.reason));
+  watch().catch((error: unknown) => ending.abort(error));
+  try {
+    const progress = createProgress(
+      (line) => replica.log.debug({ progress: line.trim() }, "replaying the archive"),
+      env.now,
+    );
+    const deps = { archive, disk, config, progress, signal, wallClock: env.wallClock, trial: { pause, checkHeap } };
+    await closing(await room.openBackend(`${directory}/state`), (backend) =>
+      replay(route, NEWEST, { backend, part: `${directory}/base` }, deps),
+    );
+  } finally {
+    timers.stop();
+    removeListener();
+  }
+}
