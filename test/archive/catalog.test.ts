@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { BadObjectError } from "../../src/archive/archive.ts";
 import { chooseHistory, type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
@@ -175,7 +176,7 @@ test.each([
 
 test.each([
   ["list", { list: async () => ({ names: [], isLast: true }) }],
-  ["return", { get: async function* () {} }],
+  ["return", { get: () => Readable.from([]) }],
 ])("a store that does not %s the probe is no archive", async (what, fault) => {
   const archive = new MemoryArchive();
   await probe(archive, { random: () => 1 }, {} as Logger);

@@ -56,7 +56,7 @@ export class Verifications {
     this.#asked = undefined;
     this.#verified = verified && { ...verified, at: replica.env.now() - verified.agoMs };
     problems.set("verification", verification);
-    this.#take(task);
+    this.#workOn(task);
   }
 
   async lead(position: Position): Promise<void> {
@@ -74,7 +74,7 @@ export class Verifications {
   }
 
   async stop(): Promise<void> {
-    this.#take(undefined);
+    this.#workOn(undefined);
     await Promise.all([this.#jobs, this.#pruning]);
   }
 
@@ -96,7 +96,7 @@ export class Verifications {
     const after = Math.max(first.index, verified?.through.index ?? (bases.at(-1) as Base).index);
     const task = { id: randomHex(env), verifier: hexId(verifier), after, through: { history, index: end.index }, kept };
     this.#asked = { task, verifier, heardAt: env.now() };
-    this.#take(task);
+    this.#workOn(task);
   }
 
   #conclude(
@@ -131,7 +131,7 @@ export class Verifications {
   }
 
   /** Begins the task if it is this member's, and ends any other. */
-  #take(task: Task | undefined): void {
+  #workOn(task: Task | undefined): void {
     const { archive, replica, signal: stopping } = this.#context;
     if (task?.id === this.#job?.id) return;
     this.#job?.ending.abort(errors.stopped);
