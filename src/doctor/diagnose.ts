@@ -105,6 +105,9 @@ const STATES: Readonly<Record<string, string>> = {
   "member-behind": "behind",
   "member-cut-off": "cut off from the leader",
   "members-disconnected": "misses a peer",
+  "archive-access": "cannot use the archive",
+  "archive-unshared": "sees another archive",
+  "archive-keys": "wrong keys for the archive",
   "quota-nearly-full": "nearly full",
   "memory-nearly-full": "nearly full",
 };

@@ -59,6 +59,8 @@ export interface Look {
   /** The body of /health, which names an alarm without a login. Only read if the status is refused. */
   readonly health?: string | undefined;
   readonly handshake?: Handshake | undefined;
+  /** The id of a process that answers there, but is not in the list of members. Its other answers are dropped. */
+  readonly strangerId?: string | undefined;
 }
 
 export interface Target {
@@ -91,7 +93,12 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
     address?.isSecure ? shake() : undefined,
   ]);
   if (!isGiven && (await isStranger()))
-    return { url, isGiven, failure: { kind: "no-member", text: "another cluster answers there" } };
+    return {
+      url,
+      isGiven,
+      strangerId: idIn(metrics.metrics),
+      failure: { kind: "no-member", text: "another cluster answers there" },
+    };
   const look = { url, isGiven, ...answers, ...metrics, handshake };
   if (error === undefined) {
     if (answers.status !== undefined) return look;

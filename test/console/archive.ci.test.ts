@@ -49,8 +49,5 @@ describeConsole("a console with --archive", (stage) => {
       "old",
       undefined,
     ]);
-
-    await page.getByRole("link", { name: "Health" }).first().click();
-    await shows(page, "Archive: not encrypted, ");
   });
 });

@@ -280,6 +280,20 @@ test("a member that says that it waits is not called silent", () => {
   const look = refusing({ name: "waiting", reason: "m9 is away" });
   const [problem] = diagnose({ all: { hasLeader: false }, look }).problems;
   expect(problem?.meaning).toBe(`m1, m2 and m3 cannot elect one. At http://127.0.0.1:1, ${look.failure.text}.`);
+  expect(diagnose({ changed: { a: SILENT, b: SILENT, c: SILENT }, look }).summary).toMatch(
+    /^No member serves clients: /,
+  );
+});
+
+test("a process of another history that has an old id is named once", () => {
+  const lines = Object.entries({ a: "1", c: "2", f: "2" }).map(
+    ([id, digit]) => `quorate_history_revision{member="${id}",history="${digit.repeat(16)}"} 1`,
+  );
+  const changed = { a: { metrics: new Metrics(lines.join("\n")) }, c: SILENT };
+  for (const answer of [{ strangerId: "f" }, { metrics: new Metrics('etcd_server_id{server_id="f"} 1') }]) {
+    const { problems } = diagnose({ changed, look: { url: "http://127.0.0.1:3", ...answer } });
+    expect(problems).toMatchObject([{ kind: "different-histories", members: ["m1", "m3"] }]);
+  }
 });
 
 test("a joining learner is a notice, unless it is stuck", () => {

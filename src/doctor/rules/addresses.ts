@@ -111,9 +111,11 @@ function byCause(
 
 export const nothingReachable: Rule = (evidence) => {
   const since = sinceText(evidence, evidence.members);
-  return byCause(evidence, failedLooks(evidence), (cause) => ({
+  const looks = failedLooks(evidence);
+  const verb = looks.some(({ failure }) => failure?.state) ? "serves clients" : "can be reached";
+  return byCause(evidence, looks, (cause) => ({
     severity: "critical",
-    title: `No member can be reached${since}: ${cause}`,
+    title: `No member ${verb}${since}: ${cause}`,
     ifIgnored: "Clients with the same addresses and settings can neither read nor write.",
   }));
 };

@@ -1,8 +1,10 @@
 /** Members that have the same cluster id, but not the same history. */
 import { HISTORY_ADVICE, type HistoryContent, historyText } from "../../datadir/history-text.ts";
 import { isHistoryId } from "../../peer/history-claim.ts";
+import { isSamePlace } from "../../platform/network/address.ts";
 import type { Rule } from "../evidence.ts";
 import { idIn } from "../look.ts";
+import { idAt } from "../survey.ts";
 import { listed } from "../wording.ts";
 
 export const differentHistories: Rule = ({ survey, members }) => {
@@ -30,10 +32,16 @@ export const differentHistories: Rule = ({ survey, members }) => {
     (claim) => isReported || isHistoryId(claim),
   );
   if (claims.length < 2) return [];
-  const nameOf = (id: string): string => survey.members.find((member) => member.id === id)?.name ?? id;
+  // A process with an old directory has its old id, and answers at the address of the member that has replaced it.
+  const answersAt = (id: string, url: string): boolean =>
+    survey.looks.some((look) => (look.strangerId ?? idAt(look)) === id && isSamePlace(look.url, url));
+  const nameOf = (id: string): string => {
+    const replaced = members.find(({ vitals, clientUrls }) => !vitals && clientUrls.some((url) => answersAt(id, url)));
+    return (members.find((member) => member.id === id) ?? replaced)?.name ?? id;
+  };
   const sides = claims.map((claim) => {
     const side = newestFirst.filter(([, each]) => each.claim === claim);
-    const names = side.map(([id]) => nameOf(id)).sort();
+    const names = [...new Set(side.map(([id]) => nameOf(id)))].sort();
     const isLed = side.some(([, each]) => each.isLed);
     const [content] = side.map(([, each]) => historyText(each));
     const text = `${listed(names)} ${names.length === 1 ? "has" : "have"} ${content}${isLed ? ", which serves clients" : ""}.`;

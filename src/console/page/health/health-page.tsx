@@ -55,7 +55,7 @@ function Report({ report, isCurrent }: { readonly report: HealthReport; readonly
           ))}
         </ul>
       )}
-      <p class={isCurrent ? "health-archive" : "health-archive muted"}>
+      <p class={isCurrent ? "" : "muted"}>
         <strong>Archive:</strong> {archive.summary}
       </p>
       {problems.map((problem) => (
