@@ -125,3 +125,7 @@ export async function* logsOf(
 
 /** Whether the object has the entry after this index. */
 export const continues = (log: LogObject, index: number): boolean => log.first <= index + 1 && log.index > index;
+
+/** All moments since this base can be restored, as far as the names of the bases say. */
+export const firstOfSpan = (bases: readonly Base[]): Base | undefined =>
+  bases.findLast(({ followsGap }) => followsGap) ?? bases[0];

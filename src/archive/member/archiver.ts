@@ -8,7 +8,7 @@ import { Timers } from "../../replica/timers.ts";
 import type { Applied } from "../../state/machine.ts";
 import { ENCRYPTED, untilAborted } from "../archive.ts";
 import { EffectHasher, Marks } from "../marks.ts";
-import { type Base, randomHex } from "../objects.ts";
+import { type Base, firstOfSpan, randomHex } from "../objects.ts";
 import { probe } from "../probe.ts";
 import type { ArchiveStatus } from "../status.ts";
 import { ClusterClock } from "./cluster-clock.ts";
@@ -20,7 +20,7 @@ import { Problems } from "./problems.ts";
 import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, ask, type Report, reportIn } from "./report.ts";
 import { Shipper } from "./shipper.ts";
 import { NO_RECIPIENT, Surveyor } from "./survey.ts";
-import { firstOfSpan, Verifications } from "./verifications.ts";
+import { Verifications } from "./verifications.ts";
 import { replayDirOf } from "./verify.ts";
 
 const LONGEST_ROUND_MS = 5_000;
@@ -142,6 +142,7 @@ export class Archiver implements Part {
 
   ticked(): void {
     this.#times.tick();
+    this.#shipper.tick();
   }
 
   roleChanged({ role }: SoftState): void {
@@ -165,7 +166,7 @@ export class Archiver implements Part {
     }
     limit.cancel();
     abort();
-    await Promise.all([shipper.background, this.#verifications.stop()]);
+    await Promise.all([shipper.background, this.#ownLog.saved, this.#verifications.stop()]);
   }
 
   async #run(): Promise<void> {
@@ -224,7 +225,7 @@ export class Archiver implements Part {
     const { archive, problems, replica } = this.#context;
     const { leader } = replica.role;
     const shipper = this.#shipper;
-    [shipper.position, shipper.needsBase] = [undefined, false];
+    [shipper.position, shipper.neededBase] = [undefined, undefined];
     for (const cause of ["base", "pruning"] as const) problems.set(cause, undefined);
     const response = leader === 0n ? undefined : await ask(this.#context, leader, ARCHIVE_REPORT_PATH);
     const report = reportIn(response);

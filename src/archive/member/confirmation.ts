@@ -16,6 +16,7 @@ export class Confirmation {
   readonly #context: Context;
   readonly #surveyor: Surveyor;
   #confirmed = { term: 0, index: 0, at: 0 };
+  #lookedAt = 0;
   #missing: { readonly point: HistoryPoint; readonly since: number } | undefined;
 
   constructor(context: Context, surveyor: Surveyor) {
@@ -28,6 +29,8 @@ export class Confirmation {
     const [now, { term }, last] = [replica.env.now(), replica.role, this.#confirmed];
     if (sealed === undefined || archiveId === undefined) return;
     if (term === last.term && now - last.at < (sealed.index === last.index ? IDLE_MS : BUSY_MS)) return;
+    if (this.#missing && now - this.#lookedAt < Math.min(BUSY_MS, (now - this.#missing.since) / 4)) return;
+    this.#lookedAt = now;
     if (this.#missing?.point.history !== sealed.history) this.#missing = undefined;
     const point = this.#missing?.point ?? sealed;
     const ids = idsIn(await listAll(archive, REGISTER));

@@ -1,8 +1,11 @@
 import type { Entry } from "../../../raft/types.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
+import { closing } from "../../../storage/disk/files.ts";
 import { WalDamagedError } from "../../../storage/wal/wal.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import type { HistoryPoint } from "../../datadir/descent.ts";
+import { memberDirOf, replaceFile } from "../../datadir/state-files.ts";
+import { count, parseAs, shape } from "../../platform/json-shape.ts";
 import { areOtherLogs, digestAt } from "../log-object.ts";
 import type { ArchiveObject } from "../objects.ts";
 import type { Context } from "./context.ts";
@@ -11,6 +14,10 @@ import type { Report } from "./report.ts";
 /** Reading and encoding a block takes about a millisecond. */
 const BLOCK_BYTES = 256 << 10;
 const KNOWN_WRITERS = 16;
+const NOTE_BYTES = 128;
+
+type Note = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
+const isNote = shape<Note>({ index: count, fingerprint: count, digest: count });
 
 export type Ownership = "own" | "other" | "unknown";
 
@@ -23,6 +30,9 @@ export class OwnLog {
   writers: readonly string[] = [];
   readonly #shipped = new Map<string, number>();
   readonly #context: Context;
+  /** Resolves when `remember` has ended. */
+  saved = Promise.resolve();
+  #notedIndex = 0;
 
   constructor(context: Context) {
     this.#context = context;
@@ -61,12 +71,39 @@ export class OwnLog {
     return { fingerprint, digest: entry === undefined ? 0 : digestAt(entry) };
   }
 
+  /** Stores what identifies an entry, before a long outage of the archive cuts it from the log. */
+  remember(index: number): void {
+    if (index === this.#notedIndex || index > this.#context.replica.machine.appliedIndex) return;
+    this.#notedIndex = index;
+    const { disk, replica, signal } = this.#context;
+    const write = async (): Promise<void> => {
+      const note = { index, ...(await this.identify(index)) };
+      if (note.fingerprint !== 0) await replaceFile(disk, this.#notePath, Buffer.from(JSON.stringify(note)));
+    };
+    this.saved = this.saved.then(write).catch((error: unknown) => {
+      if (!signal.aborted) replica.log.warn({ error: String(error) }, "could not note the end of the archive");
+    });
+  }
+
+  get #notePath(): string {
+    return `${memberDirOf(this.#context.replica.config)}/archive-end`;
+  }
+
+  async #remembered(index: number): Promise<Note | undefined> {
+    const file = await this.#context.disk.open(this.#notePath);
+    const bytes = Buffer.alloc(NOTE_BYTES, " ");
+    if (file !== undefined) await closing(file, () => file.read(bytes, 0));
+    const note = parseAs(isNote, bytes);
+    return note?.index === index ? note : undefined;
+  }
+
   async ownership(history: string, { index, fingerprint, seal }: ArchiveObject): Promise<Ownership> {
     const { machine, reads } = this.#context.replica;
     // Only committed entries are shipped, so this member has all of its cluster's after the barrier.
     if (index > machine.appliedIndex) await reads.barrier(PATIENT);
     if (index > machine.appliedIndex) return "other";
-    const own = await this.identify(index);
+    const logged = await this.identify(index);
+    const own = logged.fingerprint === 0 ? ((await this.#remembered(index)) ?? logged) : logged;
     if (areOtherLogs(own.fingerprint, fingerprint) || areOtherLogs(own.digest, seal?.digest)) return "other";
     if (own.fingerprint !== 0 && fingerprint !== 0) return "own";
     return this.#isShipped({ history, index }) || this.writers.includes(seal?.writer ?? "") ? "own" : "unknown";

@@ -24,8 +24,8 @@ export interface Task {
 export interface Outcome {
   readonly isReplayed: boolean;
   readonly failure?: string | undefined;
-  /** The failure lies in the objects, so a new base ends it. */
-  readonly isDamage?: boolean | undefined;
+  /** Without a failure, the newest objects cannot be verified, because they have no seal. */
+  readonly neededBase?: "plain" | "after damage" | undefined;
   /** Why the base `Task.kept` is useless. */
   readonly keptFailure?: string | undefined;
 }
@@ -81,7 +81,7 @@ const isReport = shape<Report>({
         shape<Outcome>({
           isReplayed: flag,
           failure: optional(text),
-          isDamage: optional(flag),
+          neededBase: optional((value) => value === "plain" || value === "after damage"),
           keptFailure: optional(text),
         }),
       ),

@@ -22,7 +22,8 @@ import {
 } from "../objects.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 import type { Context } from "./context.ts";
-import type { OwnLog } from "./own-log.ts";
+import type { Ownership, OwnLog } from "./own-log.ts";
+import type { Outcome } from "./report.ts";
 import type { Surveyor } from "./survey.ts";
 
 /** The log may have this many files beyond --max-wals while they are not in the archive. */
@@ -71,8 +72,8 @@ export class Shipper {
   /** Undefined until this member knows it. */
   shipped: HistoryPoint | undefined;
   position: Position | undefined;
-  /** A verification has found damage that only a new base ends. */
-  needsBase = false;
+  /** A verification asks for a new base. */
+  neededBase: Outcome["neededBase"];
   /** A base, which must not hold up the log. */
   background: Promise<void> | undefined;
   /** The age in the newest seal, and when this member learned of it (env.now()). */
@@ -105,6 +106,14 @@ export class Shipper {
     return Math.max(0, index - 2);
   }
 
+  /** Called once per heartbeat interval, because a call to the archive may hang while the log is cut. */
+  tick(): void {
+    const { wal, replica, ownLog } = this.#context;
+    const { keepSegments } = replica.config;
+    if (this.shipped && keepSegments > 0 && wal.segmentCount > keepSegments + BACKLOG_FILES / 4)
+      ownLog.remember(this.shipped.index);
+  }
+
   /** The archive has the log up to this point, and its newest seal has this age. */
   learn(shipped: HistoryPoint, ageMs = this.lastAge.ms): void {
     const { marks, ownLog, replica } = this.#context;
@@ -133,7 +142,7 @@ export class Shipper {
     }
     if (base === undefined) return;
     this.background = problems
-      .attempt("base", () => this.#uploadBase(position, base, this.needsBase))
+      .attempt("base", () => this.#uploadBase(position, base, this.neededBase === "after damage"))
       .then(() => {
         this.background = undefined;
       });
@@ -145,9 +154,9 @@ export class Shipper {
     // A survey would miss a base that is on its way, which would then be due a second time.
     const validMs = this.background === undefined ? Math.min(SURVEY_EVERY_MS, settings.retentionMs) : Infinity;
     if (position.term !== replica.role.term || now - position.surveyedAt >= validMs) return false;
-    // Short intervals cost many requests anyway. After a failure, only an answer shows that the archive works again.
-    const isRecent = now - position.lookedAt < Math.min(LOOK_EVERY_MS, 11 * settings.intervalMs);
-    if (isRecent && problems.get("round") === undefined) return true;
+    // Frequent uploads cost many requests anyway. After a failure, only an answer shows that the archive works again.
+    const pauseMs = Math.min(LOOK_EVERY_MS, Math.max(11 * settings.intervalMs, (now - this.lastAge.at) / 4));
+    if (now - position.lookedAt < pauseMs && problems.get("round") === undefined) return true;
     position.lookedAt = now;
     if ((await listAll(archive, REGISTER)).join() !== position.register) return false;
     return (await this.#readSeals(position, position.end)) === "own";
@@ -176,14 +185,20 @@ export class Shipper {
     const { archive, ownLog, writer } = this.#context;
     const from = end?.index ?? 1;
     let [hasEnd, hasAdded] = [end?.seal === undefined, added === undefined];
+    let found: Ownership | undefined;
+    /** Another leader relies on `added`, so it must stay. */
+    let isContinued = false;
     for await (const sealed of sealsOf(archive, history, from - 1)) {
       hasEnd ||= sealed.index === from;
       hasAdded ||= sealed.path === added?.path;
       if (sealed.index === from || sealed.seal.writer === writer) continue;
       const ownership = await ownLog.ownership(history, sealed);
-      if (ownership === "other" || (ownership === "unknown" && sealed.index > surveyedIndex)) return "other";
+      if (ownership === "other") found = "other";
+      else if (ownership === "unknown" && sealed.index > surveyedIndex) found ??= "unknown";
+      isContinued ||= sealed.seal.previous === linkTo(added);
     }
-    return hasEnd && hasAdded ? "own" : "missing";
+    if (found === "other" && isContinued) return "unknown";
+    return found ?? (hasEnd && hasAdded ? "own" : "missing");
   }
 
   /**
@@ -212,9 +227,8 @@ export class Shipper {
     this.position = undefined;
     if (found === "missing")
       throw new BadObjectError(path, "was uploaded, but the archive does not list it after what it continues");
-    await archive.remove(sealPath(sealed));
-    await archive.remove(path);
-    throw new Error("another cluster has written to the same history");
+    if (found === "other") for (const each of [sealPath(sealed), path]) await archive.remove(each);
+    throw new Error("another writer has continued the same history");
   }
 
   async #canContinue({ end }: Position): Promise<boolean> {
@@ -267,7 +281,8 @@ export class Shipper {
     await this.#uploadBase(position, base, position.surveyedIndex > 0 || end !== undefined).finally(() => {
       this.#restartIndex = undefined;
     });
-    this.position = position;
+    // The next survey records that a new history has begun.
+    this.position = end === undefined ? { ...position, surveyedAt: Number.NEGATIVE_INFINITY } : position;
     this.learn({ history, index: base.point.index });
     if (end === undefined) return;
     observer.archiveGaps++;
@@ -282,7 +297,7 @@ export class Shipper {
     if (base === undefined || this.background !== undefined || isCorrupt()) return false;
     if (problems.get("round") !== undefined || env.now() < this.#basePause.until) return false;
     // Nothing is pruned before a base without a seal.
-    if (this.needsBase || base.seal === undefined || archive.encrypts !== base.path.endsWith(ENCRYPTED)) return true;
+    if (this.neededBase || base.seal === undefined || archive.encrypts !== base.path.endsWith(ENCRYPTED)) return true;
     if (base.index >= machine.appliedIndex) return false;
     const { bytes, at } = this.#sinceBase;
     const isOld =
@@ -324,7 +339,7 @@ export class Shipper {
       throw error;
     }
     if (this.position !== position) this.position = undefined;
-    if (followsGap) this.needsBase = false;
+    if (followsGap || this.neededBase === "plain") this.neededBase = undefined;
     problems.set("base", undefined);
     this.#basePause = { ms: 0, until: 0 };
     this.#sinceBase = { index: point.index, bytes: 0, at: env.now() };

@@ -10,6 +10,8 @@ import { reportsOfPeers } from "./report.ts";
 
 /** A peer whose log reaches further back gets this many election timeouts to say that the archive is the cluster's own. */
 const PATIENT_ELECTIONS = 10;
+/** A leader without a recipient looks this seldom whether the archive is still encrypted. */
+const REFUSAL_MS = 600_000;
 
 export const NO_RECIPIENT =
   "the archive is encrypted, so this member uploads nothing without --archive-recipient: add that, or choose another --archive";
@@ -34,6 +36,7 @@ export class Surveyor {
   readonly #ownLog: OwnLog;
   /** The name for a new branch. It stays the same while attempts to begin one fail. */
   #branch: string | undefined;
+  #refusesUntil = 0;
   #unsureSince: number | undefined;
 
   constructor(context: Context, ownLog: OwnLog) {
@@ -74,10 +77,14 @@ export class Surveyor {
   /** For the leader: surveys, and writes what must precede an upload. */
   async claim(): Promise<Place> {
     const { archive, problems, replica } = this.#context;
+    if (replica.env.now() < this.#refusesUntil) throw new Error(NO_RECIPIENT);
     const mayGiveUp = this.#isOutOfPatience;
     const place = await this.survey();
     this.#unsureSince = place.isUnsure ? (this.#unsureSince ?? replica.env.now()) : undefined;
-    if (problems.get("recipient") !== undefined) throw new Error(NO_RECIPIENT);
+    if (problems.get("recipient") !== undefined) {
+      this.#refusesUntil = replica.env.now() + REFUSAL_MS;
+      throw new Error(NO_RECIPIENT);
+    }
     if (place.isUnsure && !mayGiveUp)
       throw new Error("the log does not reach back to the end of the archive; asking the peers");
     let register = await withId(archive, place.overview, replica.env);
@@ -110,8 +117,12 @@ export class Surveyor {
       if (ownership !== "own") continue;
       const { history } = tip;
       const implied = impliedRecords(tips, records).find((record) => record.history === history);
-      const running = { history, event: "running", replaces: [], ...implied, writer };
-      const record = isRecorded(history) && open.includes(tip) ? undefined : running;
+      // Other clusters look only at the register. So a record follows the first base, and each claim to replace this history.
+      const last = records.findLast(
+        (each) => each && [each, ...each.replaces].some((named) => named.history === history),
+      );
+      const isKnown = last?.history === history && ["running", "chosen"].includes(last.event);
+      const record = isKnown ? undefined : { history, event: "running", writer, replaces: implied?.replaces ?? [] };
       return { overview, history, tip, record, isUnsure: false };
     }
     const [stranger] = family;
@@ -176,7 +187,7 @@ export class Surveyor {
     if (rivals.length === 0) return undefined;
     const isBranch = rivals.some((rival) => historyIdOf(rival.history) === historyIdOf(history));
     const cause = isBranch
-      ? "the cluster was cloned, or its members run on older copies of their data"
+      ? "the cluster was cloned, its members run on older copies of their data, or it ran for long without the archive"
       : "another cluster uses or has used the same URL";
     // Each member draws its own name for a branch, and only the leader's counts.
     const name = tip === undefined && history === this.#branch && !this.#context.replica.isLeader ? "ID" : history;

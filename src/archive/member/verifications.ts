@@ -2,7 +2,7 @@ import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { HistoryPoint } from "../../datadir/descent.ts";
 import { untilAborted } from "../archive.ts";
-import { type Base, randomHex } from "../objects.ts";
+import { firstOfSpan, randomHex } from "../objects.ts";
 import { oldestNeededBase, prune } from "../prune.ts";
 import { VERIFY_EVERY_MS } from "../status.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
@@ -15,10 +15,6 @@ import { verify } from "./verify.ts";
 const SILENCE_MS = 20_000;
 /** Each failure doubles the pause, because it costs downloads and perhaps a base. */
 const FIRST_PAUSE_MS = 2_000;
-
-/** All moments since this base can be restored, as far as the names say. */
-export const firstOfSpan = (bases: readonly Base[]): Base | undefined =>
-  bases.findLast(({ followsGap }) => followsGap) ?? bases[0];
 
 /** The leader decides when the archive is verified and by whom, and prunes it only after a verification has passed. */
 export class Verifications {
@@ -33,6 +29,8 @@ export class Verifications {
   #job: { readonly id: string; readonly ending: AbortController; outcome?: Outcome } | undefined;
   /** Jobs use one directory, so each waits for the one before it. */
   #jobs = Promise.resolve();
+  /** A verification allows the removal of all that precedes `kept`. */
+  #unpruned: { readonly kept: string; pauseMs: number; dueAt: number } | undefined;
   #pruning: Promise<void> | undefined;
 
   constructor(context: Context, shipper: Shipper, clock: ClusterClock) {
@@ -53,7 +51,7 @@ export class Verifications {
 
   follow({ verified, verification, task }: Report): void {
     const { problems, replica } = this.#context;
-    this.#asked = undefined;
+    [this.#asked, this.#unpruned] = [undefined, undefined];
     this.#verified = verified && { ...verified, at: replica.env.now() - verified.agoMs };
     problems.set("verification", verification);
     this.#workOn(task);
@@ -62,6 +60,7 @@ export class Verifications {
   async lead(position: Position): Promise<void> {
     const { env, memberId } = this.#context.replica;
     if (this.#verified?.through.history !== position.history) this.#verified = undefined;
+    this.#pruneIfDue(position);
     const asked = this.#asked;
     if (asked?.task.through.history !== position.history) return await this.#askIfDue(position);
     const { job } = (asked.verifier === memberId ? this.report : await reportOf(this.#context, asked.verifier)) ?? {};
@@ -86,14 +85,15 @@ export class Verifications {
     const { archive, problems, replica, settings } = this.#context;
     const { env, memberId } = replica;
     const [shipper, verified, first] = [this.#shipper, this.#verified, firstOfSpan(bases)];
-    if (first === undefined || end === undefined || shipper.needsBase || shipper.background || this.#pruning) return;
+    if (first === undefined || end === undefined || shipper.neededBase || shipper.background || this.#pruning) return;
     const isCurrent = verified && env.now() - verified.at < this.#everyMs && verified.through.index >= first.index;
     if ((isCurrent && problems.get("verification") === undefined) || env.now() < this.#pause.until) return;
+    this.#unpruned = undefined;
     const horizon = { time: this.#clock.time() - settings.retentionMs, ageMs: shipper.ageMs - settings.retentionMs };
     const kept = (await oldestNeededBase(archive, history, horizon))?.path;
     const fit = (await reportsOfPeers(this.#context)).filter(({ id, isFit }) => isFit && id !== this.#suspect);
     const verifier = (fit.find(({ hasKeys }) => hasKeys) ?? fit[0])?.id ?? memberId;
-    const after = Math.max(first.index, verified?.through.index ?? (bases.at(-1) as Base).index);
+    const after = verified?.through.index ?? bases.at(-2)?.index ?? 0;
     const task = { id: randomHex(env), verifier: hexId(verifier), after, through: { history, index: end.index }, kept };
     this.#asked = { task, verifier, heardAt: env.now() };
     this.#workOn(task);
@@ -102,30 +102,41 @@ export class Verifications {
   #conclude(
     position: Position,
     { through, kept, verifier }: Task,
-    { isReplayed, failure, isDamage, keptFailure }: Outcome,
+    { isReplayed, failure, neededBase, keptFailure }: Outcome,
   ): void {
-    const { archive, problems, replica } = this.#context;
+    const { problems, replica } = this.#context;
     const { env, log } = replica;
-    if (failure !== undefined) {
+    this.#shipper.neededBase = neededBase;
+    if (failure !== undefined || neededBase !== undefined) {
       const ms = Math.min(this.#everyMs, 2 * this.#pause.ms || FIRST_PAUSE_MS);
       this.#pause = { ms, until: env.now() + ms };
-      if (isDamage) this.#shipper.needsBase = true;
-      problems.set("verification", `${failure}${isDamage ? " (the leader uploads a new base)" : ""}`);
+      if (failure) problems.set("verification", `${failure}${neededBase ? " (the leader uploads a new base)" : ""}`);
       return;
     }
     this.#verified = { at: env.now(), isReplayed, through };
-    this.#pause = { ms: 0, until: keptFailure === undefined ? 0 : env.now() + this.#everyMs };
+    this.#pause = { ms: 0, until: 0 };
     log.info({ verifier, index: through.index, replayed: isReplayed }, "verified the archive");
-    // Damage before a gap is known already.
-    const isNews = keptFailure !== undefined && (kept ?? "") >= (firstOfSpan(position.bases)?.path ?? "");
-    problems.set("verification", isNews ? `the newest state is intact, but the old base ${keptFailure}` : undefined);
-    if (kept === undefined || keptFailure !== undefined) return;
+    problems.set("verification", undefined);
+    if (keptFailure !== undefined) log.warn({ error: keptFailure }, "the archive is not pruned up to a damaged base");
+    if (kept === undefined || keptFailure !== undefined) problems.set("pruning", undefined);
+    else this.#unpruned = { kept, pauseMs: FIRST_PAUSE_MS, dueAt: 0 };
+    this.#pruneIfDue(position);
+  }
+
+  #pruneIfDue(position: Position): void {
+    const { archive, problems, replica } = this.#context;
+    const unpruned = this.#unpruned;
+    if (unpruned === undefined || this.#pruning !== undefined || replica.env.now() < unpruned.dueAt) return;
     const work = async (): Promise<void> => {
-      const objects = await prune(archive, through.history, kept);
-      position.bases = position.bases.filter(({ path }) => path >= kept);
-      if (objects > 0) log.info({ objects }, "pruned the archive");
+      const objects = await prune(archive, position.history, unpruned.kept);
+      const keptAt = position.bases.findIndex(({ path }) => path === unpruned.kept);
+      position.bases = position.bases.slice(Math.max(0, keptAt));
+      this.#unpruned = undefined;
+      if (objects > 0) replica.log.info({ objects }, "pruned the archive");
     };
     this.#pruning = problems.attempt("pruning", work).then(() => {
+      unpruned.dueAt = replica.env.now() + unpruned.pauseMs;
+      unpruned.pauseMs *= 2;
       this.#pruning = undefined;
     });
   }

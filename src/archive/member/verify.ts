@@ -7,8 +7,17 @@ import { memberDirOf } from "../../datadir/state-files.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
 import { Timers } from "../../replica/timers.ts";
 import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";
-import { NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
-import { type ArchiveObject, basesOf, sealsOf } from "../objects.ts";
+import { holeText, NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
+import {
+  type ArchiveObject,
+  type Base,
+  basesOf,
+  continues,
+  firstOfSpan,
+  logsOf,
+  type Point,
+  sealsOf,
+} from "../objects.ts";
 import { OtherEffectError, replay } from "../replay.ts";
 import type { Context, ReplayRoom } from "./context.ts";
 import type { Outcome, Task } from "./report.ts";
@@ -35,39 +44,62 @@ export async function verify(context: Context, { after, through, kept }: Task): 
     if (catalog === undefined || catalog.last.index < through.index)
       throw new Error(`the archive ends before entry ${through.index}`);
     const route = catalog.routeTo(NEWEST);
-    for await (const sealed of sealsOf(archive, history, after)) {
+    const bases = await basesOf(archive, history);
+    const [keptBase, first = route.base] = [bases.find(({ path }) => path === kept), firstOfSpan(bases)];
+    const oldest = keptBase !== undefined && keptBase.path > first.path ? keptBase : first;
+    if (oldest.path !== route.base.path) await checkPast(archive, history, oldest, route.base);
+    for await (const sealed of sealsOf(archive, history, Math.max(after, oldest.index))) {
       if (sealed.index > route.base.index) break;
       if (sealed.path !== route.base.path) await compareChecksum(archive, history, sealed);
     }
     const isReplayed = await tryReplay(context, route);
-    if (!isReplayed) for (const object of [route.base, ...route.logs]) await compareChecksum(archive, history, object);
-    const isKeptRead = kept === undefined || kept === route.base.path;
-    return { isReplayed, keptFailure: isKeptRead ? undefined : await damageOf(archive, history, kept) };
+    for (const object of isReplayed ? [] : [route.base, ...route.logs]) {
+      if (!(await compareChecksum(archive, history, object))) return { isReplayed, neededBase: "plain" };
+    }
+    const isKeptRead = kept === undefined || kept === oldest.path;
+    return { isReplayed, keptFailure: isKeptRead ? undefined : await damageOf(archive, history, keptBase) };
   } catch (error) {
-    const isDamage = [BadObjectError, NoMomentError, OtherEffectError, WrongKeyError].some(
-      (kind) => error instanceof kind,
-    );
-    return { isReplayed: false, failure: messageOf(error).slice(0, 800), isDamage };
+    const isDamage = [BadObjectError, NoMomentError, OtherEffectError].some((kind) => error instanceof kind);
+    const neededBase = isDamage ? "after damage" : error instanceof WrongKeyError ? "plain" : undefined;
+    return { isReplayed: false, failure: messageOf(error).slice(0, 800), neededBase };
   }
 }
 
-async function compareChecksum(archive: Archive, history: string, { path, index, seal }: ArchiveObject): Promise<void> {
+/** Checks that no log is missing between two bases, and reads the oldest objects, which a rule of the bucket reaches first. */
+async function checkPast(archive: Archive, history: string, oldest: Base, newest: Base): Promise<void> {
+  await compareChecksum(archive, history, oldest);
+  let end: Point = oldest;
+  for await (const log of logsOf(archive, history, oldest.index)) {
+    if (end.index >= newest.index) break;
+    if (!continues(log, end.index)) continue;
+    if (end === oldest) await compareChecksum(archive, history, log);
+    end = log;
+  }
+  if (end.index < newest.index) throw new NoMomentError(holeText(end, undefined));
+}
+
+/** Returns false if the object has no seal. */
+async function compareChecksum(
+  archive: Archive,
+  history: string,
+  { path, index, seal }: ArchiveObject,
+): Promise<boolean> {
   const checksum = await archive.checksum(path);
-  if (checksum === seal?.checksum) return;
+  if (checksum === seal?.checksum) return true;
+  let isSealed = seal !== undefined;
   // An upload that is repeated has other bytes, and its own seal.
   for await (const other of sealsOf(archive, history, index - 1)) {
     if (other.index > index) break;
-    if (other.path === path && other.seal.checksum === checksum) return;
+    if (other.path === path && other.seal.checksum === checksum) return true;
+    isSealed ||= other.path === path;
   }
-  throw new BadObjectError(path, seal ? "is damaged: it has a wrong checksum" : "has no seal with its checksum");
+  if (isSealed) throw new BadObjectError(path, "is damaged: it has a wrong checksum");
+  return false;
 }
 
-async function damageOf(archive: Archive, history: string, path: string): Promise<string | undefined> {
-  const base = (await basesOf(archive, history)).find((each) => each.path === path);
-  if (base === undefined) return `${path} is missing`;
+async function damageOf(archive: Archive, history: string, base: Base | undefined): Promise<string | undefined> {
   try {
-    await compareChecksum(archive, history, base);
-    return undefined;
+    return base && (await compareChecksum(archive, history, base)) ? undefined : "the base or its seal is missing";
   } catch (error) {
     if (error instanceof BadObjectError) return error.message;
     throw error;
