@@ -161,6 +161,7 @@ describe("failures", () => {
       "400 InvalidRegion: the request was for us-east-1: set AWS_REGION to home",
       refusal(400, "InvalidRegion", { Region: "home" }),
     ],
+    ["400 Bad Request: use https://", { status: 400, body: "This is an HTTPS server" }],
     ["503 SlowDown", refusal(503, "SlowDown")],
   ])("the first call fails at once with %s", async (text, answer) => {
     const { bucket, store } = await setUp();
@@ -203,7 +204,7 @@ describe("failures", () => {
 });
 
 describe("settings", () => {
-  const CONFIG = `[default]\nregion = one\nendpoint_url = http://localhost:1
+  const CONFIG = `[default]\nregion = "one"\nendpoint_url = http://localhost:1
 [profile p]\nREGION: two\nservices = s\ns3 =\n  addressing_style = virtual\naws_access_key_id = x
 [services s]\ns3 =\n  endpoint_url = http://localhost:2\n[profile typo]\nservices = z`;
   const KEYS = { AWS_ACCESS_KEY_ID: "id\n", AWS_SECRET_ACCESS_KEY: "secret\n" };

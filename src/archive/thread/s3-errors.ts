@@ -78,6 +78,7 @@ export function explained(
   }
   if (status === 413)
     return failure(`let the server or proxy at ${route} accept requests of 9 MiB (client_max_body_size in nginx)`);
+  if (code === "" && /HTTPS (server|port)/.test(text)) return failure(`use https:// in ${settings.endpointSetting}`);
   if (status === 407) return failure(`check the user and the password in ${proxySetting ?? "HTTPS_PROXY"}`);
   if (OF_KEYS.test(code)) return failure(`check ${settings.keySetting}, and ${route}`, "renew");
   if (status === 401 || status === 403) {

@@ -80,14 +80,15 @@ function endpointOf(
 
 /**
  * Gives the SDK the current text of a file, and returns its name for messages. The SDK would read the file only once, and knows
- * neither the upper-case names nor the colons that the command line accepts. Both files are optional.
+ * neither the upper-case names nor the colons that the command line accepts. Quotes around a word are dropped. Both files are optional.
  */
 function load(setting: string, name: string): string {
   const path = expanded(process.env[setting] || `~/.aws/${name}`);
   try {
     const text = textOf(readFileSync(path))
       .replace(/\r\n?/g, "\n")
-      .replace(/^([ \t]*\w+)[ \t]*[=:]/gm, (_, key: string) => `${key.toLowerCase()} =`);
+      .replace(/^([ \t]*\w+)[ \t]*[=:]/gm, (_, key: string) => `${key.toLowerCase()} =`)
+      .replace(/^([ \t]*\w+ =)[ \t]*(["'])([^\s"']+)\2[ \t]*$/gm, "$1 $3");
     externalDataInterceptor.interceptFile(path, text);
     return path;
   } catch (error) {
