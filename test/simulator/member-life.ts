@@ -15,6 +15,7 @@ import type { Counter } from "./collections.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { MemberLife } from "./program.ts";
+import { drawReplayRoom } from "./sim-archive.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
 import type { Endpoint } from "./sim-rpc.ts";
@@ -208,6 +209,7 @@ export class Life implements Owner {
         disk,
         passwords: fakePasswords,
         archive: this.#deps.archiveOf(this),
+        replayRoom: drawReplayRoom(machine.random.split(this.name)),
         observer: new Measurements(),
         openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),

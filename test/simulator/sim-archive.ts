@@ -1,5 +1,9 @@
 import { createHash } from "node:crypto";
 import { type Archive, BadObjectError, CHECKSUM_DIGITS, type Page, type Stored } from "../../src/archive/archive.ts";
+import type { ReplayRoom } from "../../src/archive/member/context.ts";
+import { type Base, basesOf, type LogObject, logsOf } from "../../src/archive/objects.ts";
+import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import type { Owner, World } from "./world.ts";
@@ -49,6 +53,26 @@ async function bytesOf(content: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of content) chunks.push(chunk);
   return Buffer.concat(chunks);
+}
+
+/** Returns undefined unless the path is that of a base or a log object. */
+export async function objectAt(path: string): Promise<(Base | LogObject) | undefined> {
+  const alone = new MemoryArchive();
+  alone.objects.set(path, Buffer.alloc(0));
+  return (await basesOf(alone, historyAt(path)))[0] ?? (await logsOf(alone, historyAt(path)).next()).value ?? undefined;
+}
+
+export const historyAt = (path: string): string => path.split("/").slice(0, -2).join("/");
+export const isObject = (path: string): boolean => /\/(base|log)\//.test(path);
+
+/** Some processes lack the memory for a replay, and compare checksums. The store of a replay has no faults. */
+export function drawReplayRoom(random: Random): ReplayRoom {
+  const hasMemory = random.split("replay room").chance(0.6);
+  return {
+    openBackend: () => openMemoryStore({ disk: new MemoryDisk(), directory: "/state", now: () => 0 }),
+    freeBytes: async () => 2 ** 30,
+    hasMemory: () => hasMemory,
+  };
 }
 
 export interface ArchiveEvents {

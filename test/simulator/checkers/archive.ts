@@ -2,15 +2,19 @@
  * Checks what members send to the archive, and restores it at the end of a run:
  *
  * - Each shipped entry is committed.
- * - Each object continues what the archive has, except for a base that records a gap. A gap needs a log that was cut.
+ * - Each object continues what the archive has, except for a base that records a gap. A gap needs a log that was cut, or a failed
+ *   verification.
+ * - A branch begins only if neither the leader's log nor the last writer can say whose the archive is.
  * - Pruning leaves what a moment within the retention needs.
  * - The newest state is that of the members. Each revision has the keys of the model, and each time a state of that second.
  */
 import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/archive/catalog.ts";
+import { REGISTER } from "../../../src/archive/lineage.ts";
 import { LogReader } from "../../../src/archive/log-object.ts";
 import { basesOf, logsOf, type Point } from "../../../src/archive/objects.ts";
+import { readOverview } from "../../../src/archive/overview.ts";
 import { replay } from "../../../src/archive/replay.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
@@ -19,7 +23,7 @@ import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import type { Counter } from "../collections.ts";
 import type { Life } from "../member-life.ts";
-import { type ArchiveEvents, MemoryArchive, SimArchive } from "../sim-archive.ts";
+import { type ArchiveEvents, historyAt, isObject, MemoryArchive, SimArchive } from "../sim-archive.ts";
 import { wallClockOf } from "../sim-env.ts";
 import type { Simulation } from "../simulation.ts";
 import { logEntryOf } from "../wire.ts";
@@ -46,8 +50,9 @@ export class ArchiveChecker {
   readonly archive: SimArchive;
   readonly #deps: Deps;
   readonly #checked: Counter;
-  /** All objects that were ever sent. */
-  readonly #sent = new MemoryArchive();
+  /** The sender of each base and log object. */
+  readonly #sent = new Map<string, Life>();
+  #hasBranched = false;
   /** The indexes that these objects can restore. */
   #reached = 0;
   /** The latest clock of a member that pruned. Two may prune at once, and the one that is ahead decides what is retained. */
@@ -69,13 +74,15 @@ export class ArchiveChecker {
 
   async #put(life: Life, path: string, bytes: Buffer): Promise<void> {
     const { history } = this.#deps;
+    if (path.startsWith(REGISTER) && bytes.includes('"branched"')) await this.#checkBranch(life);
+    if (!isObject(path)) return;
     const alone = new MemoryArchive();
     alone.objects.set(path, bytes);
-    const id = path.split("/")[0] as string;
+    const id = historyAt(path);
     const [base] = await basesOf(alone, id);
     const { value: log } = await logsOf(alone, id).next();
-    const isFirst = (await basesOf(this.archive.stored, id)).length === 0 || this.#sent.objects.size === 0;
-    this.#sent.objects.set(path, Buffer.alloc(0));
+    const isFirst = (await basesOf(this.archive.stored, id)).length === 0 || this.#sent.size === 0;
+    this.#sent.set(path, life);
     const point = (base ?? log) as Point;
     const first = log ? log.first : point.index + 1;
     if (first > this.#reached + 1 && !base?.followsGap && !(base && isFirst)) {
@@ -96,19 +103,34 @@ export class ArchiveChecker {
     }
   }
 
-  #checkGap({ name, booted }: Life, path: string): void {
+  async #checkBranch(life: Life): Promise<void> {
+    const { plan, counts } = this.#deps;
+    const mayBeDamaged = plan.faults.includes("logRot") || plan.faults.includes("logDamage");
+    for (const { last } of (await readOverview(this.archive.stored)).tips) {
+      const isInLog = !mayBeDamaged && last.fingerprint !== 0 && (life.booted?.wal.firstIndex ?? 0) < last.index;
+      const sender = last.seal && this.#sent.get(last.path);
+      const answers = sender?.dead === false && !plan.membership && plan.faults.every((fault) => PROMPT.has(fault));
+      if (isInLog || sender === life || answers) this.#report(`${life.name} branches from its own ${last.path}`);
+    }
+    this.#hasBranched = true;
+    counts.add("archive: branch");
+  }
+
+  #checkGap({ name, booted, member }: Life, path: string): void {
     const { faults, keepSegments } = this.#deps.plan;
     const mayLack =
       (booted?.wal.firstIndex ?? 0) > 1 ||
       keepSegments > 0 ||
       faults.includes("logRot") ||
       faults.includes("logDamage");
-    if (!mayLack) this.#report(`${name} has its whole log, and sends ${path}`);
+    const hasFailed = member?.server.measure().archive?.problems.has("verification");
+    if (!mayLack && !hasFailed) this.#report(`${name} has its whole log, and sends ${path}`);
     this.#deps.counts.add("archive: gap");
   }
 
   #removed({ name, machine }: Life, path: string): void {
     const { world, plan } = this.#deps;
+    if (!isObject(path)) return;
     this.#prunedAt = Math.max(this.#prunedAt, wallClockOf(world, machine.clock));
     const since = this.#prunedAt - (plan.archive?.retentionMs ?? 0);
     const fields = (each: string) => /\/(\d+)-r\d+-(....)(..)(..T..)(..)([\d.]+Z)/.exec(each)?.slice(1) ?? [];
@@ -118,7 +140,8 @@ export class ArchiveChecker {
       return Date.parse(`${year}-${month}-${hour}:${minute}:${rest}`);
     };
     const isLater = (base: string): boolean => (path.includes("/base/") ? base > path : indexOf(base) >= indexOf(path));
-    const replaces = (each: string): boolean => each.includes("/base/") && isLater(each) && timeOf(each) <= since;
+    const replaces = (each: string): boolean =>
+      each.startsWith(`${historyAt(path)}/base/`) && isLater(each) && timeOf(each) <= since;
     this.#checked.add("archive: removals");
     // The clock of the member may have been set back since it decided.
     if (plan.faults.includes("clockJump") || [...this.archive.stored.objects.keys()].some(replaces)) return;
@@ -128,8 +151,9 @@ export class ArchiveChecker {
   /** Called after the run. `member` has applied all entries, and reports that they are archived. */
   async restore(member: StateMachine, config: Config): Promise<void> {
     const { random, history, plan } = this.#deps;
-    const [catalog, ...others] = await readCatalogs(this.archive.stored);
-    if (catalog === undefined || others.length > 0) return this.#report("the archive has not exactly one history");
+    const [catalog, ...others] = (await readCatalogs(this.archive.stored)).sort((a, b) => b.last.index - a.last.index);
+    if (catalog === undefined || (others.length > 0 && !this.#hasBranched))
+      return this.#report("the archive has not exactly one history");
     const restore = (moment: Moment) => restored(this.archive.stored, catalog, moment, config);
     const truth = buildTruth(history);
     try {

@@ -8,6 +8,7 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../member/auth/fake-passwords.ts";
 import type { Machine } from "../machine.ts";
+import { drawReplayRoom } from "../sim-archive.ts";
 import { driveDisk, tear } from "../sim-disk.ts";
 import { createSimEnv } from "../sim-env.ts";
 import type { Owner } from "../world.ts";
@@ -107,6 +108,7 @@ export class Process implements Owner {
       passwords: fakePasswords,
       observer: this.#observer,
       archive: config.archive && this.#scene.archive.seenBy(this),
+      replayRoom: drawReplayRoom(random),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
         openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),

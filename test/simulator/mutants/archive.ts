@@ -10,7 +10,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "an-uncommitted-entry-is-shipped",
     file: "src/archive/member/shipper.ts",
     from: `const { index, revision, latest: time } = marks.at(-1) as Mark;`,
-    to: `const { revision, latest: time } = Object.assign(marks.at(-1) as Mark, { index: this.#replica.wal.lastIndex });
+    to: `const { revision, latest: time } = Object.assign(marks.at(-1) as Mark, { index: this.#context.replica.wal.lastIndex });
       const { index } = marks.at(-1) as Mark;`,
     why: "The leader ships the end of its log, which the next leader may replace.",
     seenBy: ["archive"],
@@ -18,25 +18,26 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "a-new-leader-ships-from-its-own-position",
-    file: "src/archive/shipper.ts",
-    from: `await this.#refuseOtherLog(history, end);`,
-    to: `end = { ...end, index: replica.machine.appliedIndex };`,
+    file: "src/archive/member/shipper.ts",
+    from: `return { history, term, bases, end, objects, ...surveyed };`,
+    to: `const own = end && { ...end, seal: undefined, index: replica.machine.appliedIndex };
+    return { history, term, bases, end: own, objects, ...surveyed };`,
     why: "The entries between the last upload of the former leader and the election are missing.",
     seenBy: ["archive"],
     direct: only(["kill"], { archive: archive(600_000), workload: { thinkMs: 60 } }),
   },
   {
     name: "a-needed-base-is-pruned",
-    file: "src/archive/objects.ts",
-    from: `const kept = bases.findLast(({ time }) => time <= since);`,
-    to: `const kept = bases.find(({ time }) => time > since);`,
+    file: "src/archive/prune.ts",
+    from: `? undefined : base;`,
+    to: `? undefined : bases[bases.indexOf(base) + 1];`,
     why: "The oldest moments of the retention need the last base before it.",
     seenBy: ["archive"],
     direct: only([], { archive: archive(4_000) }),
   },
   {
     name: "the-archive-is-pruned-up-to-the-next-base",
-    file: "src/archive/objects.ts",
+    file: "src/archive/prune.ts",
     from: `if (index > kept.index) break;`,
     to: `if (index > (bases.at(-1) as Base).index) break;`,
     why: "The base that stays is useless without the log after it.",
