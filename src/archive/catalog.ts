@@ -66,7 +66,7 @@ export class Catalog {
     this.isSealed = sealed !== undefined;
     this.history = history;
     this.#bases = bases;
-    this.#logs = chainOf(logs);
+    this.#logs = chainOf(bases, logs);
     const ends = [sealed, logs.at(-1), bases.at(-1)]
       .filter((end) => end !== undefined)
       .sort((a, b) => a.index - b.index);
@@ -160,16 +160,22 @@ export function holeText(end: Point, next: Base | undefined): string {
 const endOf = ({ base, logs }: Route): Point => logs.at(-1) ?? base;
 
 /** Follows the seals back from the last object, and leaves out those that they pass: late uploads, and those of another writer. */
-function chainOf(logs: readonly LogObject[]): LogObject[] {
-  const links = new Set(logs.map(linkTo));
-  const chain: LogObject[] = [];
-  for (const log of logs.toReversed()) {
-    const { seal, first = 0 } = chain.at(-1) ?? {};
+function chainOf(bases: readonly Base[], logs: readonly LogObject[]): LogObject[] {
+  // An object behind a hole must not pass the one that has closed the hole.
+  const ends = new Set<number>();
+  const rooted = logs.filter(
+    (log) => (ends.has(log.first - 1) || bases.some(({ index }) => continues(log, index))) && ends.add(log.index),
+  );
+  const links = new Set(rooted.map(linkTo));
+  const passed = new Set<LogObject>();
+  let next: LogObject | undefined;
+  for (const log of rooted.reverse()) {
+    const { seal, first = 0 } = next ?? {};
     const isSibling = seal && log.index === first - 1 && links.has(seal.previous) && seal.previous !== "0";
-    const isPassed = seal && (log.index >= first || (isSibling && linkTo(log) !== seal.previous));
-    if (!isPassed) chain.push(log);
+    if (seal && (log.index >= first || (isSibling && linkTo(log) !== seal.previous))) passed.add(log);
+    else next = log;
   }
-  return chain.reverse();
+  return logs.filter((log) => !passed.has(log));
 }
 
 /** Negative if the point is before the moment. */

@@ -160,6 +160,8 @@ test("a seal shows that the last object is lost, and which of two objects the ne
   ];
   const catalog = await catalogOf(base(1), stray, log(2, 5), log(2, 7), log(6, 9), ...seals);
   expect(catalog.routeTo(NEWEST).logs.map(({ path }) => path)).toEqual([log(2, 5), log(6, 9)]);
+  const repaired = await catalogOf(base(1), ...[log(2, 5), log(4, 5)].flatMap((path) => [path, sealOf(path)]));
+  expect(repaired.routeTo(NEWEST).logs).toMatchObject([{ first: 2 }]);
 });
 
 test.each([

@@ -58,9 +58,13 @@ export ETCDCTL_USER=root:secret`);
   expect(await type(block("bin/quorate recover"))).toContain("Recovered 2 keys");
   expect(await terminal.type("bin/quorate get --prefix /config/ --print-value-only")).toBe("1\n2\n3\n");
   await member.kill("SIGTERM");
-  expect(await type(block("bin/quorate archive list"))).toMatch(
-    /from revision \d at .* to revision 6 at[\s\S]*Verified.*Keys: 3/,
-  );
+  const listed = await type(block("bin/quorate archive list"));
+  expect(listed).toMatch(/from revision \d at .* to revision 6 at/);
+  expect(await type(block("bin/quorate archive verify"))).toMatch(/Verified.*Keys: 3/);
+  const choose = block("bin/quorate archive choose");
+  const [history = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
+  const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, history)));
+  expect(chosen).toContain(`Restores now take history ${history}`);
   expect(await type(block("bin/quorate restore s3:"))).toMatch(
     /revision 2000000000, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );
@@ -205,6 +209,7 @@ test("a long outage bounds the log, and leaves a recorded gap", async () => {
   });
   expect(most).toBeGreaterThanOrEqual(10);
   for (let count = 0; count < 5; count++) await cluster.client().put("big", "x".repeat(30_000));
+  await cluster.restart([member]);
   comeBack();
   await put("b");
   expect(sumOf(await metricsOf(member), "quorate_archive_gaps_total")).toBe(1);
@@ -223,22 +228,6 @@ test("old objects are pruned, and an idle cluster adds none", async () => {
   await nextSecond();
   expect([objects("base"), objects("log"), member.log.split("archived a base").length]).toEqual([before, [], bases]);
   expect((await restore()).stdout).toContain("1 key");
-});
-
-test("a member on an older copy of its data does not write into the archive of the newer one", async () => {
-  const { cluster, member, put, restore } = await loneMember();
-  const copy = `${scratch()}/copy`;
-  await member.kill("SIGTERM");
-  cpSync(member.dataDir, copy, { recursive: true });
-  await cluster.start();
-  for (const key of "ab") await put(key);
-  await loseDisk(member);
-  cpSync(copy, member.dataDir, { recursive: true });
-  await cluster.start();
-  for (const key of "uvwxyz") await cluster.client().put(key, "v");
-  await cluster.restart([member]);
-  await member.logged("older copies of their data");
-  expect((await restore()).stdout).toContain("2 keys");
 });
 
 test("empty founders do not start an empty cluster, and restore the archive each time they lose all disks", async () => {

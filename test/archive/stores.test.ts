@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { createServer, STATUS_CODES } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -315,4 +315,16 @@ describe("the thread", () => {
     expect(lines[0]).toMatch(/^waiting for s3:\/\/backups\/prod \(\d+ s\)$/);
     expect(lines.at(-1)).toMatch(/ s\): GET .* answers 503 SlowDown/);
   });
+});
+
+test("a directory lists seals in order, in groups or not, and removes empty groups", async () => {
+  const { path } = await directoryPlace();
+  const store = openDirectory(path);
+  const names = [5, 999, 1_000, 1_001, 2_000_000].map((index) => `${String(index).padStart(16, "0")}-x`);
+  for (const name of names.toSpliced(3, 1)) await store.put(`h/seals/${name}`, Readable.from([]));
+  writeFileSync(`${path}/h/seals/${names[3]}`, "");
+  for (const [at, after] of ["", ...names].entries())
+    expect((await store.list("h/seals", after)).names).toEqual(names.slice(at));
+  for (const name of names.slice(0, -1)) await store.remove(`h/seals/${name}`);
+  expect(readdirSync(`${path}/h/seals`)).toEqual(["0000000002.group"]);
 });

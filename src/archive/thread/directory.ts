@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import fs from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { BadObjectError } from "../archive.ts";
 import { MISSING, type Storage } from "./storage.ts";
@@ -15,6 +15,13 @@ const READ_BYTES = 256 << 10;
 const PARTS = ".parts";
 const ABANDONED_MS = 24 * 3_600_000;
 
+/**
+ * The leader lists the last seals after each upload, and a directory can only be read as a whole. So seals are in two levels of
+ * groups, named after the start of their names. A copy of a bucket has no groups.
+ */
+const grouped = (path: string): string => path.replace(/(?<=\/seals\/)(?=((\d{10})\d{3}))/, "$2.group/$1.group/");
+const GROUP = /^(\d+)\.group$/;
+
 export function openDirectory(root: string): Storage {
   // A share that is not mounted must not look like an empty archive. Reads check this afterwards, because it may go at any time.
   const inside = (path: string): string => {
@@ -23,7 +30,7 @@ export function openDirectory(root: string): Storage {
   };
   return {
     async list(folder, after) {
-      const names = namesIn(join(root, folder), after);
+      const names = [...new Set(namesIn(join(root, folder), after))];
       inside(folder);
       return { names: names.sort().slice(0, PAGE_NAMES), isLast: names.length <= PAGE_NAMES };
     },
@@ -31,10 +38,10 @@ export function openDirectory(root: string): Storage {
       const parts = inside(PARTS);
       makeDirectory(parts);
       removeAbandoned(parts);
-      const [part, target] = [join(parts, randomUUID()), join(root, path)];
+      const [part, target] = [join(parts, randomUUID()), join(root, grouped(path))];
       try {
         await write(part, content);
-        makeDirectory(dirname(inside(path)));
+        makeDirectory(dirname(inside(grouped(path))));
         fs.renameSync(part, target);
         syncDirectory(dirname(target));
       } finally {
@@ -61,8 +68,19 @@ export function openDirectory(root: string): Storage {
         fs.closeSync(file);
       }
     },
-    remove: async (path) => fs.rmSync(inside(path), { force: true }),
+    async remove(path) {
+      for (const each of new Set([path, grouped(path)])) fs.rmSync(inside(each), { force: true });
+      removeEmptyGroups(dirname(join(root, grouped(path))));
+    },
   };
+}
+
+function removeEmptyGroups(path: string): void {
+  try {
+    for (let group = path; GROUP.test(basename(group)); group = dirname(group)) fs.rmdirSync(group);
+  } catch (error) {
+    if (!["ENOTEMPTY", "EEXIST", "ENOENT"].includes(codeOf(error) ?? "")) throw error;
+  }
 }
 
 function unlessMissing<T>(work: () => T): T | undefined {
@@ -75,12 +93,14 @@ function unlessMissing<T>(work: () => T): T | undefined {
 }
 
 /** Keeps only the wanted names in memory, because the leader often asks for the last few of a large folder. */
-function namesIn(path: string, after = ""): string[] {
+function namesIn(path: string, after = "", names: string[] = []): string[] {
   const directory = unlessMissing(() => fs.opendirSync(path, { bufferSize: 256 }));
-  const names: string[] = [];
   try {
     for (let entry = directory?.readSync(); entry; entry = directory?.readSync()) {
-      if (entry.name > after) names.push(entry.name);
+      const start = GROUP.exec(entry.name)?.[1];
+      if (start === undefined && entry.name > after) names.push(entry.name);
+      else if (start !== undefined && start >= after.slice(0, start.length))
+        namesIn(join(path, entry.name), after, names);
     }
   } finally {
     directory?.closeSync();
