@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
-import { EXPECTED_WITH_JOIN } from "./joining/catalog.ts";
+import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { joiningMutants } from "./mutants/joining.ts";
 import { ENTRY, runMutants } from "./mutants/run.ts";
@@ -26,6 +26,7 @@ const MODES = {
   plain: { flag: "", kinds: EXPECTED_KINDS, looks: EXPECTED_LOOKS },
   released: { flag: " --released", kinds: EXPECTED_KINDS, looks: EXPECTED_WITH_RELEASED },
   join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
+  archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },
 };
 const DEFAULT_SEEDS = 20;
 const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
@@ -44,6 +45,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --check-replay    every seed twice: the traces must be the same
   --released        some members run the last released version
   --join            members with --join found, grow, shrink and heal a cluster
+  --archive         like --join, but all seeds have an archive and its mistakes
   --mutants [NAME]  plant the known mistakes one by one and look for each;
                     --seeds: as many for one at most;
                     the recorded seeds come first, unless --from is given
@@ -61,6 +63,7 @@ function parseOptions() {
     "check-replay": flag,
     released: flag,
     join: flag,
+    archive: flag,
     mutants: flag,
     record: flag,
     json: flag,
@@ -93,13 +96,15 @@ async function main(ended: AbortSignal): Promise<number> {
     const words = [file];
     if (options.released) words.push(`--released=${await bundleReleased(folder)}`);
     if (options.join) words.push("--join");
+    if (options.archive) words.push("--archive");
     if (options["check-replay"]) words.push("--twice");
     return await (options.trace ? trace : runSeeds)(words, options, ended);
   });
 }
 
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
-  const { flag, kinds, looks } = MODES[options.join ? "join" : options.released ? "released" : "plain"];
+  const { flag, kinds, looks } =
+    MODES[(["archive", "join", "released"] as const).find((mode) => options[mode]) ?? "plain"];
   const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
   const campaign = new Campaign({
@@ -159,6 +164,7 @@ const CONTRADICTIONS = [
   ["seed", ["seeds", "from", "minutes", "mutants"]],
   ["trace", ["seeds", "json", "report", "check-replay", "mutants"]],
   ["mutants", ["minutes", "json", "report", "check-replay", "released"]],
+  ["archive", ["mutants", "released"]],
   ["join", ["mutants", "released"]],
 ] as const;
 
@@ -175,7 +181,7 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
-  if (options.join || joiningMutants.some(({ name }) => name === names[0])) {
+  if (options.join || options.archive || joiningMutants.some(({ name }) => name === names[0])) {
     throw new UsageError(`--report ${file}: runs with --join have no page; use --join --seed S --trace`);
   }
   if (!existsSync(dirname(file))) throw new UsageError(`--report ${file}: there is no directory ${dirname(file)}`);

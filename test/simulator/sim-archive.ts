@@ -1,9 +1,17 @@
 import { createHash } from "node:crypto";
-import { type Archive, BadObjectError, CHECKSUM_DIGITS, type Page, type Stored } from "../../src/archive/archive.ts";
+import {
+  type Archive,
+  BadObjectError,
+  CHECKSUM_DIGITS,
+  ENCRYPTED,
+  type Page,
+  type Stored,
+} from "../../src/archive/archive.ts";
 import type { ReplayRoom } from "../../src/archive/member/context.ts";
 import { type Base, basesOf, type LogObject, logsOf } from "../../src/archive/objects.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
+import type { Lie } from "./archive-lies.ts";
 import type { Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 import type { Owner, World } from "./world.ts";
@@ -12,18 +20,24 @@ const PAGE_NAMES = 50;
 
 export const ARCHIVE_URL = "file:///archive";
 
-/** An archive in memory, without delays or faults. */
+/** An archive in memory, without delays or failures. */
 export class MemoryArchive implements Archive {
   readonly url = ARCHIVE_URL;
   readonly encrypts = false;
-  readonly objects = new Map<string, Buffer>();
+  readonly objects: Map<string, Buffer>;
+  lie: Lie | undefined;
+
+  constructor(objects: Iterable<[string, Buffer]> = []) {
+    this.objects = new Map(objects);
+  }
 
   async list(folder: string, after: string): Promise<Page> {
     const prefix = folder && `${folder}/`;
     const paths = [...this.objects.keys()].filter((path) => path.startsWith(prefix));
     const names = new Set(paths.map((path) => path.slice(prefix.length).split("/")[0] as string));
     const rest = [...names].filter((name) => name > after).sort();
-    return { names: rest.slice(0, PAGE_NAMES), isLast: rest.length <= PAGE_NAMES };
+    const page = { names: rest.slice(0, PAGE_NAMES), isLast: rest.length <= PAGE_NAMES };
+    return this.lie?.listed(folder, after, page) ?? page;
   }
 
   async put(path: string, content: AsyncIterable<Uint8Array>): Promise<Stored> {
@@ -36,7 +50,7 @@ export class MemoryArchive implements Archive {
   }
 
   async *get(path: string): AsyncGenerator<Uint8Array> {
-    const bytes = this.objects.get(path);
+    const bytes = this.lie ? this.lie.read(path, this.objects) : this.objects.get(path);
     if (bytes === undefined) throw new BadObjectError(path, "is missing");
     yield bytes;
   }
@@ -97,18 +111,21 @@ export class SimArchive {
     this.#counts = counts;
   }
 
-  seenBy(owner: Owner, { onPut, onRemove }: ArchiveEvents = {}): Archive {
+  /** Encryption only changes the names. */
+  seenBy(owner: Owner, { onPut, onRemove }: ArchiveEvents = {}, encrypts = false): Archive {
     const { stored } = this;
     const call = (effect?: () => unknown) => this.#call(owner, effect);
     return {
       url: stored.url,
-      encrypts: false,
+      encrypts,
       checksum: (path) => call().then(() => stored.checksum(path)),
       list: (folder, after) => call().then(() => stored.list(folder, after)),
-      async put(path, content) {
+      async put(name, content) {
+        const path = encrypts && isObject(name) ? name + ENCRYPTED : name;
         const bytes = await bytesOf(content);
         await onPut?.(path, bytes);
-        await call(() => stored.objects.set(path, bytes));
+        const kept = stored.lie ? stored.lie.kept(bytes) : bytes;
+        await call(() => kept && stored.objects.set(path, kept));
         return { path, checksum: checksumOf(bytes) };
       },
       async *get(path) {

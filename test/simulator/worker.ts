@@ -6,6 +6,7 @@
  *     --trace          prints every event instead
  *     --page           returns what the page of the seed shows instead
  *     --join           runs members with --join (joining/)
+ *     --archive        the same, and all seeds have an archive
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
  */
@@ -28,11 +29,11 @@ import { drawPlan, type Plan } from "./swarm.ts";
 
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values } = parseArgs({
-  options: { twice: flag, trace: flag, page: flag, join: flag, mutant: text, released: text },
+  options: { twice: flag, trace: flag, page: flag, join: flag, archive: flag, mutant: text, released: text },
 });
 const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
 const aimed = joiningMutants.find(({ name }) => name === values.mutant)?.aim;
-const aim = values.join ? {} : aimed && { archives: false, ...aimed };
+const aim = values.archive ? { archives: true } : values.join ? {} : aimed && { archives: false, ...aimed };
 const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, aim) : runPlan;
 
 function planOf(seed: string): Plan {

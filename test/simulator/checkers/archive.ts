@@ -15,7 +15,7 @@ import { REGISTER } from "../../../src/archive/lineage.ts";
 import { LogReader } from "../../../src/archive/log-object.ts";
 import { basesOf, logsOf, type Point } from "../../../src/archive/objects.ts";
 import { readOverview } from "../../../src/archive/overview.ts";
-import { replay } from "../../../src/archive/replay.ts";
+import { byAnyRoute, replay } from "../../../src/archive/replay.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
 import type { StateMachine } from "../../../src/state/machine.ts";
@@ -187,23 +187,27 @@ export class ArchiveChecker {
       if (!(error instanceof NoMomentError && error.message.includes("does not know the state")))
         this.#report(`a restore fails: ${error}`);
     }
+    for (const problem of catalog.problems) this.#report(problem);
   }
 }
 
-async function restored(
+export async function restored(
   archive: MemoryArchive,
   catalog: Catalog,
   moment: Moment,
   config: Config,
+  now = Infinity,
 ): Promise<StateMachine> {
-  const disk = new MemoryDisk();
-  const backend = await openMemoryStore({ disk, directory: "/state" });
   const progress = createProgress(
     () => undefined,
     () => 0,
   );
-  const deps = { archive, disk, config, progress, signal: new AbortController().signal, wallClock: () => Infinity };
-  return (await replay(catalog.routeTo(moment), moment, { backend, part: "/state/base" }, deps)).machine;
+  const deps = { archive, config, progress, signal: new AbortController().signal, wallClock: () => now };
+  return await byAnyRoute(catalog, moment, deps, async (route) => {
+    const disk = new MemoryDisk();
+    const backend = await openMemoryStore({ disk, directory: "/state", now: () => 0 });
+    return (await replay(route, moment, { backend, part: "/state/base" }, { ...deps, disk })).machine;
+  });
 }
 
 const pairText = ({ key, modRevision, version, lease }: Omit<KeyValue, "value">): string =>

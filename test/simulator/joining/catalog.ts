@@ -1,12 +1,14 @@
 /** The episodes that a seed draws. Each begins with a whole cluster, which must be whole again after it. */
-import { type Episode, loseAll, ORDINARY } from "./episodes.ts";
+
+import { OF_THE_ARCHIVE } from "./archive/episodes.ts";
+import { type Episode, ORDINARY } from "./episodes.ts";
 import { MISTAKES } from "./mistakes.ts";
 
 export const EPISODES: readonly Episode[] = [...ORDINARY, ...MISTAKES];
 
 /** The episodes of members with --archive-restore. */
 export const ARCHIVE_EPISODES: readonly Episode[] = [
-  { name: "all disks lost", minMembers: 1, play: loseAll },
+  ...OF_THE_ARCHIVE,
   ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
 ];
 
@@ -19,8 +21,19 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "crashes while healing": 0.1,
   "joins without an alert": 0.3,
   "branches compared": 1,
+  "restores compared": 1,
   withdrawals: 0.03,
   "rotations of three or more addresses": 0.05,
   "member lists of a second cluster": 1,
-  ...Object.fromEntries([...EPISODES, ...ARCHIVE_EPISODES].map(({ name }) => [`whole after: ${name}`, 0.03])),
+  ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.03])),
+};
+
+/** The same if all seeds have an archive. */
+export const EXPECTED_WITH_ARCHIVE: Readonly<Record<string, number>> = {
+  "restores compared": 10,
+  "restores compared amid lies": 3,
+  "restores refused amid lies": 1,
+  "removals from the archive": 5,
+  "rivals reported": 0.2,
+  ...Object.fromEntries(ARCHIVE_EPISODES.map(({ name }) => [`whole after: ${name}`, 0.1])),
 };

@@ -4,7 +4,6 @@ import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
-import { readCatalogs } from "../../../src/archive/catalog.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { ConfigError } from "../../../src/config/flag-values.ts";
 import type { Host } from "../../../src/member/lifecycle/host.ts";
@@ -229,20 +228,6 @@ export async function remove(stage: Stage, pod: Pod, id: bigint): Promise<void> 
     });
     return fleet.wanted.some((other) => other !== pod && knows(other));
   });
-}
-
-export async function loseAll(stage: Stage): Promise<void> {
-  const { fleet, faults, archive, ledger, random, sleep } = stage;
-  const archived = async () =>
-    (await readCatalogs(archive.stored)).find(({ history }) => ledger.history?.endsWith(history));
-  await until(stage, "the archive has this history", async () => (await archived()) !== undefined);
-  await sleep(random.real(0, 3_000));
-  ledger.keepArchived((await archived())?.last.revision ?? 0);
-  for (const pod of fleet.wanted) fleet.loseDisk(pod);
-  faults.begin();
-  archive.faultShare = 0.1;
-  await sleep(faults.leftMs);
-  archive.faultShare = 0;
 }
 
 async function move(stage: Stage): Promise<void> {

@@ -7,6 +7,8 @@ import { textOf } from "../supervisor.ts";
 import { Process, type ProcessEvents } from "./process.ts";
 import { MAX_MEMBERS, type Scene } from "./scene.ts";
 
+export const RECIPIENT = "age1simulated";
+
 /** The place of one member. Its disk stays when it is switched off. */
 export class Pod extends Machine {
   readonly name = `m${this.number}`;
@@ -17,6 +19,8 @@ export class Pod extends Machine {
   size = 0;
   /** Its process is started again whenever it ends. */
   isOn = false;
+  /** Settings that differ from those of the others. */
+  flags: Readonly<Record<string, string | boolean>> = {};
   process: Process | undefined;
 
   /** Like the snapshot of a virtual machine's disk. */
@@ -35,6 +39,7 @@ export class Fleet {
   /** The machines of a second cluster in the same network. */
   strangers: readonly Pod[] = [];
   size: number;
+  encrypts: boolean;
   readonly #scene: Scene;
   readonly #events: Pick<ProcessEvents, "onLogged" | "onReady">;
 
@@ -42,6 +47,7 @@ export class Fleet {
     const { setup, hardware, random } = scene;
     this.#scene = scene;
     this.#events = events;
+    this.encrypts = setup.encrypts;
     this.size = setup.members;
     this.pods = Array.from({ length: MAX_MEMBERS }, (_, i) => new Pod(i + 1, hardware, random.split(`pod ${i}`)));
   }
@@ -91,7 +97,10 @@ export class Fleet {
     this.#scene.counts.add("lost store");
   }
 
-  configOf({ name, url, size }: Pick<Pod, "name" | "url" | "size">, founders = this.founders(size)): Config {
+  configOf(
+    { name, url, size, flags: own }: Pick<Pod, "name" | "url" | "size" | "flags">,
+    founders = this.founders(size),
+  ): Config {
     const { setup, hardware } = this.#scene;
     const flags = {
       name,
@@ -100,13 +109,21 @@ export class Fleet {
       join: founders.map((founder) => founder.staleUrl ?? founder.url),
       "join-token-file": "/token",
       ...(setup.flags !== "plain" && { "cluster-size": size }),
-      ...(setup.archives && { archive: ARCHIVE_URL, "archive-interval": "1s", "archive-restore": true }),
+      ...(setup.archives && {
+        archive: ARCHIVE_URL,
+        "archive-interval": `${setup.intervalSeconds}s`,
+        "archive-retention": `${setup.retentionSeconds}s`,
+        "archive-restore": true,
+        "archive-identity-file": "/identity",
+        "archive-recipient": this.encrypts ? RECIPIENT : "",
+      }),
+      ...own,
       "snapshot-catchup-entries": hardware.windowEntries,
       "max-wals": hardware.keepSegments,
       "wal-segment-bytes": hardware.segmentBytes,
       "backend-batch-interval": `${hardware.flushMs}ms`,
     };
-    const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+    const words = Object.entries(flags).flatMap(([flag, value]) => (value === "" ? [] : `--${flag}=${value}`));
     const parsed = parseConfig(words, {}, () => "");
     if (parsed.kind !== "run") throw new Error("a configuration that does not run");
     return parsed.config;

@@ -10,6 +10,8 @@ const pastOf = (key: string, keys: readonly string[]): string => keys.slice(0, k
 /** Writes keys, and checks that one history serves them and keeps them. */
 export class Ledger {
   acknowledged = 0;
+  /** The clients pause. */
+  isIdle = false;
   /** The cluster id and the history id of the members that may serve. */
   history: string | undefined;
   /** The machine that served it first. */
@@ -23,7 +25,6 @@ export class Ledger {
   readonly #revisions = new Map<string, number>();
   /** For each write that was acknowledged on one of two branches: all keys that were written before it there. */
   readonly #pasts = new Map<string, string>();
-  #keys = 0;
 
   constructor(scene: Scene) {
     this.#scene = scene;
@@ -46,15 +47,18 @@ export class Ledger {
 
   /** Returns whether the write was acknowledged. The member must then have all earlier ones. Stays pending if the process ends. */
   async write(process: Process): Promise<boolean> {
-    const { checked, fail } = this.#scene;
+    const { checked, fail, label, witness, world } = this.#scene;
     const { server } = process;
     if (server === undefined) return false;
     this.#refuseMix(process.name, server);
-    const key = `k${this.#keys++}`;
+    const key = `${label}k${witness.writes.size}`;
+    const from = world.now;
+    witness.writes.set(key, { from });
     const earlier = [...this.#revisions.keys()];
     try {
       const put = PutRequest.create({ key, value: Buffer.alloc(100) });
       const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
+      witness.writes.set(key, { from, to: world.now });
       if (this.branch !== undefined) this.#pasts.set(key, pastOf(key, this.#keysAt(server)));
       if (this.branch?.includes(process.machine)) return true;
       this.#revisions.set(key, Number(header?.revision));
@@ -104,9 +108,9 @@ export class Ledger {
   /** In the order of their revisions. */
   #keysAt({ state: { mvcc } }: Server): string[] {
     const keys: string[] = [];
-    for (let number = 0; number < this.#keys; number++) {
-      const found = mvcc.get(`k${number}`, mvcc.currentRevision);
-      if (found) keys[found.createRevision] = `k${number}`;
+    for (const key of this.#scene.witness.writes.keys()) {
+      const found = mvcc.get(key, mvcc.currentRevision);
+      if (found) keys[found.createRevision] = key;
     }
     return keys;
   }

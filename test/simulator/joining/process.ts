@@ -8,7 +8,7 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../member/auth/fake-passwords.ts";
 import type { Machine } from "../machine.ts";
-import { drawReplayRoom } from "../sim-archive.ts";
+import { ARCHIVE_URL, drawReplayRoom } from "../sim-archive.ts";
 import { driveDisk, tear } from "../sim-disk.ts";
 import { createSimEnv } from "../sim-env.ts";
 import type { Owner } from "../world.ts";
@@ -29,6 +29,9 @@ export interface ProcessEvents {
 export class Process implements Owner {
   readonly name: string;
   readonly machine: Machine;
+  readonly config: Config;
+  /** The state of its latest incarnation, also before and after it serves. */
+  applied: Server["state"] | undefined;
   dead = false;
   heldUntil = 0;
   isStopping = false;
@@ -42,12 +45,13 @@ export class Process implements Owner {
   #identity: PeerIdentity | undefined;
 
   constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, command?: "heal") {
-    this.name = `m${machine.number}.${++machine.lives}`;
+    this.name = `${scene.label}m${machine.number}.${++machine.lives}`;
     this.machine = machine;
+    this.config = config;
     this.#scene = scene;
     this.#events = events;
     const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
-    this.#runner = new MemberRunner(config, this.#host(config), { onFatal: this.#fatal, onRemoved });
+    this.#runner = new MemberRunner(config, this.#host(), { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
     const run = () => (command ? this.#runner.heal().then(() => this.end("stop")) : this.#runner.start());
     scene.world.schedule(this, 0, "start", () => void run().catch(this.#fatal));
@@ -88,7 +92,17 @@ export class Process implements Owner {
     this.end("fatal");
   };
 
-  #host(config: Config): Host {
+  #archive(): Host["archive"] {
+    const { archive, elsewhere, witness } = this.#scene;
+    if (this.config.archive === undefined) return undefined;
+    const { place, recipients } = this.config.archive;
+    const encrypts = recipients.length > 0;
+    return place.url === ARCHIVE_URL
+      ? archive.seenBy(this, witness.eventsOf(this), encrypts)
+      : elsewhere.seenBy(this, {}, encrypts);
+  }
+
+  #host(): Host {
     const { world, network, counts, hardware } = this.#scene;
     const { disk, diskState: state, number, clock } = this.machine;
     const random = this.machine.random.split(this.name);
@@ -107,7 +121,11 @@ export class Process implements Owner {
       log: { debug: ignore, info: say, warn: say, error: say },
       passwords: fakePasswords,
       observer: this.#observer,
-      archive: config.archive && this.#scene.archive.seenBy(this),
+      archive: this.#archive(),
+      onOpened: async (booted) => {
+        this.applied = booted.machine;
+        return booted;
+      },
       replayRoom: drawReplayRoom(random),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>

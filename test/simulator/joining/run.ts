@@ -7,6 +7,8 @@ import { Network, NOWHERE, peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
 import { World } from "../world.ts";
 import { Alerts } from "./alerts.ts";
+import { keepListening, keepRestoring, settleArchive } from "./archive/episodes.ts";
+import { Witness } from "./archive/witness.ts";
 import { ARCHIVE_EPISODES, EPISODES } from "./catalog.ts";
 import { FOUNDING, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
@@ -54,6 +56,14 @@ export async function runJoining(
 export function createStage(seed: string, setup: Setup, world: World, fail: Scene["fail"]): Stage {
   const [hardware, random] = [drawHardware(seed), new Random(seed)];
   const [counts, checked] = [new Counter(), new Counter()];
+  const sleep = (milliseconds: number): Promise<void> => world.delay(undefined, milliseconds, "wait");
+  const [archive, elsewhere] = [new SimArchive({ world, random, counts }), new SimArchive({ world, random, counts })];
+  const shared = { label: "", setup, hardware, world, archive, elsewhere, random, counts, checked, sleep, fail };
+  return createCluster({ ...shared, witness: new Witness(shared) });
+}
+
+function createCluster(shared: Omit<Scene, "network">): Stage {
+  const { world, counts, hardware, random } = shared;
   const ignore = (): void => undefined;
   const network: Network = new Network({
     world,
@@ -65,9 +75,7 @@ export function createStage(seed: string, setup: Setup, world: World, fail: Scen
     onReceived: ignore,
     onSnapshot: ignore,
   });
-  const sleep = (milliseconds: number): Promise<void> => world.delay(undefined, milliseconds, "wait");
-  const archive = new SimArchive({ world, random, counts });
-  const scene = { setup, hardware, world, network, archive, random, counts, checked, sleep, fail };
+  const scene = { ...shared, network };
   const ledger = new Ledger(scene);
   const alerts: Alerts = new Alerts(
     scene,
@@ -83,11 +91,18 @@ export function createStage(seed: string, setup: Setup, world: World, fail: Scen
     },
   });
   const faults: Faults = new Faults({ ...scene, random: random.split("faults") }, fleet);
-  return { ...scene, fleet, faults, ledger };
+  const another: Stage["another"] = (label, changes) => {
+    const setup = { ...shared.setup, encrypts: fleet.encrypts, ...changes };
+    const other = createCluster({ ...shared, label, setup, random: random.split(`${label}${world.now}`) });
+    void Promise.all([keepWriting(other), keepListening(other)]);
+    return other;
+  };
+  return { ...scene, fleet, faults, ledger, another };
 }
 
 async function play(stage: Stage): Promise<void> {
   const { setup, world, fleet, checked } = stage;
+  if (setup.archives) void Promise.all([keepListening(stage), keepRestoring(stage)]);
   for (let number = 0; number <= setup.episodes; number++) {
     // A change in the timing of the product leaves the episodes of a seed as they are.
     const random = stage.random.split(`episode ${number}`);
@@ -99,14 +114,15 @@ async function play(stage: Stage): Promise<void> {
     world.note("world", "episode", episode.name);
     await episode.play({ ...stage, random });
     await converge(stage, episode.name);
+    if (setup.archives) await settleArchive(stage, episode.name);
     checked.add(`whole after: ${episode.name}`);
   }
   world.finish();
 }
 
 async function keepWriting({ fleet, ledger, random, sleep }: Stage): Promise<void> {
-  for (;;) {
+  while (fleet.size > 0) {
     await sleep(random.exponential(WRITE_EVERY_MS));
-    if (fleet.serving.length > 0) void ledger.write(random.pick(fleet.serving));
+    if (fleet.serving.length > 0 && !ledger.isIdle) void ledger.write(random.pick(fleet.serving));
   }
 }

@@ -1,9 +1,11 @@
+import type { LieKind } from "../archive-lies.ts";
 import type { Counter } from "../collections.ts";
 import { Random } from "../random.ts";
 import type { SimArchive } from "../sim-archive.ts";
 import type { Network } from "../sim-network.ts";
 import { drawPlan } from "../swarm.ts";
 import type { World } from "../world.ts";
+import type { Witness } from "./archive/witness.ts";
 
 export const MAX_MEMBERS = 5;
 const FAULTS = ["partition", "lossy links", "crash", "crash at a disk operation", "late name", "wrong name"] as const;
@@ -14,6 +16,7 @@ export function drawSetup(seed: string) {
   const founders = random.pick([1, 2, 3, 3, 3, 5]);
   /** `chart` has --cluster-size too, and lists all members in --join. */
   const flags = random.pick(["plain", "sized", "chart"] as const);
+  const ofArchive = new Random(seed).split("archive");
   return {
     flags,
     founders,
@@ -22,7 +25,12 @@ export function drawSetup(seed: string) {
     /** If set, all episodes after the founding have this name. */
     only: undefined as string | undefined,
     /** Members run with --archive-restore. */
-    archives: new Random(seed).split("archive").chance(0.2),
+    archives: ofArchive.chance(0.2),
+    encrypts: ofArchive.chance(0.4),
+    intervalSeconds: ofArchive.pick([1, 1, 5]),
+    retentionSeconds: ofArchive.pick([15, 40]),
+    /** If set, the store tells members no other lie. */
+    lie: undefined as LieKind | undefined,
     faults: FAULTS.filter(() => random.chance(0.6)),
     faultEveryMs: random.logReal(400, 4_000),
   };
@@ -38,11 +46,16 @@ export function drawHardware(seed: string) {
 
 /** What all parts of a run share. */
 export interface Scene {
+  /** Begins the names of the processes and keys of a second cluster. */
+  readonly label: string;
   readonly setup: Setup;
   readonly hardware: ReturnType<typeof drawHardware>;
   readonly world: World;
   readonly network: Network;
   readonly archive: SimArchive;
+  /** The archive at any other URL. */
+  readonly elsewhere: SimArchive;
+  readonly witness: Witness;
   readonly random: Random;
   readonly counts: Counter;
   readonly checked: Counter;

@@ -1,13 +1,15 @@
 import type { Faults } from "./faults.ts";
 import type { Fleet, Pod } from "./fleet.ts";
 import type { Ledger } from "./ledger.ts";
-import type { Scene } from "./scene.ts";
+import type { Scene, Setup } from "./scene.ts";
 
 /** What an episode works with. */
 export interface Stage extends Scene {
   readonly fleet: Fleet;
   readonly faults: Faults;
   readonly ledger: Ledger;
+  /** Returns a cluster with its own network and clients, and the same archive. It ends when its size is set to 0. */
+  readonly another: (label: string, changes: Partial<Setup>) => Stage;
 }
 
 /** Each step must end within this time after the faults. */

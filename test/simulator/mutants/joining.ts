@@ -5,6 +5,8 @@ function only(episode: string, founders: number, members = founders): Partial<Se
   return { only: episode, episodes: 1, flags: "sized", founders, members };
 }
 
+const archived = (episode: string): Partial<Setup> => ({ ...only(episode, 1), archives: true, faults: [] });
+
 /** Members with --join. These mutants are searched with the runs of ../joining. */
 export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
@@ -141,5 +143,60 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     why: "A member that only joins logs the line on which operators alert.",
     seenBy: ["false alert"],
     aim: only("restart of all", 1, 2),
+  },
+  {
+    name: "an-empty-answer-is-an-empty-archive",
+    file: "src/member/lifecycle/joining/archived-cluster.ts",
+    from: `await probe(archive, env, log)`,
+    to: `[]`,
+    why: "Behind a proxy that answers everything with nothing, founders serve an empty cluster.",
+    seenBy: ["durability"],
+    aim: { ...archived("all disks lost"), lie: "empty answer" },
+  },
+  {
+    name: "descent-is-guessed-from-revisions",
+    file: "src/archive/catalog.ts",
+    from: `catalogs.filter(({ lineage }) => lineage.replacedBy === undefined);`,
+    to: `catalogs.slice(-1);`,
+    why: "Production comes back with the data of staging, whose revisions are higher.",
+    seenBy: ["archive"],
+    aim: archived("second cluster on the archive"),
+  },
+  {
+    name: "pruning-trusts-an-unread-base",
+    file: "src/archive/member/verify.ts",
+    from: `const { history } = through;`,
+    to: `const { history } = through;
+  if (through.index > 0) return { isReplayed: false };`,
+    why: "The last good base is pruned behind a damaged one.",
+    seenBy: ["archive"],
+    aim: { ...archived("lying store"), lie: "damaged upload", retentionSeconds: 15 },
+  },
+  {
+    name: "pruning-trusts-the-wall-clock",
+    file: "src/archive/prune.ts",
+    from: ` || seal.ageMs > horizon.ageMs`,
+    to: ``,
+    why: "A clock that is a year ahead deletes the moments of the retention.",
+    seenBy: ["archive"],
+    aim: { ...archived("wrong clocks"), retentionSeconds: 15 },
+  },
+  {
+    name: "the-archive-forgets-its-encryption",
+    file: "src/archive/member/survey.ts",
+    from: `isEncrypted && !archive.encrypts ? NO_RECIPIENT : undefined`,
+    to: `undefined`,
+    why: "A member without --archive-recipient uploads plain text.",
+    seenBy: ["archive"],
+    aim: { ...archived("other archive settings"), encrypts: true },
+  },
+  {
+    name: "a-login-is-archived-with-its-token",
+    file: "src/archive/log-object.ts",
+    from: `withoutToken(entry).data`,
+    to: `entry.data`,
+    why: "Each reader of the archive can use the running cluster.",
+    seenBy: ["archive"],
+    aim: archived("restart of all"),
   },
 ];

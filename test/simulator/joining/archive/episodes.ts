@@ -1,0 +1,201 @@
+/** The mistakes and faults that an archive must survive. witness.ts judges the restores. */
+import { must } from "../../../../raft/assert.ts";
+import { PATIENT } from "../../../../src/api/call-limits.ts";
+import { ApiError } from "../../../../src/api/errors.ts";
+import { NEWEST, readCatalogs } from "../../../../src/archive/catalog.ts";
+import { addRecord, endOfHistory, readRegister } from "../../../../src/archive/lineage.ts";
+import { Lie } from "../../archive-lies.ts";
+import { historyAt } from "../../sim-archive.ts";
+import type { Episode } from "../episodes.ts";
+import { type Pod, RECIPIENT } from "../fleet.ts";
+import { converge, type Stage, until, writeAt } from "../stage.ts";
+import { LOGIN_TOKEN } from "./witness.ts";
+
+const YEAR_MS = 365 * 86_400_000;
+const RIVAL = "other ";
+const NO_ARCHIVE = { archive: "", "archive-restore": false, "archive-recipient": "", "archive-identity-file": "" };
+
+export const OF_THE_ARCHIVE: readonly Episode[] = [
+  { name: "all disks lost", minMembers: 1, play: loseAll },
+  { name: "second cluster on the archive", minMembers: 1, play: startSecond },
+  { name: "clone on the archive", minMembers: 1, play: startClone },
+  { name: "wrong clocks", minMembers: 1, play: setClocks },
+  { name: "other archive settings", minMembers: 1, play: changeSettings },
+  { name: "lying store", minMembers: 1, play: lie },
+];
+
+const configOf = ({ fleet }: Stage) => fleet.configOf(must(fleet.pods[0], "a pod"));
+const reportsRival = ({ fleet }: Stage): boolean =>
+  fleet.serving.some(({ server }) => server?.measure().archive?.problems.has("rival"));
+
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof ApiError)) throw error;
+}
+
+export async function keepListening({ label, fleet, witness, sleep }: Stage): Promise<void> {
+  for (; fleet.size > 0; await sleep(100)) witness.listen(label, fleet.serving);
+}
+
+export async function keepRestoring(stage: Stage): Promise<void> {
+  for (;;) {
+    await stage.sleep(stage.random.exponential(3_000));
+    await stage.witness.drill(configOf(stage));
+  }
+}
+
+async function awaitPromise(stage: Stage): Promise<void> {
+  const { label, witness, world, fleet } = stage;
+  const since = world.now;
+  await writeAt(stage, fleet.wanted.slice(0, 1));
+  await until(stage, `the ${label}cluster reports no lag`, () => (witness.promises.get(label)?.at ?? 0) > since);
+}
+
+/** After each episode, the archive must become restorable. The operator chooses a history only if a member asks for that. */
+export async function settleArchive(stage: Stage, episode: string): Promise<void> {
+  const { fleet, witness, archive, counts, world, sleep } = stage;
+  const authenticate = { name: "root", password: "", simpleToken: LOGIN_TOKEN };
+  void fleet.serving[0]?.server?.propose({ authenticate }, PATIENT).catch(ignoreRefusal);
+  await awaitPromise(stage);
+  await until(stage, `the archive can be restored after "${episode}"`, async () => {
+    if (reportsRival(stage)) {
+      const history = historyAt(must(witness.promises.get(""), "an upload").path);
+      const replaces = (await readCatalogs(archive.stored))
+        .filter((each) => each.history !== history)
+        .map(endOfHistory);
+      const record = { history, event: "chosen", writer: "command", replaces };
+      await addRecord(archive.stored, await readRegister(archive.stored), record);
+      world.note("operator", "chooses", history);
+      witness.promises.delete(RIVAL);
+      counts.add(`archive: choice after ${episode}`);
+    }
+    if ((await witness.restore(configOf(stage), NEWEST)) === undefined) return true;
+    await sleep(5_000);
+    return false;
+  });
+}
+
+function beginLie({ archive, random, counts, setup, world }: Stage, drawn?: Lie): void {
+  archive.stored.lie = setup.lie || !drawn ? new Lie(random, counts, setup.lie) : drawn;
+  world.note("world", "fault", `${archive.stored.lie}`);
+}
+
+async function loseAll(stage: Stage): Promise<void> {
+  const { fleet, faults, archive, ledger, random, counts, sleep } = stage;
+  await sleep(random.real(0, 3_000));
+  const promise = must(stage.witness.promises.get(""), "an upload");
+  const own = (await readCatalogs(archive.stored)).find(({ history }) => history === historyAt(promise.path));
+  const lies = random.chance(0.6);
+  // A short list can hide an object that has no seal yet.
+  ledger.keepArchived(lies ? promise.revision : must(own, "a history").last.revision);
+  for (const pod of fleet.wanted) fleet.loseDisk(pod);
+  faults.begin();
+  if (lies)
+    beginLie(stage, random.chance(0.3) ? new Lie(random, counts, "empty answer") : Lie.toReader(random, counts));
+  else archive.faultShare = 0.1;
+  await sleep(Math.max(faults.leftMs, 15_000));
+  [archive.faultShare, archive.stored.lie] = [0, undefined];
+}
+
+async function lie(stage: Stage): Promise<void> {
+  const { archive, faults, random, sleep } = stage;
+  if (random.chance(0.5)) faults.begin();
+  beginLie(stage);
+  await sleep(random.real(5_000, 40_000));
+  archive.stored.lie = undefined;
+}
+
+/** Staging has the settings of production, with or without --archive-read-only. Or a cluster with its own data gets the URL. */
+async function startSecond(stage: Stage): Promise<void> {
+  const kind = stage.random.pick(["restored", "read-only", "foreign"] as const);
+  const other = stage.another(RIVAL, { founders: 1, members: 1 });
+  const pod = must(other.fleet.pods[0], "a pod");
+  stage.world.note("operator", "starts a second cluster", kind);
+  stage.ledger.isIdle = stage.random.chance(0.5);
+  pod.flags = kind === "foreign" ? NO_ARCHIVE : { "archive-read-only": kind === "read-only" };
+  other.fleet.switchOn(pod);
+  await converge(other, "the start of a second cluster");
+  if (kind === "foreign") await restartWith(other, pod, {});
+  await (kind === "read-only" ? stage.sleep(5_000) : expectDispute(stage, other));
+  end(stage, other);
+}
+
+/** Copies of all disks start in a network of their own, at once or when they are out of date. */
+async function startClone(stage: Stage): Promise<void> {
+  const { fleet, ledger, random, sleep } = stage;
+  ledger.isIdle = random.chance(0.5);
+  await sleep(random.real(0, 6_000));
+  const other = stage.another(RIVAL, {});
+  for (const [at, pod] of other.fleet.wanted.entries()) pod.disk = must(fleet.pods[at], "a pod").copyDisk();
+  await sleep(random.logReal(1, 10_000));
+  for (const pod of other.fleet.wanted) other.fleet.switchOn(pod);
+  await expectDispute(stage, other);
+  end(stage, other);
+}
+
+/** Within a minute after the other cluster has written, both must say so, and nothing may restore without a choice. */
+async function expectDispute(stage: Stage, other: Stage): Promise<void> {
+  await awaitPromise(other);
+  await until(stage, "both clusters report a rival, and a restore asks for a choice", async () => {
+    if (!reportsRival(stage) || !reportsRival(other)) return false;
+    return (await stage.witness.restore(configOf(stage), NEWEST))?.includes("do not continue each other") === true;
+  });
+  stage.checked.add("rivals reported");
+  await stage.sleep(stage.random.logReal(100, 20_000));
+}
+
+function end({ ledger }: Stage, { fleet }: Stage): void {
+  for (const pod of fleet.wanted) fleet.powerOff(pod);
+  fleet.size = 0;
+  ledger.isIdle = false;
+}
+
+/** The clock of the leader, or every clock, is wrong by a year for a while. */
+async function setClocks(stage: Stage): Promise<void> {
+  const { fleet, faults, random, world, sleep } = stage;
+  const pod = random.pick(fleet.wanted);
+  const [pods, errorMs] = [random.chance(0.5) ? fleet.wanted : [pod], random.pick([YEAR_MS, -YEAR_MS])];
+  if (random.chance(0.5)) await lead(stage, pod);
+  world.note("world", "fault", `the clocks of ${pods.map(({ name }) => name)} jump by ${errorMs} ms`);
+  for (const { clock } of pods) clock.wallOffsetMs += errorMs;
+  await lead(stage, pod);
+  if (random.chance(0.3)) faults.begin();
+  await sleep(random.real(2_000, 30_000));
+  for (const { clock } of pods) clock.wallOffsetMs -= errorMs;
+}
+
+/** One member has other settings, and leads for a while. */
+async function changeSettings(stage: Stage): Promise<void> {
+  const { fleet, random, sleep } = stage;
+  const pod = random.pick(fleet.wanted);
+  const recipient = { "archive-recipient": fleet.encrypts ? "" : RECIPIENT };
+  const flags = random.pick([
+    recipient,
+    recipient,
+    { "archive-retention": "10s" },
+    { archive: "file:///other" },
+    NO_ARCHIVE,
+  ]);
+  await restartWith(stage, pod, flags);
+  await lead(stage, pod);
+  await sleep(random.real(3_000, 20_000));
+  await lead(stage, random.pick(fleet.wanted));
+  await sleep(random.real(0, 8_000));
+  // An archive stays encrypted, so all members need the recipient.
+  const pods = flags === recipient && !fleet.encrypts ? fleet.wanted : [pod];
+  fleet.encrypts ||= flags === recipient;
+  for (const each of pods) await restartWith(stage, each, {});
+}
+
+async function restartWith(stage: Stage, pod: Pod, flags: Pod["flags"]): Promise<void> {
+  stage.world.note("operator", "restarts", `${pod.name} with ${JSON.stringify(flags)}`);
+  pod.flags = flags;
+  pod.process?.stop();
+  await converge(stage, "a change of settings");
+}
+
+/** Only the leader accepts the request. */
+async function lead({ fleet, sleep }: Stage, pod: Pod): Promise<void> {
+  const id = pod.process?.server?.memberId;
+  for (const { server } of fleet.serving) if (id) void server?.moveLeader(id, PATIENT).catch(ignoreRefusal);
+  await sleep(500);
+}
