@@ -148,7 +148,7 @@ export class Witness {
       each.includes(`/seals/${path.split("/").at(-1)}`),
     );
     // A leader that has met another writer withdraws its seal, and then its object.
-    if (removed.sender === process && !isSealed && ![...this.promises.values()].includes(removed)) return;
+    if (removed.sender === process && !isSealed) return;
     const since = world.now - (process.config.archive?.retentionMs ?? 0) / (1 + hardware.drift);
     const replaces = (base: Upload): boolean =>
       base.path.startsWith(`${historyAt(path)}/base/`) &&
