@@ -179,7 +179,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: ``,
     why: "A clock that is a year ahead deletes the moments of the retention.",
     seenBy: ["archive"],
-    aim: { ...archived("wrong clocks"), retentionSeconds: 15 },
+    aim: { ...archived("wrong clocks"), episodes: 3, retentionSeconds: 15 },
   },
   {
     name: "the-archive-forgets-its-encryption",
