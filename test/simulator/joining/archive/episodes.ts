@@ -134,6 +134,7 @@ async function startClone(stage: Stage): Promise<void> {
 
 /** Within a minute after the other cluster has written, both must say so, and nothing may restore without a choice. */
 async function expectDispute(stage: Stage, other: Stage): Promise<void> {
+  await disturb(stage, other);
   await awaitPromise(other);
   await until(stage, "both clusters report a rival, and a restore asks for a choice", async () => {
     if (!reportsRival(stage) || !reportsRival(other)) return false;
@@ -141,6 +142,18 @@ async function expectDispute(stage: Stage, other: Stage): Promise<void> {
   });
   stage.checked.add("rivals reported");
   await stage.sleep(stage.random.logReal(100, 20_000));
+}
+
+/** Sometimes two clusters meet amid crashes, and while the store fails or lies. */
+async function disturb(stage: Stage, other: Stage): Promise<void> {
+  const { archive, faults, random, witness, world, sleep } = stage;
+  if (random.chance(0.4)) return;
+  for (const each of [stage, other]) if (random.chance(0.5)) each.faults.begin();
+  if (random.chance(0.5)) beginLie(stage);
+  else archive.faultShare = random.pick([0.03, 0.15]);
+  for (const end = world.now + Math.max(faults.leftMs, other.faults.leftMs, 10_000); world.now < end; await sleep(1_000))
+    await witness.restore(configOf(stage), NEWEST);
+  [archive.faultShare, archive.stored.lie] = [0, undefined];
 }
 
 function end({ ledger }: Stage, { fleet }: Stage): void {
@@ -159,7 +172,9 @@ async function setClocks(stage: Stage): Promise<void> {
   for (const { clock } of pods) clock.wallOffsetMs += errorMs;
   await lead(stage, pod);
   if (random.chance(0.3)) faults.begin();
+  stage.archive.faultShare = random.pick([0, 0, 0.05]);
   await sleep(random.real(2_000, 30_000));
+  stage.archive.faultShare = 0;
   for (const { clock } of pods) clock.wallOffsetMs -= errorMs;
 }
 
