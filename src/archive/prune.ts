@@ -1,4 +1,6 @@
 import type { Archive } from "./archive.ts";
+import { CLOCK_ERROR_MS } from "./catalog.ts";
+import { CLOCK_TOLERANCE_MS } from "./marks.ts";
 import { type Base, basesOf, logsOf, sealPath, sealsOf } from "./objects.ts";
 
 /** The start of the retention, by the wall clock and as the age of the history (`Seal.ageMs`). */
@@ -17,11 +19,22 @@ export async function oldestNeededBase(archive: Archive, history: string, horizo
     for await (const { path, index, seal } of sealsOf(archive, history, base.index - 1)) {
       if (index > base.index) break;
       if (path !== base.path || seal.ageMs > horizon.ageMs) continue;
+      if (await isSetBack(archive, history, base, horizon)) break;
       const { value: first } = await sealsOf(archive, history).next();
       return base === bases[0] && first?.path === path ? undefined : base;
     }
   }
   return undefined;
+}
+
+/** Only the objects before such a base show that its clock was slow. Without them, a restore would trust the times after it. */
+async function isSetBack(archive: Archive, history: string, base: Base, horizon: Horizon): Promise<boolean> {
+  for await (const { index, time } of sealsOf(archive, history)) {
+    if (index > base.index) break;
+    // A much later time is itself wrong, and must not stop the pruning.
+    if (time > base.time + 2 * CLOCK_TOLERANCE_MS && time <= horizon.time + CLOCK_ERROR_MS) return true;
+  }
+  return false;
 }
 
 /** Removes what precedes the base at `keptPath`, and returns the number of objects. The caller must have verified that base. */

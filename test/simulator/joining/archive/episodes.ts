@@ -173,7 +173,8 @@ async function setClocks(stage: Stage): Promise<void> {
   await lead(stage, pod);
   if (random.chance(0.3)) faults.begin();
   stage.archive.faultShare = random.pick([0, 0, 0.05]);
-  await sleep(random.real(2_000, 30_000));
+  // After a whole retention, the archive is that of a clock that was always slow.
+  await sleep(random.real(2_000, errorMs < 0 ? 900 * stage.setup.retentionSeconds : 30_000));
   stage.archive.faultShare = 0;
   for (const { clock } of pods) clock.wallOffsetMs -= errorMs;
 }
