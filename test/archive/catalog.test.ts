@@ -212,6 +212,15 @@ test("pruning keeps the base before the retention, the newest state, and other h
   expect(await pruned(archive, 1_000)).toEqual([other, base(8), log(9, 9), seals[2]]);
 });
 
+test("pruning keeps the objects that show a slow clock, but not those of a fast one", async () => {
+  const at = (index: number, hours: number) => basePath(A, { ...point(index), time: hours * HOUR }, false);
+  const slow = [at(3, 3), at(4, 1), at(8, 8)].flatMap((path) => [path, sealOf(path)]);
+  expect(await pruned(archiveOf(...slow), 7)).toEqual(slow);
+  expect(await pruned(archiveOf(...slow), 8)).toEqual(slow.slice(4));
+  const fast = [at(3, 9_000), at(4, 4)].flatMap((path) => [path, sealOf(path)]);
+  expect(await pruned(archiveOf(...fast), 7)).toEqual(fast.slice(2));
+});
+
 test("of two bases with the same index, the later one stays", async () => {
   const again = basePath(A, { ...point(4), time: 6 * HOUR }, false);
   const all = [base(4), sealOf(base(4)), again, sealOf(again)];

@@ -151,7 +151,11 @@ async function disturb(stage: Stage, other: Stage): Promise<void> {
   for (const each of [stage, other]) if (random.chance(0.5)) each.faults.begin();
   if (random.chance(0.5)) beginLie(stage);
   else archive.faultShare = random.pick([0.03, 0.15]);
-  for (const end = world.now + Math.max(faults.leftMs, other.faults.leftMs, 10_000); world.now < end; await sleep(1_000))
+  for (
+    const end = world.now + Math.max(faults.leftMs, other.faults.leftMs, 10_000);
+    world.now < end;
+    await sleep(1_000)
+  )
     await witness.restore(configOf(stage), NEWEST);
   [archive.faultShare, archive.stored.lie] = [0, undefined];
 }
