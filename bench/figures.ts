@@ -1,60 +1,86 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
+import { unpack } from "../scripts/install/tools.ts";
 import { root } from "../test/support/cluster.ts";
-import { exitCodeOf, runProgram, UsageError } from "../test/support/harness.ts";
+import { exitCodeOf, runProgram } from "../test/support/harness.ts";
 import { machine } from "./machine.ts";
-import { withSection } from "./results-page.ts";
+import { prepareLoad } from "./peers/load.ts";
+import { chosenParts } from "./peers/parts.ts";
+import { storesOf, VERSIONS } from "./peers/stores.ts";
+import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.ts";
 
-/** The first program writes its section itself. */
-const SECTIONS: Readonly<Record<string, string>> = {
-  comparison: "main.ts --seconds 3 --warm-up 5",
-  "go-client": "go-client.ts",
-  "large-store": "large-store.ts large-values copies",
-  "large-requests": "large-requests.ts",
-  greedy: "crowd.ts --programs quorate,etcd puts txns big",
-  arrivals: "crowd.ts --programs quorate,etcd --at leader arrive arrive-tls",
-  outages: "outages.ts --rounds 9",
-  restarts: "restarts.ts --restarts 12",
-};
+/** Each program, and the minutes that it takes on two cores. The program of `comparison` writes its section itself. */
+const SECTIONS = {
+  peers: ["peers.ts --picture bench/peers.svg", 7],
+  everyday: ["everyday.ts", 4],
+  "large-store": ["large-store.ts --keys 200000 large-values", 5],
+  comparison: ["main.ts --workload range-lin,watch-64,list-keys,kubernetes --seconds 2 --warm-up 4 --out bench", 4],
+  greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
+  outages: ["outages.ts --rounds 3 killed stopped paused", 1],
+  restarts: ["restarts.ts --restarts 3", 1],
+  "large-requests": ["large-requests.ts delete", 1.5],
+} as const;
+const NAMES = Object.keys(SECTIONS) as (keyof typeof SECTIONS)[];
+/** A program that takes this much longer is ended, so that the others are still measured. */
+const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Measures all of bench/results.md again, next to the etcd in ETCD_BIN or on the PATH, in about an hour. Needs Linux, Go, etcdctl,
-\`npm run build\`, 25 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
-The sections are: ${Object.keys(SECTIONS).join(", ")}.`;
+Builds Quorate, installs the other stores, and measures all of bench/results.md again, in about 25 minutes. Needs Linux, Go, Java,
+Maven, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
+The sections are: ${NAMES.join(", ")}.`;
 
 const PAGE = join(root, "bench", "results.md");
 
-async function run(words: readonly string[], interrupted: AbortSignal): Promise<{ output: string; code: unknown }> {
-  const child = spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"] });
-  interrupted.onabort = () => child.kill("SIGINT");
-  const [output, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
+function write(section: string, figures: string): void {
+  const page = withSection(readFileSync(PAGE, "utf8"), section, figures);
+  writeFileSync(PAGE, withSection(page, "origin", originOf(page)));
+}
+
+function say(words: string): void {
+  console.log(`== ${(process.uptime() / 60).toFixed(1)} min: ${words}`);
+}
+
+/** The program has a process group of its own, so that a signal also reaches its members. */
+async function run(words: readonly string[], minutes: number, interrupted: AbortSignal) {
+  const child = spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"], detached: true });
+  const stop = () => child.pid !== undefined && process.kill(-child.pid, "SIGINT");
+  const timer = setTimeout(stop, 60_000 * minutes);
+  interrupted.onabort = stop;
+  const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  clearTimeout(timer);
+  interrupted.onabort = null;
   console.log(output);
-  return { output: output.trim(), code };
+  return { output: output.trim(), code: code ?? signal };
 }
 
 await runProgram(USAGE, async (interrupted) => {
-  const { positionals } = parseArgs({ allowPositionals: true });
-  const unknown = positionals.find((name) => !Object.hasOwn(SECTIONS, name));
-  if (unknown !== undefined) throw new UsageError(`there is no section ${unknown}`);
-  const { commit } = machine(tmpdir());
+  const names = chosenParts(parseArgs({ allowPositionals: true }).positionals, NAMES);
+  say("building and installing");
+  execFileSync("npm", ["run", "--silent", "build"], { cwd: root, stdio: "inherit" });
+  const etcd = unpack("etcd", VERSIONS.etcd);
+  Object.assign(process.env, { ETCD_BIN: join(etcd, "etcd"), PATH: `${etcd}${delimiter}${process.env["PATH"]}` });
+  // A missing tool ends the run before the page changes.
+  if (names.has("peers")) storesOf(Object.keys(VERSIONS), undefined);
+  await prepareLoad(interrupted);
+  for (const name of names) write(name, NOT_MEASURED);
   const failed: string[] = [];
-  for (const name of positionals.length > 0 ? positionals : Object.keys(SECTIONS)) {
-    console.log(`== ${name}`);
-    const command = `--import tsx bench/${SECTIONS[name]}`;
-    const { output, code } = await run(command.split(" "), interrupted);
+  for (const name of names) {
+    const [program, minutes] = SECTIONS[name];
+    say(`${name}, which takes about ${minutes} min`);
+    const [command, { commit = "unknown" }] = [`--import tsx bench/${program}`, machine(tmpdir())];
+    const { output, code } = await run(command.split(" "), minutes + OVERTIME_MINUTES, interrupted);
     if (interrupted.aborted) break;
     if (code !== 0) failed.push(name);
-    if (name !== "comparison") {
-      const figures = `\`node ${command}\` at ${commit}${code === 0 ? "" : `, exit code ${code}`}:\n${output}\n`;
-      await writeFile(PAGE, withSection(await readFile(PAGE, "utf8"), name, figures));
-    }
+    const figures = name === "comparison" ? sectionOf(readFileSync(PAGE, "utf8"), name) : output;
+    write(name, `\`node ${command}\` at ${commit}${code === 0 ? "" : `, exit code ${code}`}:\n\n${figures}\n`);
   }
+  say(originOf(readFileSync(PAGE, "utf8")));
   if (failed.length > 0)
     console.error(`To repeat what has failed: node --import tsx bench/figures.ts ${failed.join(" ")}`);
   return exitCodeOf(interrupted) ?? Number(failed.length > 0);

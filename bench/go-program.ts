@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 export async function buildGoProgram(name: "crowd" | "restarts" | "steady", directory: string): Promise<string> {
   const program = join(directory, name);
   // With -trimpath, Go has the packages in its cache from the build of the newer etcd.
-  const words = ["build", "-buildvcs=false", "-trimpath", "-o", program, `./${name}`];
-  await promisify(execFile)("go", words, { cwd: join(import.meta.dirname, "go") });
+  const words = ["build", "-buildvcs=false", "-trimpath", "-o", program, "."];
+  await promisify(execFile)("go", words, { cwd: join(import.meta.dirname, "go", name) });
   return program;
 }

@@ -46,10 +46,11 @@ export function machine(dataDirectory: string): Machine {
   };
 }
 
+/** The files that a run writes do not make its commit dirty. */
 function commitOf(): string | undefined {
-  const { status, stdout } = spawnSync("git", ["describe", "--always", "--dirty", "--exclude=*"], {
-    cwd: root,
-    encoding: "utf8",
-  });
-  return status === 0 ? stdout.trim() : undefined;
+  const git = (...words: string[]) => spawnSync("git", words, { cwd: root, encoding: "utf8" });
+  const { status, stdout } = git("rev-parse", "--short", "HEAD");
+  if (status !== 0) return undefined;
+  const isClean = git("diff", "--quiet", "HEAD", "--", ".", ":!bench/results.md", ":!bench/*.svg").status === 0;
+  return `${stdout.trim()}${isClean ? "" : "-dirty"}`;
 }

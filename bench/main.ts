@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { root } from "../test/support/cluster.ts";
 import { etcdVersion } from "../test/support/etcdctl.ts";
 import { firstSecondsText, missedSeconds, runFirstSeconds } from "./first-seconds.ts";
 import { hasH2load, isForH2load } from "./h2load.ts";
@@ -61,8 +60,7 @@ responses.
   --data-dir DIR         parent of the data directories (${tmpdir()})
   --cpu-prof DIR         write CPU profiles of the members of Quorate there
   --out DIR              write results.md there, and ratios.svg if both servers
-                         were measured. Default: bench/
-                         if all workloads were measured on both servers
+                         were measured
   --json                 print JSON instead of tables
   --judge                exit with code 1 if a target is missed
 Exit code 2: a request failed, a response was wrong, an option is invalid, or
@@ -189,13 +187,10 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   } finally {
     shown.clear();
   }
-  const isWhole =
-    comparesAll && values.workload === undefined && generator === "own" && values["cpu-prof"] === undefined;
-  const out = values.out ?? (isWhole ? join(root, "bench") : undefined);
   process.stdout.write(
     values.json ? `${JSON.stringify(jsonOf(setting, results), undefined, 2)}\n` : terminalText(results),
   );
-  if (out !== undefined) write(resolve(out), setting, results, comparesAll);
+  if (values.out !== undefined) write(resolve(values.out), setting, results, comparesAll);
   if (faultsOf(results).length > 0) return UNKNOWN;
   return values.judge && missedOf(results).length > 0 ? MISSED : 0;
 }

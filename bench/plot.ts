@@ -83,7 +83,7 @@ function panelOf({ title, better }: Panel, rows: readonly Row[], top: number): s
   return parts.join("\n");
 }
 
-function text(x: number, y: number, words: string, attributes = ""): string {
+export function text(x: number, y: number, words: string, attributes = ""): string {
   const escaped = words.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
   return `<text x="${round(x)}" y="${y}"${attributes === "" ? "" : ` ${attributes}`}>${escaped}</text>`;
 }

@@ -14,3 +14,18 @@ export function withSection(page: string | undefined, section: string, figures: 
   if (from < start.length || to < from) throw new Error(`results.md has no marks for the section ${section}`);
   return `${text.slice(0, from)}\n${figures}\n${text.slice(to)}`;
 }
+
+export function sectionOf(page: string, section: string): string {
+  const [start, end] = marksOf(section);
+  return page.slice(page.indexOf(start) + start.length, page.indexOf(end)).trim();
+}
+
+export const NOT_MEASURED = "This section has not been measured.\n";
+
+/** Says whether the page is complete and of one commit. Each measured section begins with its command and its commit. */
+export function originOf(page: string): string {
+  const commits = [...new Set(page.match(/(?<=^`node .*` at )[\w-]+/gm))];
+  const gaps = page.includes(NOT_MEASURED) ? ["**Some sections have not been measured.**\n"] : [];
+  if (commits.length > 1) return `${gaps}**This page mixes figures of the commits ${commits.join(", ")}.**\n`;
+  return [...gaps, ...commits.map((commit) => `All figures are of the commit ${commit}.\n`)].join("");
+}

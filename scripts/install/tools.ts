@@ -14,7 +14,7 @@ const versionOf = (program: string, word: string): string | undefined =>
   /version: (\S+)/i.exec(spawnSync(program, [word], { encoding: "utf8" }).stdout ?? "")?.[1];
 
 /** Runs an installer of this folder, and returns the directory of its programs. */
-function unpack(name: string, ...words: readonly string[]): string {
+export function unpack(name: string, ...words: readonly string[]): string {
   const script = `install-${name}.sh`;
   const { status, stdout } = spawnSync("bash", [join(import.meta.dirname, script), ...words], {
     encoding: "utf8",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withSection } from "../../bench/results-page.ts";
+import { NOT_MEASURED, originOf, withSection } from "../../bench/results-page.ts";
 
 test("a new comparison replaces the last one and keeps the other sections", () => {
   const first = withSection(undefined, "comparison", "Ratio 2.\n");
@@ -12,4 +12,13 @@ test("a new comparison replaces the last one and keeps the other sections", () =
 
 test("a page without marks is refused, because its text would be lost", () => {
   expect(() => withSection("# My results\n", "comparison", "Ratio 2.\n")).toThrow("no marks");
+});
+
+test("a page says if it mixes commits or lacks a section", () => {
+  const whole = "`node a.ts` at 1234abcd:\n\n`node b.ts --at leader` at 1234abcd, exit code 1:\n";
+  expect(originOf(whole)).toBe("All figures are of the commit 1234abcd.\n");
+  expect(originOf(`${whole}\`node c.ts\` at 1234abcd-dirty:\n`)).toContain(
+    "mixes figures of the commits 1234abcd, 1234abcd-dirty",
+  );
+  expect(originOf(whole + NOT_MEASURED)).toContain("Some sections have not been measured");
 });

@@ -1,8 +1,8 @@
-// The clients of bench/go-client.ts. They repeat one request until the time is over, and print the milliseconds of each.
+// The clients of bench/peers.ts and bench/everyday.ts. They repeat one request until the time is over, and print a summary.
+// A failed request ends the program. This is a module of its own, so that the tests need no client of ZooKeeper or NATS.
 package main
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/json"
 	"flag"
@@ -10,11 +10,9 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
-
-	etcd "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 )
 
 const objects, objectBytes, valueBytes, maxConnections = 10_000, 2048, 256, 10
@@ -25,58 +23,88 @@ func check(err error) {
 	}
 }
 
-func noise(length int) string {
+func noise(length int) []byte {
 	value := make([]byte, length)
 	rand.Read(value)
-	return string(value)
+	return value
 }
 
-func keyOf(number int) string { return fmt.Sprintf("/objects/%05d", number%objects) }
+var requests = map[string]func(to connection, client, number int) error{
+	"put": func(to connection, client, _ int) error {
+		return to.put(fmt.Sprintf("/client-%d", client), noise(valueBytes))
+	},
+	"fill": func(to connection, _, number int) error {
+		return to.put(fmt.Sprintf("/objects/%05d", number), noise(objectBytes))
+	},
+	"list": func(to connection, _, _ int) error { return to.(etcdConnection).list("/objects/", objects) },
+}
 
-var requests = map[string]func(client *etcd.Client, number int){
-	"fill": func(client *etcd.Client, number int) {
-		_, err := client.Put(context.Background(), keyOf(number), noise(objectBytes))
-		check(err)
-	},
-	"put": func(client *etcd.Client, number int) {
-		_, err := client.Put(context.Background(), keyOf(number), noise(valueBytes))
-		check(err)
-	},
-	"list": func(client *etcd.Client, _ int) {
-		response, err := client.Get(context.Background(), "/objects/", etcd.WithPrefix())
-		check(err)
-		if len(response.Kvs) != objects {
-			log.Fatalf("a list has %d objects", len(response.Kvs))
+// findLeader also waits for a new cluster to start.
+func findLeader(of protocol, endpoints []string) string {
+	var lastError error
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		var leaders []string
+		lastError = nil
+		for _, endpoint := range endpoints {
+			if isLeader, err := of.isLeader(endpoint); err != nil {
+				lastError = err
+			} else if isLeader {
+				leaders = append(leaders, endpoint)
+			}
 		}
-	},
+		if lastError == nil && len(leaders) == 1 {
+			return leaders[0]
+		}
+	}
+	log.Fatalf("the members have no leader, or one does not serve: %v", lastError)
+	return ""
 }
 
 func main() {
-	endpoint := flag.String("endpoint", "", "")
-	name := flag.String("request", "", "fill, put or list. fill ends when each object exists")
+	protocolName := flag.String("protocol", "etcd", "etcd, zookeeper or nats")
+	endpoints := flag.String("endpoints", "", "all members, with commas. The load goes to the leader")
+	name := flag.String("request", "put", "put, or with etcd's protocol fill or list. fill ends when each object exists")
 	clients := flag.Int("clients", 1, "")
 	duration := flag.Duration("duration", time.Minute, "")
+	interval := flag.Duration("interval", 0, "between the starts of a client's requests")
 	flag.Parse()
-	connections := make([]*etcd.Client, min(*clients, maxConnections))
+	chosen, isKnown := protocols[*protocolName]
+	request := requests[*name]
+	if !isKnown || request == nil || *endpoints == "" || *clients < 1 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	leader := findLeader(chosen, strings.Split(*endpoints, ","))
+	connections := make([]connection, min(*clients, maxConnections))
 	for i := range connections {
 		var err error
-		connections[i], err = etcd.New(etcd.Config{Endpoints: []string{*endpoint}, Logger: zap.NewNop()})
-		check(err)
-		_, err = connections[i].Get(context.Background(), "connected")
+		connections[i], err = chosen.connect(leader)
 		check(err)
 	}
-	end := time.Now().Add(*duration)
-	timesMs := make([][]float64, *clients)
+	start := time.Now()
+	times := make([][]time.Duration, *clients)
 	var running sync.WaitGroup
-	for i := range timesMs {
+	for i := range times {
 		running.Go(func() {
-			for number := i; time.Now().Before(end) && (*name != "fill" || number < objects); number += *clients {
+			for number := i; time.Since(start) < *duration && (*name != "fill" || number < objects); number += *clients {
 				since := time.Now()
-				requests[*name](connections[i%len(connections)], number)
-				timesMs[i] = append(timesMs[i], float64(time.Since(since).Microseconds())/1000)
+				check(request(connections[i%len(connections)], i, number))
+				times[i] = append(times[i], time.Since(since))
+				time.Sleep(time.Duration(len(times[i]))**interval - time.Since(start))
 			}
 		})
 	}
 	running.Wait()
-	check(json.NewEncoder(os.Stdout).Encode(slices.Concat(timesMs...)))
+	seconds := time.Since(start).Seconds()
+	for _, each := range connections {
+		running.Go(each.close)
+	}
+	running.Wait()
+	all := slices.Concat(times...)
+	slices.Sort(all)
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"count":     len(all),
+		"perSecond": float64(len(all)) / seconds,
+		"p99Ms":     all[(len(all)*99+99)/100-1].Seconds() * 1000,
+	}))
 }

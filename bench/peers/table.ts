@@ -1,0 +1,66 @@
+import { median } from "../judge.ts";
+
+export interface Row {
+  readonly about: string;
+  readonly better: "more" | "less";
+}
+
+export const more = (about: string): Row => ({ about, better: "more" });
+export const less = (about: string): Row => ({ about, better: "less" });
+export const rounded = (figure: number): string => figure.toLocaleString("en", { maximumSignificantDigits: 3 });
+
+/** Figures with a column for each store. The last store is compared with the best of the others. */
+export class Table {
+  readonly titles: readonly string[];
+  readonly #rows = new Map<string, Row & { readonly columns: number[][] }>();
+  readonly #notes = new Set<string>();
+
+  constructor(stores: readonly { title: string }[]) {
+    this.titles = stores.map(({ title }) => title);
+  }
+
+  add(row: Row, { title }: { title: string }, figure: number): void {
+    const found = this.#rows.get(row.about) ?? { ...row, columns: this.titles.map((): number[] => []) };
+    this.#rows.set(row.about, found);
+    found.columns[this.titles.indexOf(title)]?.push(figure);
+  }
+
+  /** Says below the table why something is missing. */
+  omit(what: string, reason: unknown): void {
+    this.#notes.add(
+      `Not measured: ${what} (${reason instanceof Error ? reason.message.trim().split("\n").at(-1) : reason}).`,
+    );
+  }
+
+  medians({ about }: Row): (number | undefined)[] {
+    return this.#rows.get(about)?.columns.map(median) ?? [];
+  }
+
+  markdown(): string {
+    const head = [
+      "",
+      ...this.titles,
+      `${this.titles.at(-1)} ÷ ${this.titles.length === 2 ? this.titles[0] : "best other"}`,
+    ];
+    const rows = [...this.#rows.values()].map((row) => [row.about, ...row.columns.map(cellOf), this.#ratio(row)]);
+    const lines = [head, head.map((_, i) => (i === 0 ? "---" : "--:")), ...rows].map(
+      (cells) => `| ${cells.join(" | ")} |`,
+    );
+    return [lines.join("\n"), ...this.#notes].join("\n\n");
+  }
+
+  #ratio(row: Row): string {
+    const medians = this.medians(row);
+    const [last, others] = [medians.at(-1), medians.slice(0, -1).filter((figure) => figure !== undefined)];
+    if (last === undefined || others.length === 0) return "–";
+    const ratio = (last / (row.better === "more" ? Math.max(...others) : Math.min(...others))).toFixed(2);
+    return (row.better === "more" ? Number(ratio) < 1 : Number(ratio) > 1) ? `${ratio}, behind` : ratio;
+  }
+}
+
+function cellOf(figures: readonly number[]): string {
+  const middle = median(figures);
+  if (middle === undefined) return "–";
+  const range = figures.length > 1 ? ` (${rounded(Math.min(...figures))}–${rounded(Math.max(...figures))})` : "";
+  return `${rounded(middle)}${range}`;
+}
