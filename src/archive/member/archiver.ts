@@ -17,7 +17,7 @@ import { Confirmation } from "./confirmation.ts";
 import type { ArchiverDeps, Context } from "./context.ts";
 import { OwnLog } from "./own-log.ts";
 import { Problems } from "./problems.ts";
-import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, ask, type Report, reportIn } from "./report.ts";
+import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, ask, type Report, reportIn, reportsOfPeers } from "./report.ts";
 import { Shipper } from "./shipper.ts";
 import { NO_RECIPIENT, Surveyor } from "./survey.ts";
 import { Verifications } from "./verifications.ts";
@@ -212,6 +212,9 @@ export class Archiver implements Part {
 
   async #lead(isDue: boolean): Promise<void> {
     const shipper = this.#shipper;
+    // The members that know the last writer may all restart before the archive answers again.
+    if (this.#context.problems.get("round") !== undefined)
+      for (const report of await reportsOfPeers(this.#context)) this.#ownLog.learn(report);
     await this.#check();
     await shipper.lead(isDue);
     if (shipper.position === undefined) return;
@@ -229,11 +232,11 @@ export class Archiver implements Part {
     for (const cause of ["base", "pruning"] as const) problems.set(cause, undefined);
     const response = leader === 0n ? undefined : await ask(this.#context, leader, ARCHIVE_REPORT_PATH);
     const report = reportIn(response);
+    if (report !== undefined) this.#ownLog.learn(report);
     if (report?.shipped !== undefined) shipper.learn(report.shipped, report.ageMs);
     if (response?.status === 404) await this.#followEarlierRelease(leader);
     await this.#check();
     if (report === undefined) return;
-    this.#ownLog.learn(report);
     this.#content = report.content;
     if (report.sealed !== undefined) problems.set("rival", report.rival);
     if (report.content)
