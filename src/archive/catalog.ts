@@ -1,6 +1,6 @@
 /** Finds out from the names of the objects which moments can be restored, and from which objects. */
 import type { Archive } from "./archive.ts";
-import { type Lineage, lineageOf, readHistories, readRegister } from "./lineage.ts";
+import { isLost, type Lineage, lineageOf, NOTHING, readHistories, readRegister } from "./lineage.ts";
 import { CLOCK_TOLERANCE_MS } from "./marks.ts";
 import {
   type Base,
@@ -218,14 +218,23 @@ export async function readCatalog(archive: Archive, history: string, isRecent = 
 /** Returns the histories that have objects, in the order of their first revisions. */
 export async function readCatalogs(archive: Archive): Promise<Catalog[]> {
   const register = await readRegister(archive);
-  const catalogs = await readHistories(archive, register, readCatalog);
+  const catalogs = await readHistories(
+    archive,
+    register,
+    readCatalog,
+    (history) => new Catalog(history, [], [], NOTHING),
+  );
   const lineage = lineageOf(catalogs, register.records);
   for (const catalog of catalogs) catalog.lineage = lineage.get(catalog.history) ?? {};
   return catalogs;
 }
 
 export const choicesText = (histories: readonly Pick<Catalog, "history" | "last">[]): string =>
-  histories.map(({ history, last }) => `${history} (up to ${pointText(last)})`).join(", ");
+  histories
+    .map(
+      ({ history, last }) => `${history} (${isLost({ last }) ? "its objects are gone" : `up to ${pointText(last)}`})`,
+    )
+    .join(", ");
 
 /**
  * Returns the history with this name. Without one, a single history must have replaced all others, and the moment is looked for in
@@ -240,6 +249,17 @@ export function chooseHistory(url: string, catalogs: readonly Catalog[], moment:
     throw new NoMomentError(`${url} has no history ${name}: choose one of ${choicesText(catalogs)} with --history`);
   }
   const open = catalogs.filter(({ lineage }) => lineage.replacedBy === undefined);
+  const lost = open.find(isLost);
+  if (lost !== undefined) {
+    const others = catalogs.filter((catalog) => !isLost(catalog));
+    const advice =
+      others.length === 0
+        ? "or use another URL"
+        : `or choose one of ${choicesText(others)} with --history or \`quorate archive choose\``;
+    throw new NoMomentError(
+      `${url} has lost the objects of history ${lost.history}, which may be the newest: put them back, ${advice}`,
+    );
+  }
   if (open.length !== 1) {
     throw new NoMomentError(
       `${url} has histories that do not continue each other: choose one of ${choicesText(open.length > 0 ? open : catalogs)} ` +

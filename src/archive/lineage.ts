@@ -13,7 +13,7 @@ const ID = /^id-([0-9a-f]{16})$/;
 /** Says that `history` is in use, whatever earlier records say. */
 export interface LineageRecord {
   readonly history: string;
-  /** For people: the origin of a new history, `branched`, `running` or `chosen`. */
+  /** The origin of a new history, `branched`, `running` or `chosen`. */
   readonly event: string;
   readonly writer: string;
   readonly parent?: HistoryPoint | undefined;
@@ -60,6 +60,13 @@ const isRecord = shape<LineageRecord>({
 
 const hashOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex").slice(0, 16);
 
+/** The first and last point of a history whose objects are all gone. */
+export const NOTHING: Point = { index: 0, revision: 0, time: 0, fingerprint: 0 };
+export const isLost = ({ last }: Pick<Extent, "last">): boolean => last.index === 0;
+
+/** Other records precede the first base. */
+export const provesObjects = ({ event }: LineageRecord): boolean => event === "running" || event === "chosen";
+
 export const idsIn = (names: readonly string[]): string[] => names.flatMap((name) => ID.exec(name)?.[1] ?? []);
 export const endOfHistory = ({ history, last }: Extent): HistoryPoint => ({ history, index: last.index });
 
@@ -99,11 +106,15 @@ async function add(archive: Archive, name: string, content: string): Promise<Reg
   return register;
 }
 
-/** Reads each history that a record or a folder names. Returns those with objects, in the order of their first revisions. */
+/**
+ * Reads each history that a record or a folder names. Returns those with objects, in the order of their first revisions. An open
+ * history whose objects are all gone is among them, as the result of `lost`, so that no older one passes for the newest.
+ */
 export async function readHistories<T extends Extent>(
   archive: Archive,
   { records }: Register,
   read: (archive: Archive, history: string) => Promise<T | undefined>,
+  lost: (history: string) => T,
   top?: readonly string[],
 ): Promise<T[]> {
   const names = new Set(records.flatMap((record) => record?.history ?? []));
@@ -114,8 +125,11 @@ export async function readHistories<T extends Extent>(
   for (const name of [...names].filter(history)) {
     const each = await read(archive, name);
     if (each !== undefined) found.push(each);
+    else if (records.some((record) => record?.history === name && provesObjects(record))) found.push(lost(name));
   }
-  return found.sort((a, b) => a.first.revision - b.first.revision || a.first.time - b.first.time);
+  found.sort((a, b) => a.first.revision - b.first.revision || a.first.time - b.first.time);
+  const lineage = lineageOf(found, records);
+  return found.filter((each) => !isLost(each) || lineage.get(each.history)?.replacedBy === undefined);
 }
 
 /** 0.3.0 writes no records. Its history replaces the one before it if it begins after the end of that, in revision and in time. */
@@ -123,7 +137,7 @@ export function impliedRecords(extents: readonly Extent[], records: Records): Li
   return extents.flatMap(({ history, first, isSealed }, at) => {
     const before = extents[at - 1];
     if (before === undefined || isSealed || records.some((record) => record?.history === history)) return [];
-    const follows = first.time >= before.last.time && first.revision >= before.last.revision;
+    const follows = !isLost(before) && first.time >= before.last.time && first.revision >= before.last.revision;
     return follows ? [{ history, event: "upgraded", writer: "", replaces: [endOfHistory(before)] }] : [];
   });
 }

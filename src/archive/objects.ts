@@ -23,6 +23,8 @@ export interface Seal {
   readonly ageMs: number;
   /** A member id, and a random number for each of its starts. */
   readonly writer: string;
+  /** A checksum of the writer's recipients. */
+  readonly keys: string;
 }
 
 export interface ArchiveObject extends Point {
@@ -46,7 +48,7 @@ export interface LogObject extends ArchiveObject {
 const POINT = String.raw`(\d{16})-r(\d{1,16})-(\d{8}T\d{6}\.\d{3}Z)-([0-9a-f]{8})`;
 const BASE = new RegExp(String.raw`^${POINT}(-gap)?\.db\.gz(?:\.age)?$`);
 const LOG = new RegExp(String.raw`^${POINT}-from(\d{1,16})\.log\.br(?:\.age)?$`);
-const SEAL = /^([^_]+)_([0-9a-f]{32})_([0-9a-f]{1,16})_([0-9a-f]{1,8})_(\d{1,15})_([0-9a-f-]{1,25})$/;
+const SEAL = /^([^_]+)_([0-9a-f]{32})_([0-9a-f]{1,16})_([0-9a-f]{1,8})_(\d{1,15})_([0-9a-f-]{1,25})_([0-9a-f]{1,8})$/;
 /** The name of a history is its folder: the history id, which a branch extends. */
 export const HISTORY = /^[0-9a-f]{16}(\/[0-9a-f]{8})?$/;
 
@@ -80,8 +82,10 @@ export const basePath = (history: string, point: Point, followsGap: boolean): st
 export const logPath = (history: string, first: number, last: Point): string =>
   `${history}/log/${nameOf(last)}-from${first}.log.br`;
 
-export function sealPath({ path, seal: { checksum, previous, digest, ageMs, writer } }: Sealed): string {
-  return [path.replace(/\/(base|log)\//, "/seals/"), checksum, previous, digest.toString(16), ageMs, writer].join("_");
+export function sealPath({ path, seal: { checksum, previous, digest, ageMs, writer, keys } }: Sealed): string {
+  return [path.replace(/\/(base|log)\//, "/seals/"), checksum, previous, digest.toString(16), ageMs, writer, keys].join(
+    "_",
+  );
 }
 
 function baseOf(history: string, name: string): Base | undefined {
@@ -104,9 +108,9 @@ export async function basesOf(archive: Archive, history: string): Promise<Base[]
 /** Yields the objects that the seals after this index describe, whether or not they exist. One that was uploaded twice has two. */
 export async function* sealsOf(archive: Archive, history: string, after = 0): AsyncGenerator<Sealed, void, undefined> {
   for await (const name of namesIn(archive, `${history}/seals`, padded(after + 1))) {
-    const [, own = "", checksum = "", previous = "", digest = "", age, writer = ""] = SEAL.exec(name) ?? [];
+    const [, own = "", checksum = "", previous = "", digest = "", age, writer = "", keys = ""] = SEAL.exec(name) ?? [];
     const object = logOf(history, own) ?? baseOf(history, own);
-    const seal = { checksum, previous, digest: Number.parseInt(digest, 16), ageMs: Number(age), writer };
+    const seal = { checksum, previous, digest: Number.parseInt(digest, 16), ageMs: Number(age), writer, keys };
     if (object) yield { ...object, seal };
   }
 }

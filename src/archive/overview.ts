@@ -1,6 +1,14 @@
 /** Where each history of an archive ends. Unlike a catalog, this lists only the recent objects and keeps few of them. */
 import { type Archive, ENCRYPTED } from "./archive.ts";
-import { type Extent, lineageOf, type Records, type Register, readHistories, readRegister } from "./lineage.ts";
+import {
+  type Extent,
+  lineageOf,
+  NOTHING,
+  type Records,
+  type Register,
+  readHistories,
+  readRegister,
+} from "./lineage.ts";
 import {
   type ArchiveObject,
   type Base,
@@ -32,13 +40,21 @@ export interface Overview extends Register {
 /** `top` is a list of the top folder that the caller has already. */
 export async function readOverview(archive: Archive, top?: readonly string[]): Promise<Overview> {
   const register = await readRegister(archive);
-  return { ...register, tips: await readHistories(archive, register, readTip, top) };
+  return { ...register, tips: await readHistories(archive, register, readTip, lostTip, top) };
 }
 
 /** Returns the histories that no other has replaced. The newest state is clear if there is one. */
 export function openHistories(tips: readonly Tip[], records: Records, unborn?: string): Tip[] {
   const lineage = lineageOf(tips, records, unborn);
   return tips.filter(({ history }) => lineage.get(history)?.replacedBy === undefined);
+}
+
+function lostTip(history: string): Tip {
+  const [last, none] = [
+    { ...NOTHING, path: "", first: 0 },
+    { bases: [], end: undefined, lastSealed: undefined },
+  ];
+  return { history, ...none, first: last, last, objects: 0, ageMs: 0, isSealed: true, isEncrypted: false };
 }
 
 async function readTip(archive: Archive, history: string): Promise<Tip | undefined> {

@@ -2,7 +2,7 @@ import { descentText } from "../datadir/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/new-member.ts";
 import { memberDirOf, stateFiles } from "../datadir/state-files.ts";
 import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
-import { endOfHistory } from "./lineage.ts";
+import { endOfHistory, isLost } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
 
 /** More than a cluster writes while its archive is away for hours. */
@@ -21,8 +21,12 @@ export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps &
   const { moment, bumpRevision } = request;
   const catalogs = await readCatalogs(archive);
   const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
-  // Rounded, so that the members of one restore agree while the archive still grows.
-  const bumped = BUMP * (2 + Math.floor(Math.max(...catalogs.map(({ last }) => last.revision)) / BUMP));
+  // Rounded, so that the members of one restore agree while the archive still grows. A lost history had a raised revision too.
+  const bumped =
+    BUMP *
+    (2 +
+      2 * catalogs.filter(isLost).length +
+      Math.floor(Math.max(...catalogs.map(({ last }) => last.revision)) / BUMP));
   if (endsBefore(catalog, moment)) {
     progress.say(
       `warning: the archive ends before that time, with ${pointText(catalog.last)}; any later writes are missing`,

@@ -23,7 +23,7 @@ const log = (first: number, last: number) => logPath(A, first, point(last));
 const sealOf = (path: string, seal: Partial<Seal> = {}) =>
   sealPath({
     path,
-    seal: { checksum: "1".repeat(32), previous: "0", digest: 0, ageMs: 0, writer: "1-1", ...seal },
+    seal: { checksum: "1".repeat(32), previous: "0", digest: 0, ageMs: 0, writer: "1-1", keys: "0", ...seal },
   } as Sealed);
 const revision = (revision: number): Moment => ({ kind: "revision", revision });
 const hour = (hours: number): Moment => ({ kind: "time", time: hours * HOUR });
@@ -147,6 +147,15 @@ test("a history replaces another only once it has a base, and still does after i
   archive.objects.set(basePath(C, point(12, 4e9), false), Buffer.alloc(0));
   for (const path of archive.objects.keys()) if (path.startsWith(B)) archive.objects.delete(path);
   expect(await chosen(archive)).toBe(C);
+});
+
+test("the loss of the newest history does not make the one before it the newest", async () => {
+  const archive = await restoredArchive();
+  await record(archive, B, {}, "running");
+  for (const path of archive.objects.keys()) if (path.startsWith(B)) archive.objects.delete(path);
+  await expect(chosen(archive)).rejects.toThrow(`has lost the objects of history ${B}`);
+  await record(archive, A, { [B]: 0 }, "chosen");
+  expect(await chosen(archive)).toBe(A);
 });
 
 test("a seal shows that the last object is lost, and which of two objects the next one continues", async () => {

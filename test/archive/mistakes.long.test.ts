@@ -199,18 +199,25 @@ test("a verification finds a hole before the newest base", SLOW, async () => {
   await next.logged(VERIFIED);
 });
 
-test("a leader without a recipient uploads nothing into an encrypted archive", SLOW, async () => {
-  const place = await openPlace();
-  const recipient = `--archive-recipient=${await identityToRecipient(await generateIdentity())}`;
-  const cluster = await started(1, [...place.flags, recipient]);
-  await cluster.member(0).kill();
-  const member = cluster.replace(cluster.member(0), cluster.member(0).variant(["--archive-recipient="]));
-  await cluster.start();
-  await member.logged("could not archive");
-  await member.kill("SIGTERM");
-  expect(member.log).toContain("the archive is encrypted");
-  expect(place.files().filter((path) => /\.(br|gz)$/.test(path))).toEqual([]);
-});
+test(
+  "a leader without a recipient uploads nothing into an encrypted archive, and one with another begins with a base",
+  SLOW,
+  async () => {
+    const place = await openPlace();
+    const recipient = `--archive-recipient=${await identityToRecipient(await generateIdentity())}`;
+    const cluster = await started(1, [...place.flags, recipient]);
+    await cluster.member(0).kill();
+    const member = cluster.replace(cluster.member(0), cluster.member(0).variant(["--archive-recipient="]));
+    await cluster.start();
+    await member.logged("could not archive");
+    await member.kill("SIGTERM");
+    expect(member.log).toContain("the archive is encrypted");
+    expect(place.files().filter((path) => /\.(br|gz)$/.test(path))).toEqual([]);
+    const another = member.variant([`--archive-recipient=${await identityToRecipient(await generateIdentity())}`]);
+    await cluster.start([cluster.replace(member, another)]);
+    await another.logged("archived a base");
+  },
+);
 
 test("the archive has no token, and a revision has the users that followed it", SLOW, async () => {
   const place = await openPlace();

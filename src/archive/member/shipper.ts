@@ -1,10 +1,11 @@
 /** Copies the committed log and bases to the archive. docs/architecture.md explains why a restore is exact. */
 
 import type { Entry } from "../../../raft/types.ts";
+import { crc32c } from "../../../storage/crc32c.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import type { HistoryPoint } from "../../datadir/descent.ts";
 import type { DatabaseFile } from "../../replica/snapshots/databases.ts";
-import { BadObjectError, ENCRYPTED, listAll, putText } from "../archive.ts";
+import { BadObjectError, listAll, putText } from "../archive.ts";
 import { REGISTER } from "../lineage.ts";
 import { writeLog } from "../log-object.ts";
 import { CLOCK_TOLERANCE_MS, type Mark, type Marks } from "../marks.ts";
@@ -79,6 +80,7 @@ export class Shipper {
   /** The age in the newest seal, and when this member learned of it (env.now()). */
   lastAge: { readonly ms: number; readonly at: number };
   readonly #context: Context & Parts;
+  readonly #keys: string;
   /** The index of a base that is uploaded because the archive cannot be continued. */
   #restartIndex: number | undefined;
   /** An entry that the log has lost, possibly behind others that it still has. */
@@ -89,6 +91,7 @@ export class Shipper {
 
   constructor(context: Context, parts: Parts) {
     this.#context = { ...context, ...parts };
+    this.#keys = crc32c(Buffer.from(context.settings.recipients.toSorted().join())).toString(16);
     this.lastAge = { ms: 0, at: context.replica.env.now() };
   }
 
@@ -219,7 +222,7 @@ export class Shipper {
     const sealed = {
       ...object,
       path,
-      seal: { checksum, previous: linkTo(end), digest, ageMs: this.lastAge.ms, writer },
+      seal: { checksum, previous: linkTo(end), digest, ageMs: this.lastAge.ms, writer, keys: this.#keys },
     };
     await putText(archive, sealPath(sealed));
     const found = await this.#readSeals(position, end && end.index >= object.index ? sealed : end, sealed);
@@ -291,13 +294,13 @@ export class Shipper {
   }
 
   #isBaseDue({ bases, objects }: Position): boolean {
-    const { archive, clock, isCorrupt, problems, replica, settings } = this.#context;
+    const { clock, isCorrupt, problems, replica, settings } = this.#context;
     const { env, machine, backend } = replica;
     const base = bases.at(-1);
     if (base === undefined || this.background !== undefined || isCorrupt()) return false;
     if (problems.get("round") !== undefined || env.now() < this.#basePause.until) return false;
-    // Nothing is pruned before a base without a seal.
-    if (this.neededBase || base.seal === undefined || archive.encrypts !== base.path.endsWith(ENCRYPTED)) return true;
+    // Nothing is pruned before a base without a seal, and the key of a former recipient may be lost.
+    if (this.neededBase || base.seal?.keys !== this.#keys) return true;
     if (base.index >= machine.appliedIndex) return false;
     const { bytes, at } = this.#sinceBase;
     const isOld =

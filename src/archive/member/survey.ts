@@ -1,7 +1,15 @@
 import { type HistoryPoint, parseDescent } from "../../datadir/descent.ts";
 import type { History } from "../../datadir/history-file.ts";
 import { choicesText, pointText } from "../catalog.ts";
-import { addRecord, endOfHistory, impliedRecords, type LineageRecord, withId } from "../lineage.ts";
+import {
+  addRecord,
+  endOfHistory,
+  impliedRecords,
+  isLost,
+  type LineageRecord,
+  provesObjects,
+  withId,
+} from "../lineage.ts";
 import { historyIdOf, logsOf, randomHex } from "../objects.ts";
 import { type Overview, openHistories, readOverview, type Tip } from "../overview.ts";
 import type { Context } from "./context.ts";
@@ -58,7 +66,9 @@ export class Surveyor {
     const { history, tip, record } = place;
     const isEncrypted = (tip ? [tip] : openHistories(tips, records)).some((each) => each.isEncrypted);
     problems.set("recipient", isEncrypted && !archive.encrypts ? NO_RECIPIENT : undefined);
-    const rivals = openHistories(tips, record ? [...records, record] : records, history).filter((each) => each !== tip);
+    const rivals = openHistories(tips, record ? [...records, record] : records, history).filter(
+      (each) => each.history !== history,
+    );
     if (!place.isUnsure || this.#isOutOfPatience) problems.set("rival", this.#rivalText(place, rivals));
     return place;
   }
@@ -107,7 +117,7 @@ export class Surveyor {
     const { tips, records } = overview;
     const open = openHistories(tips, records);
     const family = tips
-      .filter(({ history }) => historyIdOf(history) === own.id)
+      .filter((tip) => historyIdOf(tip.history) === own.id && !isLost(tip))
       .sort((a, b) => b.last.index - a.last.index);
     const isRecorded = (history: string) => records.some((record) => record?.history === history);
     let isUnsure = false;
@@ -121,7 +131,7 @@ export class Surveyor {
       const last = records.findLast(
         (each) => each && [each, ...each.replaces].some((named) => named.history === history),
       );
-      const isKnown = last?.history === history && ["running", "chosen"].includes(last.event);
+      const isKnown = last?.history === history && provesObjects(last);
       const record = isKnown ? undefined : { history, event: "running", writer, replaces: implied?.replaces ?? [] };
       return { overview, history, tip, record, isUnsure: false };
     }

@@ -72,7 +72,7 @@ export async function packed(storage: Storage, keys: Keys): Promise<Packed> {
     return await age.decrypter.decrypt(asWebStream(content)).catch((error: unknown) => {
       if (!isWrongKey(error)) throw error;
       throw new WrongKeyError(
-        `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then, and start again`,
+        `no key of --archive-identity-file decrypts ${path}: add the key that the cluster had then; a member reads the file only at its start`,
       );
     });
   }
