@@ -19,7 +19,7 @@ const SECTIONS = {
   peers: ["peers.ts --picture bench/peers.svg", 7],
   everyday: ["everyday.ts", 4],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
-  comparison: ["main.ts --workload range-lin,watch-64,list-keys,kubernetes --seconds 2 --warm-up 4 --out bench", 4],
+  comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 2 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
   outages: ["outages.ts --rounds 3 killed stopped paused", 1],
   restarts: ["restarts.ts --restarts 3", 1],

@@ -186,7 +186,7 @@ export const workloads: readonly Workload[] = [
   },
   {
     name: "list-keys",
-    about: "only the keys of the same objects",
+    about: "only the keys of 10,000 objects of 2 KiB, 1 client; another client reads one key",
     operation: "range of all",
     shape: { kind: "big-range", ...objects, keysOnly: true },
     targets: { throughput: 1.2 },
