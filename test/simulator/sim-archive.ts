@@ -100,6 +100,7 @@ export class SimArchive {
   readonly stored = new MemoryArchive();
   /** The probability of a fault for each call. */
   faultShare = 0;
+  calls = 0;
   readonly #world: World;
   readonly #random: Random;
   readonly #counts: Counter;
@@ -141,6 +142,7 @@ export class SimArchive {
 
   async #call(owner: Owner, effect: (() => unknown) | undefined): Promise<void> {
     const [world, random] = [this.#world, this.#random];
+    this.calls++;
     let fault = random.chance(this.faultShare) ? random.pick(FAULTS) : undefined;
     if (fault === "outage") this.#awayUntil = world.now + random.logReal(500, 20_000);
     if (world.now < this.#awayUntil && this.faultShare > 0) fault ??= "call failed";
