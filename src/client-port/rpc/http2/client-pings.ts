@@ -1,9 +1,8 @@
 import type { Timer } from "../../../platform/env.ts";
+import { BULK_BYTES } from "./connection-output.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 
-/** A client that was sent more than this since its last PING is measuring its bandwidth. */
-const BULK_BYTES = 16 << 10;
 /** The shortest time between two PINGs of a client without open calls. */
 const IDLE_PING_MS = 2 * 60 * 60 * 1_000;
 const MAX_STRIKES = 2;
@@ -13,8 +12,8 @@ const MAX_STRIKES = 2;
  * strike. The third strike ends the connection. A response clears all strikes, also while it is still being sent: clients
  * measure their bandwidth with many PINGs during one long response.
  *
- * grpc-go sends a PING after each response. An acknowledgement therefore waits a few milliseconds for the next response
- * and is sent with it, which saves a write. It is sent at once while the client measures its bandwidth.
+ * grpc-go sends a PING after each response, unless its last one is still unanswered. So the acknowledgement waits, which saves both
+ * sides a packet and a wake-up for each small response. It is sent at once while the client measures its bandwidth.
  */
 export class ClientPings {
   readonly #parts: ConnectionParts;
@@ -39,7 +38,7 @@ export class ClientPings {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
     }
     this.#lastPingAt = now;
-    const isMeasuring = streams.hasLongCalls || output.bytesSincePing > BULK_BYTES || isSending;
+    const isMeasuring = output.bytesSincePing > BULK_BYTES || isSending;
     output.sentSincePing = false;
     output.bytesSincePing = 0;
     output.acknowledgePing(payload);

@@ -8,6 +8,9 @@ import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamHost } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";
 
+/** A client that was sent more than this since its last PING is measuring its bandwidth. */
+export const BULK_BYTES = 16 << 10;
+
 /**
  * The output of one connection. Frames are collected and written to the socket once per turn of the event loop.
  * Responses that the connection's window or the socket has no room for wait in their streams, which then take turns.
@@ -110,7 +113,7 @@ export class ConnectionOutput implements StreamHost {
     this.writer.frame(FrameType.goaway, Flag.none, 0, payload);
   }
 
-  /** The acknowledgement is sent with the next output, or by `sendPingAcks`. */
+  /** The acknowledgement is sent after BULK_BYTES of output, or by `sendPingAcks`. */
   acknowledgePing(payload: Buffer): void {
     this.#pings.push(payload);
   }
@@ -139,8 +142,8 @@ export class ConnectionOutput implements StreamHost {
     if (this.#isClosed) return;
     this.#resetAnsweredEarly();
     if (!this.#isEnded) this.#sendWaiting();
-    if (this.#pings.length > 0 && this.writer.hasOutput) this.#writePingAcks();
     this.bytesSincePing += this.writer.unsentBytes;
+    if (this.#pings.length > 0 && this.bytesSincePing > BULK_BYTES) this.#writePingAcks();
     this.writer.flush();
     this.#countSocket();
     this.pauseWhileUnread();

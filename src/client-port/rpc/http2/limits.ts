@@ -83,10 +83,9 @@ export const DEFAULT_HTTP2_LIMITS = {
   /** The time for the client to send the headers of a request. */
   headersMs: 10_000,
   /**
-   * The longest time that the acknowledgement of a PING waits for the next response. Sending both together saves a
-   * write.
+   * The longest time that the acknowledgement of a PING waits (client-pings.ts). Clients that check their connection allow seconds.
    */
-  pingAckDelayMs: 10,
+  pingAckDelayMs: 100,
   /** The time for the client to read the last GOAWAY before the connection is closed. */
   lingerMs: 500,
   /**

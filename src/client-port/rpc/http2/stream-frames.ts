@@ -152,7 +152,6 @@ export class StreamFrames {
     const { streamWindowBytes } = this.#settings;
     const stream = new Http2Stream(streamId, this.#output, streamWindowBytes, head.contentLength, this.receivedAtMs);
     stream.cost = cost;
-    stream.isLong = head.kind === "call" && head.handler.kind === "stream";
     this.#streams.add(stream);
     const receiver = this.#router.open(stream, head, this.#client);
     stream.receiver = receiver;

@@ -18,7 +18,6 @@ export class StreamTable {
   readonly #client: ClientAccount;
   readonly #maxStreams: number;
   readonly #open = new IntegerTable<Http2Stream>(MULTIPLIER);
-  #longCalls = 0;
   /** Streams that were answered before the client had sent the whole request. */
   #answeredEarly: Http2Stream[] = [];
   /** RST_STREAM frames that may still arrive for streams that were answered and removed. */
@@ -39,11 +38,6 @@ export class StreamTable {
     return this.#open.size >= this.#maxStreams;
   }
 
-  /** Whether a call is open that can last long without sending anything. */
-  get hasLongCalls(): boolean {
-    return this.#longCalls > 0;
-  }
-
   get(id: number): Http2Stream | undefined {
     return this.#open.get(id);
   }
@@ -60,14 +54,12 @@ export class StreamTable {
   add(stream: Http2Stream): void {
     this.#open.set(stream.id, stream);
     this.#client.countStreams(stream.cost);
-    if (stream.isLong) this.#longCalls++;
   }
 
   remove(stream: Http2Stream): void {
     if (!this.#open.delete(stream.id)) return;
     this.#client.countStreams(-stream.cost);
     this.waiting.delete(stream);
-    if (stream.isLong) this.#longCalls--;
     if (this.#open.size === 0) this.#onEmpty?.();
   }
 
@@ -114,7 +106,6 @@ export class StreamTable {
     this.#open.clear();
     this.waiting.clear();
     this.#answeredEarly = [];
-    this.#longCalls = 0;
     for (const stream of streams) {
       stream.abandon();
       stream.receiver?.gone();

@@ -62,8 +62,6 @@ export class Http2Stream {
   readonly contentLength: number | undefined;
   readonly openedAtMs: number;
   bodyBytes = 0;
-  /** Whether the stream belongs to a streaming call, which can stay open for a long time without sending anything. */
-  isLong = false;
   /** See stream-share.ts. */
   cost = 0;
   /** The client has sent the whole request. */

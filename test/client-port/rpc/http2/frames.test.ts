@@ -129,30 +129,23 @@ describe("frames that RFC 9113 allows", () => {
     expect(client.reads - before).toBeLessThanOrEqual(2);
   });
 
-  it("the acknowledgement of a PING is sent with the next response, or shortly afterwards", async () => {
-    const { client } = await connected({ limits: { pingAckDelayMs: 400 } });
+  it("a PING after a small response is acknowledged shortly afterwards", async () => {
+    const { client } = await connected();
     client.send(call(1));
     await answer(client, 1);
-    const pingWith = (text: string): Buffer => frame(FrameType.ping, 0, 0, Buffer.from(text));
-    client.send(pingWith("pingpong"));
-    await sleep(20);
-    expect(client.of(FrameType.ping)).toEqual([]);
-    const before = client.reads;
-    client.send(call(3));
-    await answer(client, 3);
-    expect(client.reads - before).toBe(1);
+    client.send(frame(FrameType.ping, 0, 0, Buffer.from("pingpong")));
+    await client.until(() => client.of(FrameType.ping).length === 1);
     expect(client.of(FrameType.ping)).toMatchObject([{ flags: Flag.ack, payload: Buffer.from("pingpong") }]);
-    client.send(pingWith("and then"));
-    await client.until(() => client.of(FrameType.ping).length === 2);
   });
 
-  it("a PING is acknowledged at once while a stream is open", async () => {
-    const { client, watched } = await connected({ limits: { pingAckDelayMs: 60_000 } });
-    client.send(watch(1));
-    await until(() => watched.length === 1);
-    watched[0]?.responses.send(WatchResponse.create({}));
-    await client.until(() => client.bodyOf(1).length > 0);
-    client.send(frame(FrameType.ping, 0, 0, Buffer.alloc(8, 1)));
+  it("the acknowledgement of a PING waits behind small responses, and goes with a large one", async () => {
+    const { client, watched } = await connected({ limits: { pingAckDelayMs: 600_000 } });
+    client.send(watch(1), call(3));
+    await answer(client, 3);
+    client.send(frame(FrameType.ping, 0, 0, Buffer.alloc(8, 1)), call(5));
+    await answer(client, 5);
+    expect(client.of(FrameType.ping)).toEqual([]);
+    watched[0]?.responses.send(WatchResponse.create({ cancelReason: "x".repeat(20_000) }));
     await client.until(() => client.of(FrameType.ping).length === 1);
   });
 
