@@ -13,6 +13,7 @@ import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
 import type { Proposals } from "./proposals.ts";
+import { SpareFollowers } from "./spare-followers.ts";
 
 /**
  * A member gets entries only if it has the state from which they continue. So a member with an empty log always gets a
@@ -80,6 +81,7 @@ export class Node {
   readonly #flusher: Flusher;
   readonly #commitNews: CommitNews;
   readonly #applier: Applier;
+  readonly #spare: SpareFollowers;
   #inputs: Input[] = [];
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
@@ -127,6 +129,7 @@ export class Node {
       // The store may have been closed meanwhile.
       failed: (error) => this.#hasTurns && this.#fail(error),
     });
+    this.#spare = new SpareFollowers(env, deps.raft, deps.send);
     this.#commitNews = new CommitNews({
       env,
       withinMs: options.limits.commitNewsMs,
@@ -205,6 +208,7 @@ export class Node {
     this.#gatherTimer?.cancel();
     this.#flusher.end();
     this.#commitNews.end();
+    this.#spare.release();
   }
 
   get #hasTurns(): boolean {
@@ -228,6 +232,7 @@ export class Node {
       const { fetchingSince } = this.#applier;
       const starts = [this.#appendsSince[0], flushingSince, fetchingSince].filter((since) => since !== undefined);
       onTick?.(env.now() - dueAt, starts.length === 0 ? undefined : Math.min(...starts));
+      this.#spare.tick();
       this.enqueue({ kind: "tick" });
       if (this.#state === "running") this.#tick();
     }, this.#options.heartbeatMs);
@@ -257,7 +262,11 @@ export class Node {
     const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
     for (const input of inputs) {
       if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);
-      else if (input.kind !== "message" || !refuses?.(input.message)) step(raft, input);
+      else if (input.kind !== "message") step(raft, input);
+      else if (!refuses?.(input.message)) {
+        step(raft, input);
+        this.#spare.received(input.message);
+      }
     }
     this.#drainReady();
     if (isLagging) this.#applier.wakeUnlessFetching();
@@ -334,7 +343,7 @@ export class Node {
     const snapshots = messages.filter((message) => message.type === "MsgSnap");
     for (const message of snapshots) this.#deps.sendSnapshot(message);
     const others = snapshots.length === 0 ? messages : messages.filter((message) => message.type !== "MsgSnap");
-    if (others.length > 0) this.#deps.send(others);
+    if (others.length > 0) this.#spare.send(others);
   }
 
   #persist(persist: Persist): void {
