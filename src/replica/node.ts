@@ -27,6 +27,8 @@ import { SpareFollowers } from "./spare-followers.ts";
  * - A member of a lower version cannot apply the entries from before a downgrade.
  */
 const FIRST_SENT = 2;
+/** With this many waiting callers, a leader collects proposals until the previous batch is committed. Fewer would notice the delay. */
+const CROWD = 128;
 
 type NodeConfig = Pick<Config, "heartbeatMs" | "backendFlushMs" | "windowEntries" | "limits">;
 
@@ -91,6 +93,7 @@ export class Node {
   #hadRoomAt = 0;
   /** Start times of the appends in flight (env.now()), oldest first. They end in this order unless the node fails. */
   readonly #appendsSince: number[] = [];
+  #lastAppendAt = 0;
   /** Called when no append is in flight any more. */
   #allAppended: () => void = () => undefined;
   /** Reads of the log in flight, by follower and first index. */
@@ -309,7 +312,9 @@ export class Node {
    * commit without the leader's disk: a leader whose disk hangs must not block them.
    */
   #isGathering(): boolean {
-    const oldestAt = this.#appendsSince[0];
+    const { raft, proposals } = this.#deps;
+    const awaitsCommit = raft.log.commit < raft.log.stable && proposals.waitingCount >= CROWD;
+    const oldestAt = this.#appendsSince[0] ?? (awaitsCommit ? this.#lastAppendAt : undefined);
     if (oldestAt === undefined || this.#soft.role !== "leader" || this.#state !== "running") return false;
     const leftMs = oldestAt + this.#limits.gatherMs - this.#deps.env.now();
     if (leftMs <= 0) return false;
@@ -360,7 +365,8 @@ export class Node {
         this.#fail(error);
       },
     );
-    this.#appendsSince.push(this.#deps.env.now());
+    this.#lastAppendAt = this.#deps.env.now();
+    this.#appendsSince.push(this.#lastAppendAt);
   }
 
   #appendEnded(): void {
