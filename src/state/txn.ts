@@ -68,10 +68,11 @@ function withRevision(response: TxnResponse | undefined, revision: number): TxnR
 export class Checks {
   readonly #mvcc: Mvcc;
   readonly #leases: Leases;
-  readonly #deleted = new KeyIntervals();
+  /** Few transactions delete keys, so only those create this and the map. */
+  #deleted: KeyIntervals | undefined;
   readonly #deletes: DeleteRangeRequest[] = [];
   /** The number of deletes before the last put of a key, unless it is 0. */
-  readonly #deletesBefore = new Map<string, number>();
+  #deletesBefore: Map<string, number> | undefined;
   writes = false;
   ranges = 0;
 
@@ -91,6 +92,8 @@ export class Checks {
     }
     this.writes = true;
     if (op.kind === "requestDeleteRange") {
+      this.#deleted ??= new KeyIntervals();
+      this.#deletesBefore ??= new Map();
       this.#deleted.add(op.value.key, op.value.rangeEnd);
       this.#deletes.push(op.value);
       return undefined;
@@ -101,13 +104,13 @@ export class Checks {
       if (this.#isGone(key)) return errors.keyNotFound;
     }
     if (lease !== 0n && this.#leases.get(lease) === undefined) return errors.leaseNotFound;
-    if (this.#deletes.length > 0) this.#deletesBefore.set(key, this.#deletes.length);
+    this.#deletesBefore?.set(key, this.#deletes.length);
     return undefined;
   }
 
   #isGone(key: string): boolean {
-    if (!this.#deleted.has(key)) return false;
-    const before = this.#deletesBefore.get(key);
+    if (!this.#deleted?.has(key)) return false;
+    const before = this.#deletesBefore?.get(key);
     return before === undefined || this.#deletes.slice(before).some((request) => covers(request, key));
   }
 }
