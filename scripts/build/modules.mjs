@@ -11,6 +11,7 @@ export const library = {
 export const threads = {
   "password-thread": "src/member/auth/password-thread",
   "archive-thread": "src/archive/thread/archive-thread",
+  "hash-thread": "src/replica/snapshots/hash-thread",
 };
 
 /**

@@ -65,6 +65,8 @@ const defaults = {
   pendingHashes: 64,
   /** Maintenance.Snapshot calls at a time. Each reads the whole store twice and keeps its disk space from being reclaimed. */
   openDatabases: 8,
+  /** A backup of this size is hashed on another thread. For a smaller one, the start of the thread costs more than it saves. */
+  threadedHashBytes: 128 << 20,
   /** A client that reads less than this of a snapshot or a range stream in `databasePaceMs` may lose its place to another client. */
   databasePaceBytes: 1 << 20,
   databasePaceMs: 60_000,

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
@@ -6,6 +6,7 @@ import { OutgoingStore } from "../../datadir/store-file.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Replica } from "../replica.ts";
 import { sleep } from "../timers.ts";
+import { ThreadedHash } from "./threaded-hash.ts";
 
 /** Size of a piece, as in etcd (N-7). */
 const PIECE_BYTES = 32_768;
@@ -33,7 +34,7 @@ export interface DatabaseFile {
   close(): Promise<void>;
 }
 
-export interface DatabasesDeps extends Pick<Replica, "env" | "observer" | "backend"> {
+export interface DatabasesDeps extends Pick<Replica, "env" | "log" | "observer" | "backend"> {
   readonly limits: Limits;
   readonly machine: { readonly appliedIndex: number };
 }
@@ -58,11 +59,13 @@ export class Databases {
     const store = new OutgoingStore(backend);
     const giveWay = givingWay(env, machine);
     let pieces: ReturnType<typeof piecesOf> | undefined;
+    let thread: Promise<ThreadedHash | undefined> | undefined;
     let closing: Promise<void> | undefined;
     const close = async (): Promise<void> => {
       try {
         // Waits for a read in progress.
         await pieces?.return();
+        await (await thread)?.close();
         await store.close();
       } finally {
         this.#open.delete(file);
@@ -84,12 +87,22 @@ export class Databases {
     this.#open.add(file);
     try {
       const { bytes, chunks } = await store.prepare(signal, undefined, takesSegments);
-      pieces = piecesOf(bytes, chunks, signal);
+      signal.throwIfAborted();
+      // Further backups at the same time get no thread, because each thread takes memory.
+      if (bytes >= limits.threadedHashBytes && this.#open.size === 1) thread = this.#startThread();
+      pieces = piecesOf(bytes, chunks, (await thread) ?? createHash("sha256"), signal);
       return file;
     } catch (error) {
       await file.close();
       throw error;
     }
+  }
+
+  #startThread(): Promise<ThreadedHash | undefined> {
+    return ThreadedHash.start().catch((error: unknown) => {
+      this.#deps.log.warn({ error: String(error) }, "could not start a thread for a backup, which will take longer");
+      return undefined;
+    });
   }
 
   /** Resolves when no file reads the store any more. */
@@ -120,9 +133,9 @@ function givingWay(env: Env, machine: DatabasesDeps["machine"]): () => Promise<v
 async function* piecesOf(
   fileBytes: number,
   chunks: AsyncIterable<Buffer>,
+  hash: Hash | ThreadedHash,
   signal: AbortSignal,
 ): AsyncGenerator<DatabasePiece, void, undefined> {
-  const hash = createHash("sha256");
   let remainingBytes = fileBytes;
   let parts: Buffer[] = [];
   let filled = 0;
@@ -135,11 +148,11 @@ async function* piecesOf(
       filled += part.length;
       if (filled < PIECE_BYTES && filled < remainingBytes) continue;
       const bytes = parts.length === 1 ? part : Buffer.concat(parts);
-      hash.update(bytes);
+      await hash.update(bytes);
       remainingBytes -= filled;
       yield { bytes, remainingBytes };
       [parts, filled] = [[], 0];
     }
   }
-  yield { bytes: hash.digest(), remainingBytes };
+  yield { bytes: await hash.digest(), remainingBytes };
 }

@@ -1,15 +1,17 @@
-import { createHash } from "node:crypto";
-import { beforeEach, describe, expect, test } from "vitest";
+import { createHash, randomBytes } from "node:crypto";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { type DatabaseFile, Databases } from "../../../src/replica/snapshots/databases.ts";
+import { ThreadedHash } from "../../../src/replica/snapshots/threaded-hash.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { revisionKey } from "../../../storage/schema.ts";
 import { gate } from "../../member/fakes.ts";
 import { boltFile, rowsOf } from "../../support/bolt-files.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { WatchedStore } from "./watched-store.ts";
 
 const ROWS = 300;
@@ -24,7 +26,7 @@ beforeEach(() => {
   store = new WatchedStore();
   const { backend } = store;
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));
-  databases = new Databases({ env, observer: new Observer(), backend, machine, limits: DEFAULT_LIMITS });
+  databases = new Databases({ env, log: silent, observer: new Observer(), backend, machine, limits: DEFAULT_LIMITS });
 });
 
 async function readAll(file: DatabaseFile) {
@@ -119,5 +121,47 @@ describe("N-7: the store as a database file", () => {
     expect(await opening).toBe(errors.stopped);
     await expect(file.next()).rejects.toBe(errors.stopped);
     await expect(databases.open(NEVER)).rejects.toBe(errors.stopped);
+  });
+});
+
+describe("the hash of a large file", () => {
+  function large() {
+    const { backend } = store;
+    for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(ROWS + i + 2, 0), randomBytes(10_000));
+    const log = { ...silent, warn: vi.fn() };
+    const limits = { ...DEFAULT_LIMITS, threadedHashBytes: 1 << 20 };
+    databases = new Databases({ env, log, observer: new Observer(), backend, machine, limits });
+    onTestFinished(() => void vi.restoreAllMocks());
+    return { log, start: vi.spyOn(ThreadedHash, "start"), close: vi.spyOn(ThreadedHash.prototype, "close") };
+  }
+
+  async function expectRightHash(file: DatabaseFile): Promise<void> {
+    const { pieces } = await readAll(file);
+    const digest = pieces.pop();
+    expect(digest).toEqual(createHash("sha256").update(Buffer.concat(pieces)).digest());
+  }
+
+  test("one file at a time gets a thread, which ends with it", async () => {
+    const { start, close } = large();
+    for (const file of [await databases.open(NEVER), await databases.open(NEVER)]) await expectRightHash(file);
+    await databases.stop();
+    expect(start).toHaveResolvedTimes(1);
+    expect(close).toHaveResolvedTimes(1);
+  });
+
+  test("the member computes it if the system refuses a thread", async () => {
+    const { start, log } = large();
+    start.mockRejectedValue(new Error("EAGAIN"));
+    await expectRightHash(await databases.open(NEVER));
+    expect(log.warn).toHaveBeenCalledOnce();
+  });
+
+  test("a caller that is faster than the thread overwrites nothing", async () => {
+    const bytes = randomBytes(8 << 20);
+    const hash = await ThreadedHash.start();
+    onTestFinished(() => hash.close());
+    await hash.update(bytes.subarray(0, 7));
+    await hash.update(bytes.subarray(7));
+    expect(await hash.digest()).toEqual(createHash("sha256").update(bytes).digest());
   });
 });
