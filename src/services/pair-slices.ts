@@ -18,6 +18,11 @@ export class PairSlices {
     this.#pieces.push(encodePairs(kvs));
   }
 
+  /** Adds pairs that are encoded as a RangeResponse. A response uses either this or `add`. */
+  addEncoded(piece: Buffer): void {
+    this.#pieces.push(piece);
+  }
+
   response(rest: Omit<RangeResponse, "kvs">): RangeResponse | EncodedResponse {
     if (this.#pieces.length === 0) return { ...rest, kvs: this.#first ?? NO_PAIRS };
     // The concatenated pieces are one message, with its fields in the order of their numbers.

@@ -20,6 +20,7 @@ import {
   withoutValue,
 } from "../state/range.ts";
 import { sortInSlices } from "../state/slices.ts";
+import { KeySlice } from "./key-slice.ts";
 import { PairSlices } from "./pair-slices.ts";
 import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
@@ -40,6 +41,7 @@ const NO_PAIRS: readonly Uint8Array[] = [];
 
 /** Receives the rows of one slice, which begin at the index `at`. The read waits for a returned promise. */
 type OnSlice = (rows: readonly Uint8Array[], at: number) => void | Promise<void>;
+type OnKeys = (keys: KeySlice, at: number) => void | Promise<void>;
 
 interface RangeRead {
   readonly selection: RangeSelection;
@@ -63,7 +65,7 @@ interface Valued {
 export class SlicedReader {
   readonly #server: Server;
   readonly #mvcc: Mvcc;
-  readonly #leases: Pick<Leases, "ofKey" | "knowsEveryKey">;
+  readonly #leases: Pick<Leases, "size" | "ofKey" | "knowsEveryKey">;
   readonly #slice: ReadSlice;
   readonly #budget: ReadBudget;
   readonly #turns: Turns;
@@ -161,10 +163,16 @@ export class SlicedReader {
   async #readWhole({ selection: { request }, header }: RangeRead, result: RangeResult, pace: Pace, share: ReadShare) {
     const pairs = new PairSlices();
     let bytes = 0;
-    const more = await this.#readOne({ request, result }, pace, share, (kvs) => {
+    const onSlice: OnSlice = (kvs) => {
       bytes += bytesOf(kvs);
       pairs.add(kvs);
-    });
+    };
+    const onKeys: OnKeys = (keys) => {
+      bytes += keys.bytes;
+      if (keys.count === result.versions.length) pairs.add(keys.pairs());
+      else pairs.addEncoded(keys.encoded());
+    };
+    const more = await this.#readOne({ request, result }, pace, share, onSlice, onKeys);
     return { response: pairs.response({ header, more, count: result.count }), bytes };
   }
 
@@ -302,7 +310,13 @@ export class SlicedReader {
   }
 
   /** Resolves with `more` of the response. */
-  async #readOne(range: SelectedRange, pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<boolean> {
+  async #readOne(
+    range: SelectedRange,
+    pace: Pace,
+    share: ReadShare,
+    onSlice: OnSlice,
+    onKeys: OnKeys = (keys, at) => onSlice(keys.pairs(), at),
+  ): Promise<boolean> {
     const { request, result } = range;
     let { versions, more } = result;
     if (result.byValue) {
@@ -320,45 +334,59 @@ export class SlicedReader {
       for (const { rowBytes } of values) share.release(rowBytes);
     }
     await (request.keysOnly
-      ? this.#eachSliceOfKeys(versions, revisionOf(range), pace, share, onSlice)
+      ? this.#eachSliceOfKeys(versions, revisionOf(range), pace, share, onKeys)
       : this.#eachSlice(versions, pace, share, onSlice));
     return more;
   }
 
-  /** Passes the pairs as of `revision` without their values to `onSlice`. */
+  /** Passes the pairs as of `revision` without their values to `onKeys`. */
   async #eachSliceOfKeys(
     versions: readonly KeyVersion[],
     revision: number,
     pace: Pace,
     share: ReadShare,
-    onSlice: OnSlice,
+    onKeys: OnKeys,
   ): Promise<void> {
     for (let at = 0; at < versions.length; ) {
       if (pace.isOver) await pace.nextTurn();
-      const kvs: Uint8Array[] = [];
-      while (at + kvs.length < versions.length && !pace.isOver) {
-        const version = versions[at + kvs.length] as KeyVersion;
-        const known = this.#knownWithoutValue(version, revision);
-        const row = known ?? this.#mvcc.value(version);
-        const kv = known ?? withoutValue(row);
-        share.charge(kv.length);
-        pace.spent(1, row.length);
-        kvs.push(kv);
-      }
-      await onSlice(kvs, at);
-      at += kvs.length;
+      const keys = this.#sliceOfKeys(versions, at, revision, pace);
+      share.charge(keys.bytes);
+      await onKeys(keys, at);
+      at += keys.count;
     }
   }
 
-  /** For the newest version of a key, the index and the leases have everything but the value. */
-  #knownWithoutValue({ key, mod, createRevision, version }: KeyVersion, revision: number): Uint8Array | undefined {
-    if (!this.#leases.knowsEveryKey) return undefined;
-    const { currentRevision } = this.#mvcc;
-    if (revision !== currentRevision) {
-      const newest = this.#mvcc.get(key, currentRevision);
-      if (newest?.mod.main !== mod.main || newest.mod.sub !== mod.sub) return undefined;
+  #sliceOfKeys(versions: readonly KeyVersion[], from: number, revision: number, pace: Pace): KeySlice {
+    const keys = new KeySlice();
+    for (let at = from; at < versions.length && !pace.isOver; at++) {
+      const version = versions[at] as KeyVersion;
+      const lease = this.#knownLease(version, revision);
+      if (lease !== undefined) {
+        pace.spent(1, keys.add(version, lease));
+        continue;
+      }
+      const row = this.#mvcc.value(version);
+      keys.addEncoded(withoutValue(row));
+      pace.spent(1, row.length);
     }
-    const lease = this.#leases.ofKey(key);
+    return keys;
+  }
+
+  /** For the newest version of a key, the index and the leases have everything but the value. Others return undefined. */
+  #knownLease(version: KeyVersion, revision: number): bigint | undefined {
+    const leases = this.#leases;
+    if (!leases.knowsEveryKey) return undefined;
+    const { currentRevision } = this.#mvcc;
+    if (revision === currentRevision) return leases.size === 0 ? 0n : leases.ofKey(version.key);
+    const { key, mod } = version;
+    const newest = this.#mvcc.get(key, currentRevision);
+    return newest?.mod.main === mod.main && newest.mod.sub === mod.sub ? leases.ofKey(key) : undefined;
+  }
+
+  #knownWithoutValue(found: KeyVersion, revision: number): Uint8Array | undefined {
+    const lease = this.#knownLease(found, revision);
+    if (lease === undefined) return undefined;
+    const { key, mod, createRevision, version } = found;
     return encode(KeyValue, { key, createRevision, modRevision: mod.main, version, value: EMPTY, lease });
   }
 

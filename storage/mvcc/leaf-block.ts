@@ -55,6 +55,16 @@ export class StoredVersion implements KeyVersion {
   get key(): string {
     return keyIn(this.#bytes, this.#position, this.#prefixBytes);
   }
+
+  get keyBytes(): number {
+    return this.#prefixBytes + readUint(this.#bytes, this.#position);
+  }
+
+  copyKey(out: Buffer, at: number): number {
+    const bytes = this.#bytes;
+    const restAt = copy(bytes, TABLE_BYTES, this.#prefixBytes, out, at);
+    return copy(bytes, skipUint(bytes, this.#position), readUint(bytes, this.#position), out, restAt);
+  }
 }
 
 export function keyIn(bytes: Buffer, position: number, prefixBytes: number): string {

@@ -15,6 +15,9 @@ export interface Revision {
 export interface KeyVersion {
   /** May be read from the index each time. */
   readonly key: string;
+  /** If the key is in the index, these give its length and its bytes without a string. `copyKey` returns the position after it. */
+  readonly keyBytes?: number;
+  copyKey?(out: Buffer, at: number): number;
   readonly mod: Revision;
   readonly createRevision: number;
   readonly version: number;

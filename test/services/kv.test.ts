@@ -92,6 +92,21 @@ describe("Range", () => {
     }
   });
 
+  it.each([0n, 7n, -1n])(
+    "R-8: keys of any length with the lease %s have the bytes of their pairs without values",
+    async (lease) => {
+      if (lease !== 0n) fake.session.grant(lease);
+      for (let i = 0; i < 150; i++) fake.session.put(`k${"\xff".repeat(i === 149 ? 20_000 : i)}`, "", { lease });
+      for (const range of [{}, { limit: 2 }, { sortOrder: 2 }]) {
+        const request = { key: "k", rangeEnd: "l", ...range };
+        const hex = async (keysOnly: boolean) =>
+          (await invoke(kv, KVRange, { ...request, keysOnly })).kvs.map((pair) => Buffer.from(pair).toString("hex"));
+        expect(await hex(true)).toHaveLength(range.limit ?? 150);
+        expect(await hex(true)).toEqual(await hex(false));
+      }
+    },
+  );
+
   it("R-5: limit, more, count", async () => {
     for (let i = 0; i < 30; i++) fake.session.put(`k${String(i).padStart(2, "0")}`);
     const response = await invoke(kv, KVRange, { key: "k", rangeEnd: "l", limit: 25 });
