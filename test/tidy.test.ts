@@ -75,7 +75,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^storage\//,
-        /^(storage|proto)\/|^raft\/(types|assert)\.ts$|^node:|^classic-level$|^snappy$|^@node-rs/,
+        /^(storage|proto)\/|^raft\/(types|assert)\.ts$|^node:|^koffi$|^classic-level$|^snappy$|^@node-rs/,
       ),
     ).toEqual([]);
   });

@@ -1,5 +1,8 @@
 /** Asks the system for the file locks of other programs, and for the free space on a disk. */
+import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
+import { promisify } from "node:util";
+import { nativeModule } from "../native-module.ts";
 import { firstLocked, type LockedFile } from "./kernel-locks.ts";
 
 export interface DiskUsage {
@@ -16,8 +19,38 @@ export const nodeDiskUsage: DiskUsage = {
   lockedAmong: (paths) => firstLocked(paths),
 
   async freeBytes(directory) {
-    const { blocks, bavail, bsize } = await statfs(directory);
+    const stats = await statfs(directory);
     // Some FUSE file systems report no size.
-    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+    return stats.blocks === 0 ? Number.POSITIVE_INFINITY : stats.bavail * (await blockBytes(directory, stats));
   },
 };
+
+/** The type that Linux reports for FUSE and virtiofs. */
+const FUSE = 0x6573_5546;
+const USUAL_BLOCK_BYTES = 4_096;
+
+type Statvfs = (path: string, fields: number[]) => Promise<number>;
+let statvfs: Statvfs | undefined;
+
+/**
+ * Blocks are counted in `frsize`, which only recent versions of Node report. `bsize` is the best size for a transfer. It is the
+ * same on most file systems, but can be 256 times as much on virtiofs.
+ */
+async function blockBytes(directory: string, { type, bsize, frsize }: StatsFs & { frsize?: number }): Promise<number> {
+  if (frsize) return frsize;
+  if (type !== FUSE || bsize <= USUAL_BLOCK_BYTES) return bsize;
+  statvfs ??= loadStatvfs();
+  // `f_frsize` is the second field of the structure. If it is unknown, too little free space is the safer error.
+  const fields = new Array<number>(32).fill(0);
+  return (await statvfs?.(directory, fields)) === 0 ? Number(fields[1]) : USUAL_BLOCK_BYTES;
+}
+
+/** Returns undefined without the optional package for this processor. */
+function loadStatvfs(): Statvfs | undefined {
+  try {
+    const libc = nativeModule<typeof import("koffi")>(`@koromix/koffi-linux-${process.arch}`).load(null);
+    return promisify(libc.func("int statvfs(const char *path, _Out_ unsigned long *fields)").async) as Statvfs;
+  } catch {
+    return undefined;
+  }
+}

@@ -8,11 +8,12 @@
  *
  * LevelDB does not open the store. In some stores of e6f0186, its next compaction would bring back old rows.
  */
-import { link, mkdtemp, rm, statfs } from "node:fs/promises";
+import { link, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Backend, Bucket } from "../backend.ts";
 import { crc32c } from "../crc32c.ts";
+import { nodeDiskUsage } from "../disk/disk-usage.ts";
 import { ignoring } from "../is-error.ts";
 import type { LevelFiles } from "../leveldb/manifest.ts";
 import { newestRows } from "../leveldb/versions.ts";
@@ -54,9 +55,8 @@ export async function whileLocked(path: string, work: () => Promise<void>): Prom
 
 /** Throws unless the disk of `target` has room for a copy of the store. `isDiskFull` is true for the error. */
 export async function checkRoom(path: string, { tableBytes }: LevelFiles, target: string): Promise<void> {
-  const { bavail, bsize } = await statfs(target);
   const neededBytes = tableBytes + FLUSH_BYTES;
-  if (bavail * bsize >= neededBytes) return;
+  if ((await nodeDiskUsage.freeBytes(target)) >= neededBytes) return;
   const advice = target === path ? "free some space" : "set TMPDIR to a directory with more";
   throw new BackendError(
     `the state store ${path} has an earlier format, and its conversion needs ${Math.ceil(neededBytes / 2 ** 20)} MiB of ` +
