@@ -40,4 +40,4 @@ export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
 
 export QUORATE_NODE="$q_node"
 # shellcheck disable=SC2046 # Each flag is a word.
-exec "$q_node" $(q_with_tools "$q_bin/engine-flags.sh" "$@") "$0" "$@"
+exec "$q_node" $(q_with_tools "$q_bin/engine-flags.sh" --sizes "$@") "$0" "$@"

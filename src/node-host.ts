@@ -41,6 +41,7 @@ import { forDistance } from "./platform/network/distance.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
 import { heapLimitBytes } from "./platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
+import { tuneEngine } from "./platform/process/tune-engine.ts";
 import { warnOfExpiries } from "./platform/tls/expiry.ts";
 import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import type { TlsConfig } from "./platform/tls/tls-config.ts";
@@ -57,7 +58,7 @@ export interface NodeHost extends Host {
   readonly auditLog?: AuditLog | undefined;
   /** See src/datadir/predecessor.ts. */
   waitForPredecessor(): Promise<void>;
-  /** Keeps the process within the memory of the member. Not for a member within another program. */
+  /** Tunes V8, and keeps the process within the memory of the member. Not for a member within another program. */
   watchMemory(): void;
   /** Ends the threads of the host, and closes its ports. Only a process that continues without its member needs that. */
   close(): Promise<void>;
@@ -145,6 +146,7 @@ export async function createNodeHost(
     rootPassword,
     waitForPredecessor: () => waitForPredecessor(config, { env, log, lockHolder, hasOpenFilesIn, checkAddresses }),
     watchMemory() {
+      tuneEngine();
       const memory = processMemory(log);
       if (memory === undefined) return;
       const keepHeapRoom = heapRoomKeeper(pressure.limitBytes);

@@ -6,6 +6,7 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getRawAsset, isSea } from "node:sea";
 import { Script } from "node:vm";
+import { isTested } from "./platform/process/tested-engines.ts";
 
 /** The executable has its files inside. Their paths only appear in stack traces. */
 const folder = isSea() ? process.execPath : dirname(__filename);
@@ -18,7 +19,7 @@ function read(name: string): Buffer {
 declare const BUILT_WITH: string;
 
 /**
- * V8 ignores a cache that is for another version or other flags, such as those of a member. It may crash on one of another
+ * V8 ignores a cache that is for another version or other flags. It may crash on one of another
  * build or processor, and a packed file is installed anywhere.
  */
 function cache(name: string): Buffer | undefined {
@@ -42,10 +43,17 @@ let local: unknown;
 
 /** The `require` of the bundles. */
 function load(id: string): unknown {
-  if (id === "./serve.js" || id === "./console.js") return run(id.slice(2));
+  if (id === "./serve.js") return run("serve.js", cache("serve.cache"));
+  if (id === "./console.js") return run("console.js");
   if (id !== "./local.js") return require(id);
   local ??= run("local.js", cache("local.cache"));
   return local;
+}
+
+// V8 has sized the heap by now, and the sizes stay. While their flags are set, it refuses all code caches, also those of Node's
+// own modules, and ignores the `resourceLimits` of threads.
+if (`${process.execArgv} ${process.env.NODE_OPTIONS}`.includes("--max-semi-space-size") && isTested(process)) {
+  process.getBuiltinModule("node:v8").setFlagsFromString("--max-semi-space-size=0 --max-old-space-size=0");
 }
 
 run("main.js", cache("main.cache"));

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Script } from "node:vm";
+import { writeMemberCache } from "./member-cache.mjs";
 
 const thisFile = fileURLToPath(import.meta.url);
 
@@ -31,7 +32,7 @@ export async function writeCodeCache(folder) {
   try {
     if (!(await isReachable(server))) {
       process.stderr.write("quorate: this build has no loopback network, so its commands will start more slowly\n");
-      for (const name of ["main.cache", "local.cache"]) writeFileSync(join(folder, name), "");
+      for (const name of ["main.cache", "local.cache", "serve.cache"]) writeFileSync(join(folder, name), "");
       return;
     }
     // Without the variables of this process, which can have flags for Node and for the commands.
@@ -41,6 +42,7 @@ export async function writeCodeCache(folder) {
       ETCDCTL_COMMAND_TIMEOUT: "60s",
     };
     await promisify(execFile)(process.execPath, [thisFile, folder], { env });
+    await writeMemberCache(folder);
   } finally {
     server.close();
   }

@@ -72,7 +72,8 @@ async function buildExecutable(folder) {
 function assetsOf(native, work) {
   const names = Object.fromEntries(Object.entries(native).map(([name, file]) => [name, basename(file)]));
   writeFileSync(join(work, "native.json"), JSON.stringify(names));
-  const own = ["main.js", "main.cache", "local.js", "local.cache", "serve.js", "console.js", "native.json"];
+  const cached = ["main", "local", "serve"].flatMap((name) => [`${name}.js`, `${name}.cache`]);
+  const own = [...cached, "console.js", "native.json"];
   return Object.fromEntries([...own, ...Object.values(native)].map((file) => [basename(file), file]));
 }
 

@@ -1,8 +1,7 @@
 /** Does for the single executable what npm and bin/start.sh do for a clone. */
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { setFlagsFromString } from "node:v8";
-import { type Engine, sizeFlags, thisEngine, tuningFlags } from "../platform/process/engine-flags.ts";
+import { type Engine, sizeFlags, thisEngine } from "../platform/process/engine-flags.ts";
 import { loadNativeModules, UnpackError } from "./native-files.ts";
 import { replaceProcess } from "./replace-process.ts";
 
@@ -24,8 +23,7 @@ export async function prepareMember(words: readonly string[]): Promise<void> {
 
 /**
  * The command line of an executable is the program's, and V8 reads the sizes of its heap only when it starts. So the process
- * replaces itself once, with the sizes in NODE_OPTIONS. The other flags may be set later, although Node warns against that in
- * general: they only choose when V8 collects garbage, and where it puts new objects.
+ * replaces itself once, with the sizes in NODE_OPTIONS.
  */
 function setUpEngine(engine: Engine): void {
   // bin/start.sh has the reason.
@@ -33,7 +31,6 @@ function setUpEngine(engine: Engine): void {
   const missing = sizeFlags(engine).filter((flag) => !engine.options.split(" ").includes(flag));
   if (missing.length > 0)
     replaceProcess({ ...process.env, NODE_OPTIONS: [engine.options, ...missing].join(" ").trim() });
-  for (const flag of tuningFlags(engine)) setFlagsFromString(flag);
 }
 
 /** Prints the help or the error and exits if the flags ask for help or are wrong. That needs no native module. */

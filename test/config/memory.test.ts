@@ -65,11 +65,15 @@ test("the launcher sizes the heap by the flag, the variable or the file", () =>
     writeFileSync(file, "memory-limit: 256Mi\n");
     const flags = (words: string[], env = {}): string =>
       String(
-        execFileSync(join(root, "bin/engine-flags.sh"), words, { env: { QUORATE_NODE: process.execPath, ...env } }),
+        execFileSync(join(root, "bin/engine-flags.sh"), ["--sizes", ...words], {
+          env: { QUORATE_NODE: process.execPath, ...env },
+        }),
       );
-    const sizes = "--max-semi-space-size=4 --max-old-space-size=128";
+    const sizes = "--max-semi-space-size=4 --max-old-space-size=128\n";
     expect(flags(["--memory-limit", "256MiB"])).toContain(sizes);
     expect(flags([], { ETCD_MEMORY_LIMIT: "256M" })).toContain(sizes);
     expect(flags([`--config-file=${file}`, "--memory-limit=1G"])).toContain(sizes);
+    expect(flags([], { ETCD_CONFIG_FILE: file })).toContain(sizes);
+    expect(flags([], { NODE_OPTIONS: "--max_old_space_size=300" })).not.toContain("old-space");
     expect(flags(["--memory-limit=much"])).toBe(flags([]));
   }));

@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { heapLimitBytes, mib } from "../../platform/process/heap-limit.ts";
 import { threadProgram } from "../../platform/process/thread-program.ts";
 import { type Archive, BadObjectError, type Page, type Stored, WrongKeyError } from "../archive.ts";
 import {
@@ -156,8 +157,8 @@ export class ThreadedArchive implements Archive {
         hasAnswered: this.#hasAnswered,
         listsWait: this.#onStall !== undefined,
       } satisfies ThreadData,
-      // Otherwise it would get the settings of the member, which needs much more memory.
-      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 256 },
+      // The default for young objects takes up to 48 MiB. Old objects include the names of a directory, which can be many.
+      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: mib(heapLimitBytes()) },
     });
     this.#worker = worker;
     worker.on("message", (message: Reply | Retry) => {

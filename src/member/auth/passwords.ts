@@ -143,8 +143,8 @@ class WorkerThread implements PasswordThread {
     const worker = new Worker(threadProgram("password-thread"), {
       eval: true,
       execArgv: [],
-      // Otherwise it would get the settings of the member, which needs much more memory.
-      resourceLimits: { maxYoungGenerationSizeMb: 2, maxOldGenerationSizeMb: 16 },
+      // The default for young objects takes up to 48 MiB.
+      resourceLimits: { maxYoungGenerationSizeMb: 2 },
     });
     worker.on("message", (result: string | boolean) => this.#current?.resolve(result));
     worker.on("error", (error) => {

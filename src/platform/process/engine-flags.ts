@@ -1,6 +1,7 @@
-/** The settings of V8 for a member. bin/quorate puts them on Node's command line; src/executable/prepare.ts has to do more. */
+/** The settings of V8 for a member. bin/quorate puts the sizes on Node's command line; src/executable/prepare.ts has to do more. */
 import { heapShareBytes, semiSpaceBytes } from "../memory/shares.ts";
 import { memoryOfMachine } from "./machine-memory.ts";
+import { isTested } from "./tested-engines.ts";
 
 export interface Engine {
   /** As `node --version` prints it. */
@@ -19,19 +20,16 @@ export function thisEngine(options: string): Engine {
   return { version: process.version, platform: process.platform, options, memoryBytes: memoryOfMachine() };
 }
 
-/** The sizes of the heap. V8 reads them only when it starts. A heap limit in NODE_OPTIONS takes precedence. */
+/** The sizes of the heap. V8 reads them only when it starts. A heap limit in NODE_OPTIONS takes precedence. See also bin/heap-sizes.sh. */
 export function sizeFlags(engine: Engine): string[] {
   const limit = engine.options.match(OWN_HEAP_LIMIT) === null ? defaultHeapMib(engine) : 0;
   const young = semiSpaceBytes(engine.memoryBytes ?? Number.POSITIVE_INFINITY) / MIB;
   return [`--max-semi-space-size=${young}`, ...(limit > 0 ? [`--max-old-space-size=${limit}`] : [])];
 }
 
-/**
- * Flags that V8 reads whenever it decides. Node refuses to start with a flag that it does not know, so only the versions
- * and the system on which they were tested get them.
- */
+/** Flags that V8 reads whenever it decides. */
 export function tuningFlags(engine: Engine): string[] {
-  if (engine.platform !== "linux" || !/^v(20|22|24|26)\./.test(engine.version)) return [];
+  if (!isTested(engine)) return [];
   // Never allocate the objects of a request among the long-lived ones. V8 can decide that in the first seconds, if many
   // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
   const flags = ["--no-allocation-site-pretenuring"];

@@ -1,4 +1,5 @@
 /** Divides the open files that the process may have, so that connections cannot use up those that the storage needs. */
+import { existsSync, readFileSync } from "node:fs";
 
 export interface ConnectionRoom {
   /** From clients, on all client URLs. */
@@ -50,12 +51,17 @@ let limit: number | undefined;
 
 /** The hard limit. Node raises its soft limit to the hard limit at startup. */
 export function openFilesLimit(): number {
-  limit ??= readLimit();
+  limit ??= limitInProc() ?? limitInReport();
   return limit;
 }
 
+function limitInProc(): number | undefined {
+  const limits = existsSync("/proc/self/limits") ? readFileSync("/proc/self/limits", "latin1") : "";
+  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1]) || undefined;
+}
+
 /** Takes ten milliseconds. */
-function readLimit(): number {
+function limitInReport(): number {
   // Node's type declarations do not have this setting yet.
   const report: NodeJS.ProcessReport & { excludeNetwork?: boolean } = process.report;
   const { excludeNetwork = false } = report;

@@ -15,7 +15,7 @@ afterEach(() => {
   for (const root of roots.splice(0)) rmSync(root, { recursive: true });
 });
 
-/** Returns the flag if /proc and /sys contain these files. */
+/** Returns the flag if /proc and /sys contain these files. The shell must compute the same sizes as the program. */
 function heapLimit(files: Readonly<Record<string, string>>, nodeOptions = ""): string {
   const root = mkdtempSync(join(tmpdir(), "quorate-heap-"));
   roots.push(root);
@@ -23,7 +23,12 @@ function heapLimit(files: Readonly<Record<string, string>>, nodeOptions = ""): s
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), `${text}\n`);
   }
-  return sizeFlags({ ...thisEngine(nodeOptions), memoryBytes: memoryOfMachine(root) })[1] ?? "";
+  const memoryBytes = memoryOfMachine(root);
+  const flags = (options: string) => sizeFlags({ ...thisEngine(options), memoryBytes });
+  const script = '. "$0/heap-sizes.sh"; print_heap_sizes "$1" || echo unknown';
+  const { stdout, stderr } = spawnSync("sh", ["-c", script, bin, root], { encoding: "utf8" });
+  expect(stderr + stdout).toBe(`${memoryBytes === undefined ? "unknown" : flags("").join(" ")}\n`);
+  return flags(nodeOptions)[1] ?? "";
 }
 
 function machine(bytes: number): Record<string, string> {
@@ -32,6 +37,11 @@ function machine(bytes: number): Record<string, string> {
 
 describe("the heap limit of a member", () => {
   test.each([
+    [1 / 32, 16],
+    [1 / 4, 128],
+    [511 / 1_024, 255],
+    [1 / 2, 256],
+    [1_023 / 1_024, 511],
     [1, 512],
     [4, 2_048],
     [6, 2_048],

@@ -1,0 +1,61 @@
+/** Writes serve.cache: the code that V8 has compiled for a member that has founded a cluster, restarted and served requests. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { createServer } from "node:net";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import v8 from "node:v8";
+import { Script } from "node:vm";
+
+const thisFile = fileURLToPath(import.meta.url);
+/** Without the variables of this process, which can have flags for Node and for the member. */
+const node = (...words) => promisify(execFile)(process.execPath, words, { env: {}, timeout: 60_000 });
+
+export async function writeMemberCache(folder) {
+  writeFileSync(join(folder, "serve.cache"), "");
+  const data = mkdtempSync(resolve(folder, "data-"));
+  try {
+    for (let start = 0; start < 2; start++) await node(thisFile, resolve(folder), data);
+  } catch (error) {
+    // For example, the native modules are those of another system.
+    process.stderr.write(`quorate: this build cannot run a member, so members will start more slowly: ${error}\n`);
+  } finally {
+    rmSync(data, { recursive: true });
+  }
+}
+
+async function freeUrls(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const urls = servers.map((server) => `http://127.0.0.1:${server.address().port}`);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return urls;
+}
+
+/** Adds to the cache of the previous run. */
+async function runMember(folder, data) {
+  // A cache is valid for the flags with which it is written, and a member reads it before it sets any.
+  v8.setFlagsFromString = () => undefined;
+  const cache = join(folder, "serve.cache");
+  const script = new Script(readFileSync(join(folder, "serve.js"), "latin1"), { cachedData: readFileSync(cache) });
+  const module = { exports: {} };
+  // The native packages are found from this file, wherever the folder is.
+  script.runInThisContext()(module, createRequire(thisFile), thisFile);
+  const [clients, peers] = await freeUrls(2);
+  await module.exports.serve([
+    `--data-dir=${data}`,
+    `--listen-client-urls=${clients}`,
+    `--advertise-client-urls=${clients}`,
+    `--listen-peer-urls=${peers}`,
+    `--initial-advertise-peer-urls=${peers}`,
+    `--initial-cluster=default=${peers}`,
+  ]);
+  await node(join(folder, "quorate.js"), "put", "key", "value", `--endpoints=${clients}`, "--dial-timeout=60s");
+  writeFileSync(cache, script.createCachedData());
+  process.exit(0);
+}
+
+if (realpathSync(process.argv[1]) === thisFile) await runMember(process.argv[2], process.argv[3]);
