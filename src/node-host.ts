@@ -150,9 +150,10 @@ export async function createNodeHost(
       const memory = processMemory(log);
       if (memory === undefined) return;
       const keepHeapRoom = heapRoomKeeper(pressure.limitBytes);
-      pressure.watch(memory, env, log, (areKept) => {
+      pressure.watch(memory, env, log, (areKept, residentBytes) => {
         store?.keepCache?.(areKept);
         keepHeapRoom();
+        memory.returnIfIdle(residentBytes);
       });
     },
     async close() {

@@ -53,8 +53,13 @@ export class MemoryPressure {
     return this.level >= 2 ? shareBytes * SLOW_SHARE : shareBytes;
   }
 
-  /** Without this call, the level stays 0. `keepCaches` is called at each check. */
-  watch(memory: ProcessMemory, env: Env, logger: Logger, keepCaches: (areKept: boolean) => void): void {
+  /** Without this call, the level stays 0. `onCheck` learns whether caches may stay. */
+  watch(
+    memory: ProcessMemory,
+    env: Env,
+    logger: Logger,
+    onCheck: (keepsCaches: boolean, residentBytes: number) => void,
+  ): void {
     const log = new QuietLog(env, logger);
     const { limitBytes } = this;
     const tightBytes = STEPS[0].from * limitBytes;
@@ -78,7 +83,7 @@ export class MemoryPressure {
         log.warn(fields, `memory is short: this member ${steps.at(-1)?.action}`);
       }
       if (isDue || steps.length < this.level) this.level = steps.length;
-      keepCaches(this.level === 0);
+      onCheck(this.level === 0, bytes);
       const ms = Math.ceil((tightBytes - bytes) / GROWTH_BYTES_PER_MS);
       this.#timer = env.setTimer(check, Math.min(MAX_CHECK_MS, Math.max(MIN_CHECK_MS, ms)));
     };

@@ -1,29 +1,47 @@
 import { existsSync, openSync, readSync } from "node:fs";
-import { setFlagsFromString } from "node:v8";
+import { performance } from "node:perf_hooks";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Logger } from "../logging/log.ts";
 import { loadKoffi } from "../process/koffi.ts";
+import { idleReturn } from "./idle-return.ts";
 import type { ProcessMemory } from "./pressure.ts";
 
 const STATUS = "/proc/self/status";
 
+interface OwnMemory extends ProcessMemory {
+  returnIfIdle(residentBytes: number): void;
+}
+
 type Collect = (options?: { type: "minor" }) => void;
 
 /** Undefined in a chroot without /proc. The tools for a collection are loaded when the first one is needed. */
-export function processMemory(log: Logger): ProcessMemory | undefined {
+export function processMemory(log: Logger): OwnMemory | undefined {
   const isLinux = process.platform === "linux";
   if (isLinux && !existsSync(STATUS)) return undefined;
   let tools: { collect: Collect; trim: (() => void) | undefined } | undefined;
+  /** It is logged only when memory is short. */
+  let trimError: string | undefined;
+  const collect: ProcessMemory["collect"] = (objects) => {
+    tools ??= { collect: loadCollector(), trim: isLinux ? loadTrim((error) => (trimError = error)) : undefined };
+    if (objects === "all") tools.collect();
+    // Another thread frees the dead buffers. The next collection waits for it.
+    else tools.collect({ type: "minor" });
+    tools.collect({ type: "minor" });
+    tools.trim?.();
+  };
   return {
     residentBytes: isLinux ? statusReader() : process.memoryUsage.rss,
     collect(objects) {
-      tools ??= { collect: loadCollector(), trim: isLinux ? loadTrim(log) : undefined };
-      if (objects === "all") tools.collect();
-      // Another thread frees the dead buffers. The next collection waits for it.
-      else tools.collect({ type: "minor" });
-      tools.collect({ type: "minor" });
-      tools.trim?.();
+      collect(objects);
+      if (trimError) log.warn({ error: trimError }, "cannot ask the C library to return free memory to the system");
+      trimError = undefined;
     },
+    returnIfIdle: idleReturn(collect, {
+      now: () => performance.now(),
+      busyMs: () => performance.eventLoopUtilization().active,
+      heapBytes: () => getHeapStatistics().used_heap_size,
+    }),
   };
 }
 
@@ -43,12 +61,12 @@ function loadCollector(): Collect {
 }
 
 /** glibc keeps freed memory in its arenas, unless it is at their end. */
-function loadTrim(log: Logger): (() => void) | undefined {
+function loadTrim(onError: (error: string) => void): (() => void) | undefined {
   try {
     const trim = loadKoffi().load(null).func("int malloc_trim(size_t pad)");
     return () => trim(0);
   } catch (error) {
-    log.warn({ error: String(error) }, "cannot ask the C library to return free memory to the system");
+    onError(String(error));
     return undefined;
   }
 }

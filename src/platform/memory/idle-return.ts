@@ -1,0 +1,45 @@
+import type { ProcessMemory } from "./pressure.ts";
+
+const MIB = 1024 ** 2;
+const CHECK_MS = 900;
+/** A process is calm while its event loop works for less than this share of the time. */
+const CALM_SHARE = 0.1;
+/** V8 shrinks its space for young objects at a collection that follows five seconds with few allocations. */
+const SHRINK_MS = 5_500;
+/** A return is worth its time after the memory has grown by this factor. */
+const GROWTH = 1.2;
+/** A full collection pauses the process for about a millisecond for each MiB. V8 collects larger heaps in steps, but later. */
+const SMALL_HEAP_BYTES = 64 * MIB;
+
+export interface Activity {
+  now(): number;
+  /** The total time in which the event loop has worked. */
+  busyMs(): number;
+  heapBytes(): number;
+}
+
+/**
+ * Returns the memory of the start or of a burst to the system, once the process is calm. An idle process allocates too little
+ * to cause a collection. Call the result regularly with the resident memory.
+ */
+export function idleReturn(collect: ProcessMemory["collect"], activity: Activity): (residentBytes: number) => void {
+  let last = { at: activity.now(), busyMs: activity.busyMs() };
+  /** Since the last return. */
+  let lowestBytes = 0;
+  let calmSince: number | undefined;
+  return (residentBytes) => {
+    const at = activity.now();
+    if (at - last.at < CHECK_MS) return;
+    lowestBytes = Math.min(lowestBytes, residentBytes);
+    if (activity.busyMs() - last.busyMs > CALM_SHARE * (at - last.at)) calmSince = undefined;
+    else if (calmSince === undefined && residentBytes > GROWTH * lowestBytes) {
+      collect("young");
+      calmSince = at;
+    } else if (calmSince !== undefined && at - calmSince >= SHRINK_MS) {
+      collect(activity.heapBytes() <= SMALL_HEAP_BYTES ? "all" : "young");
+      calmSince = undefined;
+      lowestBytes = residentBytes;
+    }
+    last = { at, busyMs: activity.busyMs() };
+  };
+}

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { idleReturn } from "../../../src/platform/memory/idle-return.ts";
+
+/** Returns a function that lets time pass, and returns the collections in that time. */
+function processWith(heapMib: number) {
+  const collections: string[] = [];
+  let [now, busyMs] = [0, 0];
+  const activity = { now: () => now, busyMs: () => busyMs, heapBytes: () => heapMib << 20 };
+  const check = idleReturn((objects) => {
+    collections.push(objects);
+    busyMs += 100;
+  }, activity);
+  return (seconds: number, residentMib: number, busyShare = 0.01): string[] => {
+    for (let step = 0; step < 10 * seconds; step++) {
+      now += 100;
+      busyMs += 100 * busyShare;
+      check(residentMib << 20);
+    }
+    return collections.splice(0);
+  };
+}
+
+test("memory is returned once after the start, and once after each burst", () => {
+  const pass = processWith(20);
+  expect(pass(60, 90)).toEqual(["young", "all"]);
+  expect([...pass(60, 70), ...pass(60, 80)]).toEqual([]);
+  expect(pass(60, 90, 0.5)).toEqual([]);
+  expect(pass(60, 90)).toEqual(["young", "all"]);
+});
+
+test("short breaks between bursts cause no full collection", () => {
+  const pass = processWith(20);
+  for (let burst = 0; burst < 5; burst++) expect([...pass(4, 200), ...pass(2, 200, 0.5)]).toEqual(["young"]);
+});
+
+test("a large heap gets no full collection", () => {
+  expect(processWith(500)(60, 900)).toEqual(["young", "young"]);
+});
