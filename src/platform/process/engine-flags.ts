@@ -41,10 +41,6 @@ export function tuningFlags(engine: Engine): string[] {
   if (heapMib >= 928) {
     flags.push("--incremental-marking-soft-trigger=80", "--incremental-marking-hard-trigger=95");
   }
-
-  // Node 24 collects the whole heap several times a second while large values pass. With this flag, young collections free
-  // them. That takes up to twice the memory, so it is only for members with 3 GiB or more.
-  if (engine.version.startsWith("v24.") && heapMib >= 1_536) flags.push("--external-memory-accounted-in-global-limit");
   return flags;
 }
 

@@ -100,14 +100,6 @@ describe("the flags of bin/quorate", () => {
       expect(flagsFor(`v${major}.19.0`)).toContain("--no-allocation-site-pretenuring");
   });
 
-  test.runIf(process.platform === "linux")("only Node 24 with a large heap gets the flag for buffers", () => {
-    const flag = "--external-memory-accounted-in-global-limit";
-    const majors = (heapMib: number) =>
-      [20, 22, 24, 26].filter((major) => flagsFor(`v${major}.19.0`, `--max-old-space-size=${heapMib}`).includes(flag));
-    expect(majors(3000)).toEqual([24]);
-    expect(majors(1024)).toEqual([]);
-  });
-
   test.runIf(process.platform === "linux")("late garbage collections require a heap limit of 1 GiB", () => {
     const late = "--incremental-marking-soft-trigger=80";
     expect(flagsFor("v22.1.0", "--max-old-space-size=300")).not.toContain(late);
