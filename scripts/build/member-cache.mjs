@@ -40,7 +40,9 @@ async function runMember(folder, data) {
   // A cache is valid for the flags with which it is written, and a member reads it before it sets any.
   v8.setFlagsFromString = () => undefined;
   const cache = join(folder, "serve.cache");
-  const script = new Script(readFileSync(join(folder, "serve.js"), "latin1"), { cachedData: readFileSync(cache) });
+  // The cache keeps this name for stack traces, and the log finds its callers by it.
+  const options = { filename: "program/serve.js", cachedData: readFileSync(cache) };
+  const script = new Script(readFileSync(join(folder, "serve.js"), "latin1"), options);
   const module = { exports: {} };
   // The native packages are found from this file, wherever the folder is.
   script.runInThisContext()(module, createRequire(thisFile), thisFile);
