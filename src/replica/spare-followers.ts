@@ -1,3 +1,4 @@
+import { lastIndex } from "../../raft/log.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/state.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
@@ -20,12 +21,12 @@ export class SpareFollowers {
   readonly #send: (messages: readonly Message[]) => void;
   /** The followers that have made the last commit. Empty during a race. */
   #fastest: readonly NodeId[] = [];
-  /** Followers whose own clients wait for entries. */
-  readonly #serving = new Set<NodeId>();
+  /** Clients of followers wait for entries, and for commits that need not wait for the leader's disk. */
+  #areServing = false;
   #held: Message[] = [];
   #heldBytes = 0;
   #timer: Timer | undefined;
-  /** The highest index that enough followers have acknowledged. */
+  /** Only acknowledgements above this index show who is the fastest. */
   #commit = 0;
   #ticks = 0;
 
@@ -36,10 +37,10 @@ export class SpareFollowers {
   }
 
   /** Called after Raft has processed the message. */
-  received({ type, from }: Message): void {
+  received({ type }: Message): void {
     const { leadership, log, id } = this.#raft;
     if (leadership === undefined) return;
-    if (type === "MsgProp" || type === "MsgReadIndex") this.#serving.add(from);
+    if (type === "MsgProp" || type === "MsgReadIndex") this.#areServing = true;
     if (type !== "MsgAppResp") return;
     const voters = leadership.progress.filter(({ learner }) => !learner);
     const ahead = voters.filter((each) => each.id !== id && each.match > this.#commit);
@@ -51,7 +52,10 @@ export class SpareFollowers {
   tick(): void {
     if (++this.#ticks % RACE_TICKS !== 0) return;
     this.#fastest = [];
-    this.#serving.clear();
+    this.#areServing = false;
+    // Only the next entry starts for all at the same time.
+    this.#commit = lastIndex(this.#raft.log);
+    this.release();
   }
 
   send(messages: readonly Message[]): void {
@@ -69,7 +73,7 @@ export class SpareFollowers {
 
   #mayWait(message: Message): boolean {
     if (message.type !== "MsgApp" || message.entries.length === 0 || this.#fastest.length === 0) return false;
-    if (this.#fastest.includes(message.to) || this.#serving.has(message.to)) return false;
+    if (this.#fastest.includes(message.to) || this.#areServing) return false;
     // A member that is removed must hear of it while it is still a peer.
     if ((this.#raft.leadership?.pendingConfIndex ?? 0) > this.#raft.log.applied) return false;
     const bytes = message.entries.reduce((sum, { data }) => sum + data.length, this.#heldBytes);

@@ -7,7 +7,11 @@ import { SpareFollowers } from "../../src/replica/spare-followers.ts";
 /** Member 1 leads, and member 2 has acknowledged entry 1 first. */
 function setUp() {
   const progress = [1n, 2n, 3n].map((id) => ({ id, match: 0, learner: false }));
-  const raft = { id: 1n, log: { commit: 0, applied: 0 }, leadership: { progress, pendingConfIndex: 0 } };
+  const raft = {
+    id: 1n,
+    log: { commit: 0, applied: 0, before: { index: 2 }, entries: [] },
+    leadership: { progress, pendingConfIndex: 0 },
+  };
   const [timers, sent] = [new Set<() => unknown>(), [] as string[]];
   const setTimer: Env["setTimer"] = (callback) =>
     timers.add(callback) && { cancel: () => void timers.delete(callback) };
@@ -38,13 +42,14 @@ test("the slower follower gets its entries later and in order, and takes over wh
   expect(timers.size).toBe(0);
 });
 
-test.each(["a large entry", "a client at that follower", "a membership change", "a race"])(
+test.each(["a large entry", "a client at a follower", "a membership change", "a race"])(
   "nothing waits with %s",
   (why) => {
-    const { raft, spare, send } = setUp();
+    const { raft, spare, send, acknowledge } = setUp();
     if (why.includes("client")) spare.received({ type: "MsgProp", from: 3n } as Message);
     if (why.includes("membership")) raft.leadership.pendingConfIndex = 2;
     for (let ticks = 0; why.includes("race") && ticks < 5; ticks++) spare.tick();
+    acknowledge(2n, 2);
     expect(send("MsgApp", why.includes("large") ? 100_000 : 10)).toEqual(["MsgApp 2", "MsgApp 3"]);
   },
 );
