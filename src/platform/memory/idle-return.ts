@@ -6,6 +6,8 @@ const CHECK_MS = 900;
 const CALM_SHARE = 0.1;
 /** V8 shrinks its space for young objects at a collection that follows five seconds with few allocations. */
 const SHRINK_MS = 5_500;
+/** After a break that was too short, further breaks are ignored for this long. */
+const AGAIN_MS = 15_000;
 /** A return is worth its time after the memory has grown by this factor. */
 const GROWTH = 1.2;
 /** A full collection pauses the process for about a millisecond for each MiB. V8 collects larger heaps in steps, but later. */
@@ -26,18 +28,21 @@ export function idleReturn(collect: ProcessMemory["collect"], activity: Activity
   let last = { at: activity.now(), busyMs: activity.busyMs() };
   /** Since the last return. */
   let lowestBytes = 0;
+  let againAt = 0;
   let calmSince: number | undefined;
   return (residentBytes) => {
     const at = activity.now();
     if (at - last.at < CHECK_MS) return;
     lowestBytes = Math.min(lowestBytes, residentBytes);
     if (activity.busyMs() - last.busyMs > CALM_SHARE * (at - last.at)) calmSince = undefined;
-    else if (calmSince === undefined && residentBytes > GROWTH * lowestBytes) {
+    else if (calmSince === undefined && residentBytes > GROWTH * lowestBytes && at >= againAt) {
+      againAt = at + AGAIN_MS;
       collect("young");
       calmSince = at;
     } else if (calmSince !== undefined && at - calmSince >= SHRINK_MS) {
       collect(activity.heapBytes() <= SMALL_HEAP_BYTES ? "all" : "young");
       calmSince = undefined;
+      againAt = 0;
       lowestBytes = residentBytes;
     }
     last = { at, busyMs: activity.busyMs() };

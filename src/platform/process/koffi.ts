@@ -1,9 +1,7 @@
 import { nativeModule } from "../../../storage/native-module.ts";
 
 /**
- * Loads koffi's package for this processor, which has the same functions as `koffi` itself, but no install script. Among
- * members that npm has installed, only those need it that have a service manager or write to the journal. Others return
- * less memory to the system without it.
+ * Loads koffi's package for this processor, which has the same functions as `koffi` itself, but no install script.
  */
 export function loadKoffi(): Pick<typeof import("koffi"), "load" | "errno"> {
   const name = `@koromix/koffi-linux-${process.arch}`;

@@ -30,7 +30,7 @@ test("memory is returned once after the start, and once after each burst", () =>
 
 test("short breaks between bursts cause no full collection", () => {
   const pass = processWith(20);
-  for (let burst = 0; burst < 5; burst++) expect([...pass(4, 200), ...pass(2, 200, 0.5)]).toEqual(["young"]);
+  expect([1, 2, 3, 4, 5].flatMap(() => [...pass(4, 200), ...pass(2, 200, 0.5)])).toEqual(["young", "young"]);
 });
 
 test("a large heap gets no full collection", () => {
