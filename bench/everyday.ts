@@ -19,6 +19,7 @@ Needs Linux, Go and \`npm run build\`.
 
 const PUTS_PER_SECOND = 40;
 const BURST = { clients: 64, seconds: 8 };
+const REST_SECONDS = 15;
 const CORES = 0.15;
 
 await runProgram(USAGE, async (signal) => {
@@ -74,6 +75,9 @@ await runProgram(USAGE, async (signal) => {
         meanMemoryMiB(store),
       );
     }
+    await sleep(1_000 * REST_SECONDS, undefined, { signal });
+    for (const store of all)
+      note(`The same after at least ${REST_SECONDS} s of rest, MiB`, store, meanMemoryMiB(store));
   }
 
   async function restart(all: readonly Running[]): Promise<void> {
@@ -107,7 +111,8 @@ await runProgram(USAGE, async (signal) => {
     if (parts.has("restart")) await withClusters(stores, restart);
   } finally {
     console.log(
-      `A cell with a range has the median of ${rounds} bursts, restarts or periods of ${seconds} s. The others are measured once.`,
+      `A cell with a range has the median of ${rounds} bursts, restarts or periods of ${seconds} s. The others are measured once.\n` +
+        "Quorate returns memory after seconds of rest. Programs in Go or Java may return more after minutes.",
     );
     console.log(`\n${table.markdown()}`);
     throttles.remove();

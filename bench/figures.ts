@@ -17,9 +17,9 @@ import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.t
 /** Each program, and the minutes that it takes on two cores. The program of `comparison` writes its section itself. */
 const SECTIONS = {
   peers: ["peers.ts --picture bench/peers.svg", 7],
-  everyday: ["everyday.ts", 4],
+  everyday: ["everyday.ts", 5],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
-  comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 2 --warm-up 4 --out bench", 3.5],
+  comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
   outages: ["outages.ts --rounds 3 killed stopped paused", 1],
   restarts: ["restarts.ts --restarts 3", 1],
