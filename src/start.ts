@@ -53,7 +53,7 @@ function load(id: string): unknown {
 // V8 has sized the heap by now, and the sizes stay. While their flags are set, it refuses all code caches, also those of Node's
 // own modules, and ignores the `resourceLimits` of threads.
 if (`${process.execArgv} ${process.env.NODE_OPTIONS}`.includes("--max-semi-space-size") && isTested(process)) {
-  process.getBuiltinModule("node:v8").setFlagsFromString("--max-semi-space-size=0 --max-old-space-size=0");
+  (load("node:v8") as typeof import("node:v8")).setFlagsFromString("--max-semi-space-size=0 --max-old-space-size=0");
 }
 
 run("main.js", cache("main.cache"));

@@ -73,7 +73,8 @@ test("chosen files get the tools of their tier, and flags alone choose the unit 
 });
 
 test("a test skips itself only on another system or for another variant, never for a missing tool", () => {
-  const allowed = /process\.(platform|getuid|versions)|canSharePorts|tls !== undefined|=== "quorate"/;
+  const allowed =
+    /process\.(platform|getuid|versions)|isTested\(process\)|canSharePorts|tls !== undefined|=== "quorate"/;
   const skips = projectFiles(/^test\/(?!facts\.test).*\.ts$/).flatMap((file) =>
     (readFileSync(file, "utf8").match(/(\b(skipIf|runIf)|(?<!reader\.)\bskip|\.todo)\(.*/g) ?? []).map(
       (line) => `${file}: ${line}`,

@@ -54,7 +54,9 @@ export class Lie {
     if (this.#tells("empty answer")) return Buffer.alloc(0);
     if (bytes === undefined || !this.#tells("wrong content")) return bytes;
     const others = [...objects].filter(([other]) => other.slice(-6) === path.slice(-6));
-    return this.#random.chance(0.3) ? undefined : this.#random.pick([this.#damaged(bytes), this.#random.pick(others)[1]]);
+    return this.#random.chance(0.3)
+      ? undefined
+      : this.#random.pick([this.#damaged(bytes), this.#random.pick(others)[1]]);
   }
 
   /** Returns what the store keeps of an upload. */

@@ -101,7 +101,9 @@ function Comparison({ name, state, onRevert, change, changes, compacted }: Compa
   const open = (title: string, to: number) => setDialog({ title, to, state });
   const hasNewOwner = state.version?.lease !== undefined && state.version.lease !== theirs?.lease;
   // Later changes stay, so the undo of an older change is a merge.
-  const revert = hasNewOwner ? undefined : onRevert && state.version && mine && theirs && (() => onRevert(mine, theirs));
+  const revert = hasNewOwner
+    ? undefined
+    : onRevert && state.version && mine && theirs && (() => onRevert(mine, theirs));
   const undo = isLatest ? () => open(`Undo revision ${change.revision}`, change.revision - 1) : revert;
   const label =
     other > change.revision ? `From revision ${change.revision} to` : `Revision ${change.revision} compared with`;

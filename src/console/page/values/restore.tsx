@@ -59,7 +59,9 @@ export function RestoreDialog({ name, title, to, state: { version: current }, on
               {version?.lease !== current?.lease &&
                 version &&
                 (version.lease
-                  ? current?.lease ? "But another lease holds the key now, so the restore will be refused." : "It also gets its old lease, if that still exists."
+                  ? current?.lease
+                    ? "But another lease holds the key now, so the restore will be refused."
+                    : "It also gets its old lease, if that still exists."
                   : "It had no lease then, so it no longer expires.")}{" "}
               This is a new change, which you can undo as well.
             </p>
