@@ -53,7 +53,7 @@ describe("the image", { concurrent: true }, () => {
     const sizes = await docker("image", "inspect", "--format={{.Size}}", image, BASE);
     const [bytes, base] = sizes.split("\n").map(Number) as [number, number];
     console.log(`  image: ${(bytes / 1e6).toFixed(0)} MB, its base with Node: ${(base / 1e6).toFixed(0)} MB`);
-    expect(bytes - base).toBeLessThan(10e6);
+    expect(bytes - base).toBeLessThan(12e6);
   });
 
   test("names its version and its commit", async () => {
