@@ -1,6 +1,3 @@
-import type { ProcessMemory } from "./pressure.ts";
-
-const MIB = 1024 ** 2;
 const CHECK_MS = 900;
 /** A process is calm while its event loop works for less than this share of the time. */
 const CALM_SHARE = 0.1;
@@ -10,21 +7,20 @@ const SHRINK_MS = 5_500;
 const AGAIN_MS = 15_000;
 /** A return is worth its time after the memory has grown by this factor. */
 const GROWTH = 1.2;
-/** A full collection pauses the process for about a millisecond for each MiB. V8 collects larger heaps in steps, but later. */
-const SMALL_HEAP_BYTES = 64 * MIB;
 
 export interface Activity {
   now(): number;
   /** The total time in which the event loop has worked. */
   busyMs(): number;
-  heapBytes(): number;
 }
 
 /**
  * Returns the memory of the start or of a burst to the system, once the process is calm. An idle process allocates too little
  * to cause a collection. Call the result regularly with the resident memory.
+ *
+ * A forced collection of the whole heap would free little more, and V8 would discard the compiled code of all requests.
  */
-export function idleReturn(collect: ProcessMemory["collect"], activity: Activity): (residentBytes: number) => void {
+export function idleReturn(collectYoung: () => void, activity: Activity): (residentBytes: number) => void {
   let last = { at: activity.now(), busyMs: activity.busyMs() };
   /** Since the last return. */
   let lowestBytes = 0;
@@ -37,10 +33,10 @@ export function idleReturn(collect: ProcessMemory["collect"], activity: Activity
     if (activity.busyMs() - last.busyMs > CALM_SHARE * (at - last.at)) calmSince = undefined;
     else if (calmSince === undefined && residentBytes > GROWTH * lowestBytes && at >= againAt) {
       againAt = at + AGAIN_MS;
-      collect("young");
+      collectYoung();
       calmSince = at;
     } else if (calmSince !== undefined && at - calmSince >= SHRINK_MS) {
-      collect(activity.heapBytes() <= SMALL_HEAP_BYTES ? "all" : "young");
+      collectYoung();
       calmSince = undefined;
       againAt = 0;
       lowestBytes = residentBytes;

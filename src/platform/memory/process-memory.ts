@@ -1,6 +1,6 @@
 import { existsSync, openSync, readSync } from "node:fs";
 import { performance } from "node:perf_hooks";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Logger } from "../logging/log.ts";
 import { loadKoffi } from "../process/koffi.ts";
@@ -37,10 +37,9 @@ export function processMemory(log: Logger): OwnMemory | undefined {
       if (trimError) log.warn({ error: trimError }, "cannot ask the C library to return free memory to the system");
       trimError = undefined;
     },
-    returnIfIdle: idleReturn(collect, {
+    returnIfIdle: idleReturn(() => collect("young"), {
       now: () => performance.now(),
       busyMs: () => performance.eventLoopUtilization().active,
-      heapBytes: () => getHeapStatistics().used_heap_size,
     }),
   };
 }

@@ -34,6 +34,9 @@ export function tuningFlags(engine: Engine): string[] {
   // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
   const flags = ["--no-allocation-site-pretenuring"];
 
+  // Between two bursts, no object of a request is alive. A collection would drop their shapes, and the code compiled for them.
+  flags.push("--retain-maps-for-n-gc=1000");
+
   // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
   // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
   // collections that do not run in steps.
