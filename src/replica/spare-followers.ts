@@ -21,7 +21,7 @@ export class SpareFollowers {
   readonly #send: (messages: readonly Message[]) => void;
   /** The followers that have made the last commit. Empty during a race. */
   #fastest: readonly NodeId[] = [];
-  /** Clients of followers wait for entries, and for commits that need not wait for the leader's disk. */
+  /** Whether a follower has recently forwarded a request. Its clients would notice a delay, so nothing is held. */
   #areServing = false;
   #held: Message[] = [];
   #heldBytes = 0;

@@ -6,6 +6,7 @@ import type { Context } from "./context.ts";
 import type { Report } from "./report.ts";
 import type { Surveyor } from "./survey.ts";
 
+/** How often a follower looks: while the archive grows, and while it does not. */
 const BUSY_MS = 300_000;
 const IDLE_MS = 3_600_000;
 /** A network file system may show a folder as it was a minute ago. */
