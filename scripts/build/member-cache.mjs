@@ -1,3 +1,4 @@
+// @ts-check
 /** Writes serve.cache: the code that V8 has compiled for a member that has founded a cluster, restarted and served requests. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -11,9 +12,13 @@ import v8 from "node:v8";
 import { Script } from "node:vm";
 
 const thisFile = fileURLToPath(import.meta.url);
-/** Without the variables of this process, which can have flags for Node and for the member. */
+/**
+ * Runs Node without the variables of this process, which can have flags for Node and for the member.
+ * @param {string[]} words
+ */
 const node = (...words) => promisify(execFile)(process.execPath, words, { env: {}, timeout: 60_000 });
 
+/** @param {string} folder */
 export async function writeMemberCache(folder) {
   writeFileSync(join(folder, "serve.cache"), "");
   const data = mkdtempSync(resolve(folder, "data-"));
@@ -27,15 +32,20 @@ export async function writeMemberCache(folder) {
   }
 }
 
+/** @param {number} count */
 async function freeUrls(count) {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(servers.map((server) => once(server, "listening")));
-  const urls = servers.map((server) => `http://127.0.0.1:${server.address().port}`);
+  const addresses = servers.map((server) => /** @type {import("node:net").AddressInfo} */ (server.address()));
   await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return urls;
+  return addresses.map(({ port }) => `http://127.0.0.1:${port}`);
 }
 
-/** Adds to the cache of the previous run. */
+/**
+ * Adds to the cache of the previous run.
+ * @param {string} folder
+ * @param {string} data
+ */
 async function runMember(folder, data) {
   // A cache is valid for the flags with which it is written, and a member reads it before it sets any.
   v8.setFlagsFromString = () => undefined;
@@ -43,7 +53,7 @@ async function runMember(folder, data) {
   // The cache keeps this name for stack traces, and the log finds its callers by it.
   const options = { filename: "program/serve.js", cachedData: readFileSync(cache) };
   const script = new Script(readFileSync(join(folder, "serve.js"), "latin1"), options);
-  const module = { exports: {} };
+  const module = { exports: /** @type {typeof import("../../src/serve.ts")} */ ({}) };
   // The native packages are found from this file, wherever the folder is.
   script.runInThisContext()(module, createRequire(thisFile), thisFile);
   const [clients, peers] = await freeUrls(2);
@@ -60,4 +70,8 @@ async function runMember(folder, data) {
   process.exit(0);
 }
 
-if (realpathSync(process.argv[1]) === thisFile) await runMember(process.argv[2], process.argv[3]);
+const [, program, folder, data] = process.argv;
+if (program !== undefined && realpathSync(program) === thisFile) {
+  if (folder === undefined || data === undefined) throw new Error("usage: member-cache.mjs PROGRAM-FOLDER DATA-DIR");
+  await runMember(folder, data);
+}
