@@ -46,16 +46,24 @@ for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(mo
 writeFileSync(join(folder, "package.json"), `${JSON.stringify(description, undefined, 2)}\n`);
 copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
 writeFileSync(join(folder, "README.md"), readme());
+mkdirSync(join(folder, "docs"));
+for (const name of ["library.md", "api.md"]) writeFileSync(join(folder, "docs", name), page(name));
 mkdirSync(destination, { recursive: true });
 run("npm", ["pack", "--silent", "--pack-destination", destination], { cwd: folder });
 
+/** A page of the manual, with the imports of this package. */
+function page(name) {
+  return readFileSync(join(root, "docs", name), "utf8").replaceAll("quorate/client", "quorate-client");
+}
+
 /** The part of the manual about the client. */
 function readme() {
-  const manual = readFileSync(join(root, "docs", "library.md"), "utf8");
-  const [, section] = /^## The client\n([\s\S]*?)^## /m.exec(manual) ?? [];
+  const [, section] = /^## The client\n([\s\S]*?)^## /m.exec(page("library.md")) ?? [];
   if (section === undefined)
     throw new Error('docs/library.md has no section "The client", which is the README of the package');
-  return `# quorate-client\n\n${description.description}.\n${section.replaceAll("quorate/client", "quorate-client")}
+  return `# quorate-client\n\n${description.description}.
+This package also contains the [API reference](docs/api.md) and the [manual of the whole library](docs/library.md).
+${section}
 The codec \`messagePack\` needs the package \`msgpackr\`: \`npm install msgpackr\`.
 `;
 }

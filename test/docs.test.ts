@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseConfig } from "../src/config/config.ts";
 import { block, blocksIn, blocksTakenBy, commandsOf, LAST_LINE } from "./manual/blocks.ts";
-import { anchorsOf } from "./support/anchors.ts";
+import { anchorsOf, brokenLinks } from "./support/anchors.ts";
 import { root } from "./support/cluster.ts";
 import { projectFiles } from "./support/project-files.ts";
 
@@ -45,16 +45,12 @@ function unknown(pattern: RegExp, exists: (name: string) => boolean): string[] {
 }
 
 test("links between Markdown pages lead to a file and a heading that exist", () => {
-  const broken = pages.flatMap((page) => {
-    const text = readFileSync(join(root, page), "utf8");
-    return [...text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g)].flatMap(([link, path = "", anchor]) => {
-      const target = path === "" ? page : join(dirname(page), path);
-      if (!existsSync(join(root, target))) return [`${page}: ${link}`];
-      if (anchor === undefined || anchorsOf(readFileSync(join(root, target), "utf8")).has(anchor)) return [];
-      return [`${page}: ${link}`];
-    });
-  });
-  expect(broken).toEqual([]);
+  expect(brokenLinks(root, pages)).toEqual([]);
+});
+
+test("the library's manual and reference link only to each other, because the npm packages have no other pages", () => {
+  const links = (read("docs/library.md") + read("docs/api.md")).match(/(?<=\]\()(?!https?:)[^)#\s]+(?=[)#])/g);
+  expect(new Set(links)).toEqual(new Set(["library.md", "api.md"]));
 });
 
 test("each alert names a section of the manual", () => {

@@ -19,10 +19,12 @@ export interface Condition<Value> {
     | { readonly kind: "lease"; readonly value: bigint };
 }
 
+/** A condition for a transaction, which holds if the key exists. */
 export function exists(key: Key): Condition<never> {
   return { range: key, operator: ">", operand: { kind: "createRevision", value: 0 } };
 }
 
+/** A condition for a transaction, which holds if the key does not exist. */
 export function isMissing(key: Key): Condition<never> {
   return { range: key, operator: "=", operand: { kind: "createRevision", value: 0 } };
 }

@@ -46,25 +46,26 @@ export class Draft<Value> {
     this.#written.set(wireKey(key), undefined);
   }
 
-  /** Whether the revision was compacted before the function had read everything. */
+  /** @internal Whether the revision was compacted before the function had read everything. */
   get isOutdated(): boolean {
     return this.#isOutdated;
   }
 
-  /** The conditions that hold if no key has changed since it was read. */
+  /** @internal The conditions that hold if no key has changed since it was read. */
   get conditions(): readonly Condition<Value>[] {
     return Array.from(this.#read, ([wire, { modRevision }]) =>
       compare(keyBytes(wire), "modRevision", "=", modRevision),
     );
   }
 
+  /** @internal */
   get operations(): readonly Operation<Value>[] {
     return Array.from(this.#written, ([wire, written]) =>
       written === undefined ? remove(keyBytes(wire)) : put(keyBytes(wire), written.value),
     );
   }
 
-  /** The keys that were both read and written, as the cluster stores them. */
+  /** @internal The keys that were both read and written, as the cluster stores them. */
   get updatedKeys(): readonly string[] {
     const updated = [...this.#written.keys()].filter((wire) => this.#read.has(wire));
     return updated.map((wire) => this.#scope.prefix.key(keyBytes(wire)));

@@ -66,19 +66,22 @@ export type ResultOf<Value, Done> = Done extends { readonly kind: "put" }
       ? readonly Pair<Value>[]
       : DeleteResult<Value>;
 
+/** An operation for a transaction, which writes a key. */
 export function put<Value>(key: Key, value: Value, options: PutOptions = {}): PutOperation<Value> {
   return { kind: "put", key, value, options };
 }
 
+/** An operation for a transaction, which reads a key. */
 export function get(key: Key): GetOperation {
   return { kind: "get", key };
 }
 
-/** `limit`: the most pairs to return. */
+/** An operation for a transaction, which reads the pairs of a range. It returns at most `limit` pairs. */
 export function list(range: KeyRange, { limit = 0 }: { readonly limit?: number } = {}): ListOperation {
   return { kind: "list", range, limit };
 }
 
+/** An operation for a transaction, which deletes a key or all keys of a range. */
 export function remove(range: Key | KeyRange, options: DeleteOptions = {}): DeleteOperation {
   return { kind: "delete", range, options };
 }

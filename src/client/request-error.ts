@@ -30,6 +30,7 @@ export class RequestError extends Error {
     this.mayBeApplied = mayBeApplied;
   }
 
+  /** @internal */
   with({ mayBeApplied }: Pick<RequestError, "mayBeApplied">): RequestError {
     return mayBeApplied === this.mayBeApplied ? this : new RequestError(this.code, this.message, mayBeApplied);
   }

@@ -11,6 +11,7 @@ export const text: ValueCodec<string> = {
   decode: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(),
 };
 
+/** Bytes, which are stored as they are. */
 export const bytes: ValueCodec<Uint8Array> = {
   encode: (value) => value,
   // The bytes of a response share memory with the others of it.

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { testCluster } from "../../src/embed/test-cluster.ts";
+import { brokenLinks } from "../support/anchors.ts";
 import { freePlaces, MemberProcess, memberAt, type Place, root } from "../support/cluster.ts";
 import { etcdctl, run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
@@ -22,6 +23,8 @@ import {
 
 const TIMEOUT_MS = 900_000;
 
+const MANUAL = ["docs/library.md", "docs/api.md"];
+
 const PEERS = { "@types/node": "20.19.43", msgpackr: "2.1.4" };
 
 let directory: string;
@@ -38,20 +41,25 @@ beforeAll(async () => {
 }, TIMEOUT_MS);
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-/** Starts the installed program with `npx quorate` and uses it with etcdctl. */
+/** Starts the installed program and uses it with etcdctl. */
 async function serves(folder: string): Promise<void> {
   const [place] = (await freePlaces(1)) as [Place];
   const { name, dataDir, clientPort, peerPort, flags } = memberAt(folder, place, `m1=http://127.0.0.1:${place.peer}`);
-  // In a session of its own: npx does not pass a SIGTERM on to the member, so all processes of the session get it.
-  const command = ["sh", "-c", 'cd "$0" && exec npx quorate "$@"', folder, ...flags];
-  const member = new MemberProcess(name, dataDir, clientPort, peerPort, command, "setsid");
+  const member = new MemberProcess(
+    name,
+    dataDir,
+    clientPort,
+    peerPort,
+    flags,
+    join(folder, "node_modules/.bin/quorate"),
+  );
   member.start();
   try {
     await member.ready();
     expect(await etcdctl([member.endpoint], "put", "greeting", "hello")).toBe("OK\n");
     expect(await etcdctl([member.endpoint], "get", "greeting")).toBe("greeting\nhello\n");
   } finally {
-    if (member.running) process.kill(-member.pid, "SIGTERM");
+    if (member.running) process.kill(member.pid, "SIGTERM");
   }
   await until("the member stops", () => member.log.includes("closed etcd server"));
 }
@@ -78,13 +86,18 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     const needed = [
       /^(LICENSE|README\.md|package\.json|(bin|entries|systemd)\/[a-z.-]+)$/,
       /^dist\/(program|library)\/([^/]+\.js|LICENSES\.txt)$/,
-      /^dist\/program\/((main|local)\.cache|(bundled|package)\.json)$/,
+      /^dist\/program\/((main|local|serve)\.cache|(bundled|package)\.json)$/,
       /^dist\/library\/([^/]+\.js\.map|package\.json)$/,
+      /^docs\/(library|api)\.md$/,
       /^dist\/types\/(.+\.d\.ts|package\.json)$/,
     ];
     const own = packed.content.filter((path) => !path.startsWith("node_modules/"));
     expect(own.filter((path) => !needed.some((pattern) => pattern.test(path)))).toEqual([]);
     expect(own).toEqual(expect.arrayContaining(["dist/program/LICENSES.txt", "dist/library/LICENSES.txt"]));
+  });
+
+  test("has the library's manual and reference, whose links work there", () => {
+    expect(brokenLinks(join(folder, "node_modules/quorate"), MANUAL)).toEqual([]);
   });
 
   test("installs without a warning and without install scripts, and its program serves", async () => {
@@ -114,6 +127,14 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
 });
 
 describe("the packed file of quorate-client", { timeout: TIMEOUT_MS }, () => {
+  test("has the library's manual and reference, whose links and imports work there", async () => {
+    const folder = await emptyFolder(directory, "client-manual");
+    await succeed(folder, "tar", "-xzf", packedClient, "--strip-components=1");
+    const pages = ["README.md", ...MANUAL];
+    expect(brokenLinks(folder, pages)).toEqual([]);
+    for (const page of pages) expect(await readFile(join(folder, page), "utf8")).not.toContain("quorate/client");
+  });
+
   test("installs without a warning, is small, has no native code, and is a client", async () => {
     const folder = await emptyFolder(directory, "client");
     expect(await install(folder, packedClient)).toBe("");
