@@ -27,8 +27,8 @@ export function readyMessage(members: readonly MemberPlan[], leader: string | un
     "",
     "Try in another terminal:",
     `  export ETCDCTL_ENDPOINTS=${addresses.join(",")}`,
-    "  npx quorate put greeting hello && npx quorate get greeting",
-    "  npx quorate console    # shows the cluster in the browser",
+    "  bin/quorate put greeting hello && bin/quorate get greeting",
+    "  bin/quorate console    # shows the cluster in the browser",
     "",
     "Ctrl-C stops the cluster and keeps its data.",
   ].join("\n");

@@ -55,7 +55,7 @@ export ETCDCTL_USER=root:secret`);
   writeFileSync(terminal.path("time"), new Date().toISOString());
   await nextSecond();
   await terminal.type("bin/quorate del --prefix /config/\nbin/quorate put /config/c 3\nbin/quorate compaction 5");
-  expect(await type(block("bin/quorate recover"))).toContain("Recovered 2 keys");
+  expect(await type(block("bin/quorate recover s3:"))).toContain("Recovered 2 keys");
   expect(await terminal.type("bin/quorate get --prefix /config/ --print-value-only")).toBe("1\n2\n3\n");
   await member.kill("SIGTERM");
   const listed = await type(block("bin/quorate archive list"));

@@ -3,8 +3,8 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
+import { typeSession } from "../support/example-session.ts";
 import { type Acknowledged, Load, readAll } from "../support/load.ts";
-import { typeSession } from "../support/readme-session.ts";
 import { type ComposeCluster, type ContainerMember, createComposeCluster, until } from "./compose-cluster.ts";
 import { LeaseKeeper, Reader, RefusedWriter, Watcher } from "./witnesses.ts";
 
@@ -67,7 +67,7 @@ describe("the cluster of docker-compose.yml", () => {
     for (const member of cluster.members) expect(await member.health()).toBe("healthy");
   });
 
-  test("the session of the README at the three endpoints", async () => {
+  test("the examples of the command line at the three endpoints", async () => {
     await typeSession(
       block("lease keep-alive --once"),
       cluster.members.map(({ clientPort }) => clientPort),

@@ -1,96 +1,24 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { isFree } from "../../src/embed/free-ports.ts";
 import { block, runRecorded, testThatBlocksRan } from "../manual/blocks.ts";
+import { ForegroundJob, freeBasePort, READY } from "../manual/foreground-job.ts";
 import { quorate } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
 import { cloneInto, succeed } from "./packed.ts";
 
-/** The last line that `npm start` prints about its start. */
-const READY = "Ctrl-C stops the cluster and keeps its data.\n";
-/** For each step that it announces. Installing and building take minutes beside other tests. */
-const STEP_MS = 240_000;
-
 let directory: string;
 let clone: string;
 let base: number;
 
-/**
- * Returns a first client port for which all ports of the test are free: the client ports, those 20000 and 30000 above
- * them, and the peer ports. Neither test/support/ports.ts nor the kernel (from 32768 on) gives these ports to others.
- */
-async function freeBasePort(): Promise<number> {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const port = 2_001 + Math.floor(Math.random() * 760);
-    const wanted = [0, 1, 20_000, 20_001, 30_000, 30_001].map((step) => port + step);
-    const free = await Promise.all(wanted.map((each) => isFree(each)));
-    if (free.every(Boolean)) return port;
-  }
-  throw new Error("no free ports");
-}
-
-class Start {
-  readonly #child: ChildProcess;
-  output = "";
-  #printedAt = 0;
-  readonly exit: Promise<number | null>;
-
-  constructor(args: readonly string[]) {
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("npm_")));
-    // A process group, like the foreground job of a terminal: Ctrl-C reaches all its processes.
-    this.#child = spawn("sh", ["-c", `exec ${block("npm start")} -- "$@"`, "sh", ...args], {
-      cwd: clone,
-      env,
-      stdio: ["ignore", "pipe", "pipe"],
-      detached: true,
-    });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.output += text;
-        this.#printedAt = Date.now();
-      });
-    }
-    this.exit = new Promise((resolve) => this.#child.on("exit", resolve));
-  }
-
-  async until(text: string | RegExp): Promise<void> {
-    const since = Date.now();
-    const found = (): boolean => (typeof text === "string" ? this.output.includes(text) : text.test(this.output));
-    while (!found()) {
-      if (this.#child.exitCode !== null) throw new Error(`npm start ended before it printed ${text}:\n${this.output}`);
-      if (Date.now() > Math.max(since, this.#printedAt) + STEP_MS)
-        throw new Error(`npm start never printed ${text}:\n${this.output}`);
-      await sleep(50);
-    }
-  }
-
-  /** npm itself ends by the signal, as in a shell. The output before that counts. */
-  ctrlC(): Promise<void> {
-    return this.signal("SIGINT", "group");
-  }
-
-  /** Sends a signal to npm, to its process group as when a terminal closes, or to the program that npm runs. */
-  async signal(signal: NodeJS.Signals, to: "npm" | "group" | "program"): Promise<void> {
-    const npm = this.#child.pid as number;
-    const pids = { npm: () => npm, group: () => -npm, program: () => Number(execFileSync("pgrep", ["-P", `${npm}`])) };
-    process.kill(pids[to](), signal);
-    await this.exit;
-  }
-
-  async end(): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) await this.ctrlC();
-  }
-}
-
-const started: Start[] = [];
-function start(args: readonly string[]): Start {
-  const running = new Start(args);
+const started: ForegroundJob[] = [];
+function start(args: readonly string[]): ForegroundJob {
+  const running = new ForegroundJob(clone, block("npm start"), ["--", ...args]);
   started.push(running);
   return running;
 }
@@ -129,8 +57,8 @@ Quorate is ready.
 
 Try in another terminal:
   export ETCDCTL_ENDPOINTS=${endpoints.join()}
-  npx quorate put greeting hello && npx quorate get greeting
-  npx quorate console    # shows the cluster in the browser
+  bin/quorate put greeting hello && bin/quorate get greeting
+  bin/quorate console    # shows the cluster in the browser
 
 Ctrl-C stops the cluster and keeps its data.
 `);

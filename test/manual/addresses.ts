@@ -13,7 +13,7 @@ const MEMBERS = [
 const ADDRESS = /(?<=:\/\/)[^\s/,'"]+|(?:\b[\w.-]+|\[[\w:]+\]):\d+(?![\d.])/g;
 /** Keys also begin with a slash, so this names the folders of a system. */
 const PATH = /(?<=^|[\s='"<>,])\/(?:bin|data|etc|home|lib|mnt|opt|root|run|srv|tmp|usr|var)\b/g;
-const MEMBER = /^(exec env )?(\w+=\S+ )*(\S+\/|npx )?(quorate|etcd)($| --(?!cacert))/;
+const MEMBER = /^(exec env )?(\w+=\S+ )*(\S+\/)?(quorate|etcd)($| --(?!cacert))/;
 
 /** Throws for an address that belongs to none of the places. */
 export function relocate(text: string, places: readonly Place[], directory: string): string {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type MemberProcess, root } from "../support/cluster.ts";
-import { typeSession } from "../support/readme-session.ts";
+import { typeSession } from "../support/example-session.ts";
 import { until } from "../support/until.ts";
 import { block, commandsOf, testThatBlocksRan } from "./blocks.ts";
 import { expectEqualHashes, flagsOf, Terminal } from "./terminal.ts";
@@ -57,7 +57,7 @@ test("README: the library", async () => {
   expect(await terminal.type("node theme.mjs")).toBe("dark\n");
 });
 
-test("README: the first session", async () => {
+test("the examples of the command line", async () => {
   await typeSession(
     block("lease keep-alive --once"),
     [first, ...others].map(({ clientPort }) => clientPort),

@@ -7,21 +7,17 @@ import { runRecorded } from "../manual/blocks.ts";
 import { quorate } from "./cluster.ts";
 import { run } from "./etcdctl.ts";
 
-/** Runs the first session of the README at the client ports of quorate1, 2 and 3, and checks the output. */
+/** Runs the examples of docs/command-line.md at the client ports of quorate1, 2 and 3, and checks the output. */
 export async function typeSession(session: string, ports: readonly number[]): Promise<void> {
   const cwd = mkdtempSync(join(tmpdir(), "quorate-session-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
-  for (const folder of ["bin", "node_modules/.bin"]) {
-    mkdirSync(join(cwd, folder), { recursive: true });
-    symlinkSync(quorate, join(cwd, folder, "quorate"));
-  }
+  mkdirSync(join(cwd, "bin"));
+  symlinkSync(quorate, join(cwd, "bin/quorate"));
   const places = ports.map((client) => ({ name: "", client, peer: 0 }));
   const env = {
     ETCDCTL_ENDPOINTS: `127.0.0.1:${ports[0]}`,
     ETCDCTL_DIAL_TIMEOUT: "60s",
     ETCDCTL_COMMAND_TIMEOUT: "60s",
-    npm_config_offline: "true",
-    npm_config_update_notifier: "false",
   };
   // On a busy machine, the watch can need longer to start than the session sleeps. So this waits for its last event.
   const sleep = "sleep() { for _ in {1..600}; do grep -qx bob output && break; command sleep 0.1; done; }";
