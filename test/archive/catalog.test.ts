@@ -2,9 +2,9 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { BadObjectError } from "../../src/archive/archive.ts";
 import { chooseHistory, type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
-import { addRecord, readRegister, withId } from "../../src/archive/lineage.ts";
+import { addRecord, noteBranches, readRegister, withId } from "../../src/archive/lineage.ts";
 import { Marks } from "../../src/archive/marks.ts";
-import { basePath, logPath, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
+import { basePath, logPath, newBranch, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
 import { probe } from "../../src/archive/probe.ts";
 import { oldestNeededBase, prune } from "../../src/archive/prune.ts";
 import { momentOf } from "../../src/cli/archive/moment.ts";
@@ -156,6 +156,34 @@ test("the loss of the newest history does not make the one before it the newest"
   await expect(chosen(archive)).rejects.toThrow(`has lost the objects of history ${B}`);
   await record(archive, A, { [B]: 0 }, "chosen");
   expect(await chosen(archive)).toBe(A);
+});
+
+const BRANCH = newBranch(B, { random: () => 1 });
+const without = ({ objects }: MemoryArchive, ...prefixes: string[]) =>
+  new MemoryArchive([...objects].filter(([path]) => !prefixes.some((prefix) => path.startsWith(prefix))));
+
+async function branchedArchive() {
+  const archive = await restoredArchive();
+  await record(archive, BRANCH, {}, "branched");
+  await noteBranches(archive, [A, B, BRANCH]);
+  expect(await chosen(archive), "the branch has no base yet").toBe(B);
+  archive.objects.set(basePath(BRANCH, point(10, 2e9), false), Buffer.alloc(0));
+  await record(archive, BRANCH, { [B]: 9 }, "chosen");
+  return archive;
+}
+
+test("a replaced parent can be deleted by its prefix, and so can a replaced branch", async () => {
+  const archive = await branchedArchive();
+  expect(await chosen(without(archive, B))).toBe(BRANCH);
+  await record(archive, B, { [BRANCH]: 10 }, "chosen");
+  expect(await chosen(without(archive, BRANCH))).toBe(B);
+});
+
+test.each([[[BRANCH]], [["."]], [[".", B]]])("a copy without %j names the branch that it lacks", async (prefixes) => {
+  const copy = without(await branchedArchive(), ...prefixes);
+  await expect(chosen(copy)).rejects.toThrow(`has lost the objects of history ${BRANCH}`);
+  await record(copy, A, { [B]: 9, [BRANCH]: 0 }, "chosen");
+  expect(await chosen(copy)).toBe(A);
 });
 
 test("a seal shows that the last object is lost, and which of two objects the next one continues", async () => {

@@ -27,6 +27,7 @@ async function openPlace() {
       .sort();
   return {
     url,
+    path,
     files,
     flags: [`--archive=${url}`, "--archive-interval=100ms"],
     restore: (...words: string[]) => run(quorate, ["restore", url, `--data-dir=${scratch()}/new`, ...words]),
@@ -123,6 +124,22 @@ test("a cluster that was set back says so before it serves, and continues in a b
   expect((await place.restore(`--history=${original.history}`)).stdout).toContain("2 keys");
   await place.choose(branch.history);
   expect((await place.restore()).stdout).toContain("6 keys");
+
+  const partial = await openPlace();
+  cpSync(join(place.path, original.history), join(partial.path, original.history), { recursive: true });
+  expect((await partial.restore()).stderr).toContain(`has lost the objects of history ${branch.history}`);
+
+  rmSync(join(place.path, original.history), { recursive: true });
+  await put(cluster, "after the deletion");
+  await cluster.restart([member]);
+  await put(cluster, "key");
+  expect(await place.histories()).toMatchObject([{ history: branch.history }]);
+  expect((await place.restore()).stdout).toContain("8 keys");
+  await loseDisk(member);
+  const next = await lone(place.flags);
+  await next.expectKey(next.member);
+  await put(next.cluster, "of the next cluster");
+  expect((await place.restore()).stdout).toContain("9 keys");
 });
 
 test(

@@ -7,10 +7,11 @@ import {
   impliedRecords,
   isLost,
   type LineageRecord,
+  noteBranches,
   provesObjects,
   withId,
 } from "../lineage.ts";
-import { historyIdOf, logsOf, randomHex } from "../objects.ts";
+import { historyIdOf, logsOf, newBranch } from "../objects.ts";
 import { type Overview, openHistories, readOverview, type Tip } from "../overview.ts";
 import type { Context } from "./context.ts";
 import type { Ownership, OwnLog } from "./own-log.ts";
@@ -104,6 +105,8 @@ export class Surveyor {
       await replica.confirmLeadership();
       register = await addRecord(archive, register, place.record);
     }
+    const others = place.overview.tips.filter((tip) => tip !== place.tip && !isLost(tip));
+    await noteBranches(archive, [place.history, ...others.map(({ history }) => history)]);
     return { ...place, overview: { ...place.overview, ...register } };
   }
 
@@ -141,7 +144,7 @@ export class Surveyor {
       return { overview, history: own.id, tip: undefined, record, isUnsure };
     }
     if (this.#branch === undefined || family.some(({ history }) => history === this.#branch)) {
-      this.#branch = `${own.id}/${randomHex(replica.env)}`;
+      this.#branch = newBranch(own.id, replica.env);
     }
     const history = this.#branch;
     const record = isRecorded(history)

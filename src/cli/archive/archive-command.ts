@@ -117,8 +117,7 @@ function textOf(catalog: Catalog): string {
   const { parent, replacedBy } = catalog.lineage;
   if (lines.length === 0) lines.push("  no base, so nothing can be restored");
   if (parent) lines.push(`  descends from ${parent.history}${parent.index > 0 ? ` after entry ${parent.index}` : ""}`);
-  const note = replacedBy?.startsWith(`${catalog.history}/`) ? ", which is inside its folder: do not delete that" : "";
-  if (replacedBy) lines.push(`  replaced by ${replacedBy}${note}`);
+  if (replacedBy) lines.push(`  replaced by ${replacedBy}`);
   return `history ${catalog.history}\n${lines.join("\n")}\n`;
 }
 
