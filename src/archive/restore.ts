@@ -52,6 +52,6 @@ export function replayedText({ history, last }: Catalog, replayed: Replayed): st
   const isNewest = machine.appliedIndex === last.index;
   return (
     `history ${history}, ${pointText({ revision: machine.mvcc.currentRevision, time })}` +
-    `${isNewest ? ", its newest state" : ""}: a base and ${entries} entries, ${checkedEntries} of them compared with the cluster's hashes`
+    `${isNewest ? ", its newest state" : ""}: a base and ${entries} ${entries === 1 ? "entry" : "entries"}, ${checkedEntries} of them compared with the cluster's hashes`
   );
 }

@@ -7,6 +7,8 @@ import { Marks } from "../../src/archive/marks.ts";
 import { basePath, logPath, newBranch, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
 import { probe } from "../../src/archive/probe.ts";
 import { oldestNeededBase, prune } from "../../src/archive/prune.ts";
+import type { Replayed } from "../../src/archive/replay.ts";
+import { replayedText } from "../../src/archive/restore.ts";
 import { momentOf } from "../../src/cli/archive/moment.ts";
 import { parseArchiveUrl } from "../../src/config/archive.ts";
 import { parseConfig } from "../../src/config/config.ts";
@@ -277,6 +279,12 @@ test("marks end with each second, and a clock that was set back gets an object o
     { after: 4, index: 5, revision: 5, earliest: 5_000, latest: 6_100, hash: 1 },
   ]);
   expect(marks.following(5, 6_100, 7, 1_000)).toMatchObject([{ index: 6, latest: 2_000 }]);
+});
+
+test.each(["0 entries", "1 entry", "2 entries"])("a replay reports %s", async (text) => {
+  const machine = { appliedIndex: 1, mvcc: { currentRevision: 1 } };
+  const replayed = { machine, time: 0, entries: Number.parseInt(text, 10), checkedEntries: 0 } as Replayed;
+  expect(replayedText(await catalogOf(base(1)), replayed)).toContain(`a base and ${text}, `);
 });
 
 const NOW = Date.parse("2026-06-01T12:00:00Z");
