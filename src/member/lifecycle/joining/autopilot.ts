@@ -14,13 +14,15 @@ import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
 import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
 import { type Application, idOf, type JoinRequest, type Phase, type View } from "./messages.ts";
-import { hasUrls, isAt, isSameCluster, twinRefusal } from "./presences.ts";
+import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
 
 /** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */
 const STEADY_ELECTIONS = 3;
 /** The timeout of a call to a missing member, in election timeouts. */
 const CALL_ELECTIONS = 2;
+/** A member that is not ready after this many election timeouts asks whether a copy of it has taken its place. */
+const SLOW_START_ELECTIONS = 3;
 /** A start waits this long for the removal of members that have stopped, so that a rolling update does not go on before. */
 const SHRINK_MS = 15_000;
 /** The longest wait for a turn while all other members stop or are down. The whole cluster may be shutting down. */
@@ -76,6 +78,7 @@ export class Autopilot implements Part {
   start(): void {
     this.#until("could not call the missing members", () => this.#callMissing()).catch(this.#events.onFatal);
     this.#until("could not change the address of this member", () => this.#move()).catch(this.#events.onFatal);
+    this.#until("could not look for a copy of this member", () => this.#yieldToCopy()).catch(this.#events.onFatal);
   }
 
   stop(): void {
@@ -174,6 +177,22 @@ export class Autopilot implements Part {
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
     this.#context.channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#events.onFatal);
+    return false;
+  }
+
+  /**
+   * Ends this member if a copy of its data has taken its place at another address. The survey before the start misses that copy
+   * while the network is down, and the leader sends the new member list to the copy. Returns whether the start is over.
+   */
+  async #yieldToCopy(): Promise<boolean> {
+    const { electionMs, advertisePeerUrls } = this.#replica.config;
+    await this.#timers.sleep(SLOW_START_ELECTIONS * electionMs);
+    if (this.phase !== "starting") return true;
+    const own = this.view();
+    const listed = own.records.flatMap(({ urls }) => urls);
+    const answers = await this.#context.channel.surveyAll([...this.#join.founders, ...listed]);
+    const copy = presencesIn(answers).find((other) => hasReplaced(other, own, advertisePeerUrls));
+    if (copy !== undefined && this.#isMember) throw new ConfigError(twinRefusal(copy));
     return false;
   }
 

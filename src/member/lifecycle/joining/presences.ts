@@ -66,6 +66,14 @@ export function isTwin(own: Presence, other: Presence, { records }: View): boole
   return isLiving && other.name === own.name && !hasOwnRecord;
 }
 
+/** Whether the process runs as the member of `own`, and the member list has its address instead of `ownUrls`. */
+export function hasReplaced({ phase, view, urls }: Presence, own: View, ownUrls: readonly string[]): boolean {
+  if (phase !== "running" || view?.memberId !== own.memberId || !isSameCluster(view, own)) return false;
+  return view.records.some(
+    (record) => record.id === own.memberId && hasUrls(record, urls) && !hasUrls(record, ownUrls),
+  );
+}
+
 /** Whether another process that may be the member with this name has responded in any way. */
 export function isNameInUse(own: Presence, answers: Answers): boolean {
   const records = presencesIn(answers).flatMap(

@@ -14,7 +14,7 @@ import {
   shortened,
   type View,
 } from "../../../../src/member/lifecycle/joining/messages.ts";
-import { hasMemberData, isNameInUse } from "../../../../src/member/lifecycle/joining/presences.ts";
+import { hasMemberData, hasReplaced, isNameInUse } from "../../../../src/member/lifecycle/joining/presences.ts";
 import { chooseSurvivor } from "../../../../src/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../src/member/lifecycle/joining/shrinking.ts";
 
@@ -188,4 +188,16 @@ test("a recovery prefers the later term to the longer log, and refuses while a m
   expect(() => chooseSurvivor(answersOf(member(1), empty(2), empty(3, { phase: "starting" })), false)).toThrow(
     "--confirm-lost",
   );
+});
+
+test("a member yields only to a running copy of itself whose address the member list has", () => {
+  const own = member(1).view as View;
+  const moved = { memberId: "1", records: [record(1, { urls: [url(4)] }), record(2), record(3)] };
+  const yieldsTo = (other: Presence) => hasReplaced(other, own, [url(1)]);
+  expect(yieldsTo(member(4, moved))).toBe(true);
+  expect(yieldsTo({ ...member(4, moved), phase: "starting" })).toBe(false);
+  expect(yieldsTo(member(4, { ...moved, historyId: "b" }))).toBe(false);
+  expect(yieldsTo(member(4, { ...moved, memberId: "2" }))).toBe(false);
+  expect(yieldsTo(member(4, { memberId: "1" }))).toBe(false);
+  expect(yieldsTo(member(1))).toBe(false);
 });
