@@ -64,6 +64,12 @@ export const calls = {
     ({ revision }) => ({ kind: "hashKv", revision }),
     ({ hash, hashRevision, compactRevision }) => ({ kind: "hashKv", hash, hashRevision, compactRevision }),
   ),
+  alarm: define(rpcs.MaintenanceAlarm, wire.alarmRequestOf, ({ alarms }) => ({ kind: "alarm", alarms })),
+  moveLeader: define(
+    rpcs.MaintenanceMoveLeader,
+    ({ targetID }) => ({ kind: "moveLeader", target: targetID }),
+    () => ({ kind: "moveLeader" }),
+  ),
   status: define(
     rpcs.MaintenanceStatus,
     () => ({ kind: "status" }),

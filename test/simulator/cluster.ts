@@ -127,6 +127,7 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     ...(plan.users === undefined ? {} : { "client-cert-auth": "true" }),
     ...(plan.leaseCheckpoints ? { "feature-gates": "LeaseCheckpoint=true" } : {}),
     ...(plan.tinyLimits ? { "max-request-bytes": 3_000, "max-txn-ops": 4 } : {}),
+    ...(plan.strandedLeaders && { "max-learners": plan.strandedLeaders.learners }),
     ...(plan.membership === undefined
       ? {}
       : { "strict-reconfig-check": String(plan.membership.strict), "max-learners": plan.membership.maxLearners }),

@@ -95,6 +95,28 @@ export const EXPECTED_LOOKS: Readonly<Record<string, number>> = {
   "watch: watches": 5,
 };
 
+export const EXPECTED_OF_RARE_REQUESTS = {
+  "leader-moves: moves": 0.04,
+  "leader-moves: refused by followers": 0.04,
+  "leader-moves: targets refused": 0.04,
+  "linearizability: alarm requests": 0.2,
+  "linearizability: partly serializable txns": 0.3,
+  "linearizability: refused by an alarm": 0.2,
+};
+
+export const EXPECTED_OF_STRANDED_LEADERS = {
+  "stranded leader: reads at its learners": 0,
+  "stranded leader: requests that need a majority": 0,
+  "stranded leader: step-downs": 0,
+};
+
+/** The same for a campaign, in which worker.ts adds those parts to some plans. */
+export const EXPECTED_OF_CAMPAIGN = {
+  ...EXPECTED_LOOKS,
+  ...EXPECTED_OF_RARE_REQUESTS,
+  ...EXPECTED_OF_STRANDED_LEADERS,
+};
+
 /** The same for runs with members of the released version, which have no users, no archive and no tiny slices. */
 export const EXPECTED_WITH_RELEASED: Readonly<Record<string, number>> = Object.fromEntries(
   Object.entries(EXPECTED_LOOKS).filter(([name]) => !/permi|archive|slices/.test(name)),

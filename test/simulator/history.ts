@@ -40,8 +40,12 @@ export interface TxnRequest {
 /** If `id` is 0, the server chooses it. */
 export type LeaseGrantRequest = { readonly kind: "leaseGrant"; readonly id: bigint; readonly ttlSeconds: number };
 
-/** A command in the log that changes keys, leases or the compact revision. */
+export type Alarm = pb.AlarmMember;
+export type AlarmRequest = { readonly kind: "alarm" } & pb.AlarmRequest;
+
+/** A command in the log that concerns keys, leases, alarms or the compact revision. */
 export type Command =
+  | AlarmRequest
   | PutRequest
   | DeleteRangeRequest
   | TxnRequest
@@ -57,6 +61,7 @@ export type Request =
   | { readonly kind: "leaseLeases" }
   | { readonly kind: "hashKv"; readonly revision: number }
   | { readonly kind: "status" }
+  | { readonly kind: "moveLeader"; readonly target: bigint }
   | MembersRequest;
 
 /** In all responses, `revision` is that of the header, or 0 if there is none. */
@@ -88,7 +93,8 @@ export interface TxnResponse {
 
 export type Response =
   | TxnOpResponse
-  | { readonly kind: "compact"; readonly revision: number }
+  | { readonly kind: "compact" | "moveLeader"; readonly revision: number }
+  | { readonly kind: "alarm"; readonly revision: number; readonly alarms: readonly Alarm[] }
   | { readonly kind: "leaseGrant"; readonly revision: number; readonly id: bigint; readonly ttlSeconds: number }
   | { readonly kind: "leaseRevoke"; readonly revision: number }
   /** `ttlSeconds` is 0 if the lease is unknown. */
@@ -253,7 +259,7 @@ export type Probe = { readonly member: number; readonly life: number } & (
   | { readonly kind: "voted"; readonly term: number; readonly vote: number }
   /** Raft returned this entry as committed. */
   | { readonly kind: "committed"; readonly entry: LogEntry }
-  /** The state machine applied the entry. `command` is undefined if it changes neither keys nor leases. */
+  /** The state machine applied the entry. `command` is undefined if the entry has no `Command`. */
   | {
       readonly kind: "applied";
       readonly entry: LogEntry;
@@ -378,7 +384,7 @@ export class History {
   readonly log: (AppliedEntry | undefined)[] = [];
   /** In ascending order. No member applies a change before some member has applied the previous one. */
   readonly members: MembersStep[] = [];
-  readonly leaders: Election[] = [];
+  readonly leaders: (Election & { ended?: Stamp })[] = [];
   /** The members that asked for votes. */
   readonly candidates: Election[] = [];
   readonly lives: Life[] = [];
@@ -463,6 +469,10 @@ export class History {
     } else if (probe.kind === "ended") {
       const life = this.lives.findLast(({ member }) => member === probe.member);
       if (life !== undefined) life.ended ??= stamp;
+    }
+    if (probe.kind === "deposed" || probe.kind === "ended") {
+      const election = this.leaders.findLast(({ member }) => member === probe.member);
+      if (election !== undefined) election.ended ??= stamp;
     }
     for (const checker of this.checkers.values()) checker.probe(probe, stamp);
     this.onProbe(probe);

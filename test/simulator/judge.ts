@@ -4,6 +4,7 @@ import { createDurability } from "./checkers/durability.ts";
 import { checkGeneral } from "./checkers/general.ts";
 import { checkHashKv } from "./checkers/hash-kv.ts";
 import { checkHeaders } from "./checkers/headers.ts";
+import { checkLeaderMoves } from "./checkers/leader-moves.ts";
 import { createLeaderPerTerm } from "./checkers/leader-per-term.ts";
 import { checkLeaseLists } from "./checkers/lease-lists.ts";
 import { checkLeases } from "./checkers/leases.ts";
@@ -47,6 +48,7 @@ const HISTORY_CHECKERS = [
   checkHeaders,
   checkStatus,
   checkMembers,
+  checkLeaderMoves,
   checkGeneral,
   checkProgress,
 ];

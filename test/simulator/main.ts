@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
-import { EXPECTED_LOOKS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
+import { EXPECTED_OF_CAMPAIGN, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
 import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { joiningMutants } from "./mutants/joining.ts";
@@ -23,7 +23,7 @@ import { WorkerFailure } from "./worker-process.ts";
 /** Two kinds of the plan are ranges for a client. */
 const EXPECTED_KINDS = OPERATION_KINDS.filter((kind) => kind !== "serializableRange" && kind !== "oldRange");
 const MODES = {
-  plain: { flag: "", kinds: EXPECTED_KINDS, looks: EXPECTED_LOOKS },
+  plain: { flag: "", kinds: EXPECTED_KINDS, looks: EXPECTED_OF_CAMPAIGN },
   released: { flag: " --released", kinds: EXPECTED_KINDS, looks: EXPECTED_WITH_RELEASED },
   join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
   archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },

@@ -137,6 +137,23 @@ export class Requests {
     return TxnRequest.create({ compare, success: this.#ops(depth), failure: this.#ops(depth) });
   }
 
+  /** A transaction that only reads. None, some or all of its ranges are serializable. */
+  readTxn(): TxnRequest {
+    const random = this.#random;
+    const some = <Item>(draw: () => Item): Item[] => Array.from({ length: random.below(3) }, draw);
+    const range = (): RequestOp => {
+      const value = this.readRange(
+        random.pick(["now", "now", "serializable", "serializable", "serializable", "old"] as const),
+      );
+      return { request: { kind: "requestRange", value } };
+    };
+    return TxnRequest.create({
+      compare: some(() => this.#compare()),
+      success: [range(), ...some(range)],
+      failure: some(range),
+    });
+  }
+
   #ops(depth: number): RequestOp[] {
     return Array.from({ length: this.#random.below(4) }, () => this.#op(depth));
   }

@@ -16,12 +16,14 @@ import { observeMessage } from "./probes.ts";
 import type { ReleasedProgram } from "./program.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { Random } from "./random.ts";
+import { keepDisarming, startRareRequests } from "./rare-requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
 import { ClientPort } from "./sim-rpc.ts";
 import type { Simulation } from "./simulation.ts";
 import { SlowLeaders } from "./slow-leader.ts";
+import { strandLeaders } from "./stranded-leader.ts";
 import { Supervisor, textOf } from "./supervisor.ts";
 import { describePlan, distanceMsOf, type Plan } from "./swarm.ts";
 import { UserAdmin } from "./user-admin.ts";
@@ -202,8 +204,8 @@ class Run {
     this.#faults.start();
     if (this.#archive !== undefined) this.#archive.archive.faultShare = plan.archive?.faultShare ?? 0;
     operator?.start();
-    const slowLeaders = { ...this.#withStream("slow leaders"), client: this.#workload.scripted() };
-    await (plan.slowLeaders ? new SlowLeaders(slowLeaders).run(plan.slowLeaders) : this.#sleep(plan.safetyMs));
+    if (plan.rareRequests) startRareRequests(this.#withStream("rare requests"), this.#workload);
+    await this.#play();
 
     operator?.stop();
     userAdmin.stop();
@@ -214,6 +216,7 @@ class Run {
     }
     world.note("world", "healed");
     history.world({ kind: "healed" });
+    if (plan.rareRequests) void keepDisarming(this.#withStream("disarming"), this.#workload);
     await this.#until(
       RECOVERY_MS,
       () => !operator?.busy && cluster.machines.every(({ life }) => life?.isStopping !== true),
@@ -232,6 +235,15 @@ class Run {
     await this.#settle();
     if (this.#archive !== undefined) await this.#awaitArchive();
     world.finish();
+  }
+
+  /** Plays the scenario of the plan, or else gives its faults their time. */
+  #play(): Promise<void> {
+    const { slowLeaders, strandedLeaders, safetyMs } = this.simulation.plan;
+    const script = { client: this.#workload.scripted(), checked: this.storeCounts };
+    if (slowLeaders) return new SlowLeaders({ ...this.#withStream("slow leaders"), ...script }).run(slowLeaders);
+    if (strandedLeaders) return strandLeaders({ ...this.#withStream("stranded leaders"), ...script }, strandedLeaders);
+    return this.#sleep(safetyMs);
   }
 
   /** A cluster that began without a history id gets none while one of its members is down for good. */

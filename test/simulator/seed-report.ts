@@ -14,7 +14,7 @@ const WRITES = /^(put|deleteRange|txn)$/;
 
 /** The kinds of operations that a checker judges. The other checkers look inside the members. */
 const JUDGED: Readonly<Record<string, RegExp>> = {
-  linearizability: /^(range|put|deleteRange|txn)$/,
+  linearizability: /^(range|put|deleteRange|txn|alarm)$/,
   "general-linearizability": /^(range|put|deleteRange|txn)$/,
   revisions: WRITES,
   serializable: /^serializable$/,
@@ -22,6 +22,7 @@ const JUDGED: Readonly<Record<string, RegExp>> = {
   leases: /^lease(?!Leases)/,
   "lease-lists": /^leaseLeases$/,
   "hash-kv": /^hashKv$/,
+  "leader-moves": /^moveLeader$/,
   status: /^status$/,
   members: /^members$/,
 };

@@ -23,9 +23,7 @@ export const countOf = (interruption: Interruption): string => `slices: ${interr
 const ONE_IN = 4;
 
 export function sometimesSliced(plan: Plan): Plan {
-  return plan.slowLeaders === undefined && new Random(plan.seed).split("has slices").chance(1 / ONE_IN)
-    ? sliced(plan)
-    : plan;
+  return new Random(plan.seed).split("has slices").chance(1 / ONE_IN) ? sliced(plan) : plan;
 }
 
 /** A slice visits one key, changes two, or reads two values. With longer turns, members could not keep up with the clients. */

@@ -94,12 +94,18 @@ export type WorkloadPlan = ReturnType<typeof drawWorkload>;
 export type MembershipPlan = ReturnType<typeof drawChanges>;
 export type StorePlan = ReturnType<typeof drawStore>;
 
+export type StrandedLeaders = { readonly leaders: number; readonly learners: number };
+
 export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly store: StorePlan;
   /** These happen one after the other, instead of `faults` and for as long as they take. */
   readonly slowLeaders?: readonly Episode[] | undefined;
   /** The work of one slice of an entry, which then takes a turn (sliced-entries.ts). */
   readonly sliceWork?: number;
+  /** Leaders are cut off with their learners, for as long as that takes (stranded-leader.ts). */
+  readonly strandedLeaders?: StrandedLeaders;
+  /** The clients of rare-requests.ts take part. */
+  readonly rareRequests?: boolean;
 }
 
 /** One in this many plans is a long one. */
@@ -341,7 +347,7 @@ function drawMix(random: Random): Record<OperationKind, number> {
 
 /** Describes the plan in one readable block. */
 export function describePlan(plan: Plan): string {
-  const { workload, faults, membership, users, archive, store, ...rest } = plan;
+  const { workload, faults, membership, users, archive, store, strandedLeaders, ...rest } = plan;
   const { mix, ...clients } = workload;
   const line = (record: object): string =>
     Object.entries(record)
@@ -353,6 +359,7 @@ export function describePlan(plan: Plan): string {
     `workload  ${line(clients)}`,
     `mix       ${line(mix)}`,
     `members   ${membership === undefined ? "stay" : line(membership)}`,
+    ...(strandedLeaders === undefined ? [] : [`stranded  ${line(strandedLeaders)}`]),
     `users     ${users === undefined ? "none" : line(users)}`,
     `archive   ${archive === undefined ? "none" : line(archive)}`,
     `faults    ${faults.length === 0 ? "none" : faults.join(" ")}`,

@@ -40,7 +40,7 @@ export function logEntryOf(entry: Entry): LogEntry {
   return entry.type === ENTRY_NORMAL ? mark : { ...mark, isChange: true };
 }
 
-/** Returns the command of an entry if it changes keys, leases or the compact revision. */
+/** Returns the command of an entry if it concerns keys, leases, alarms or the compact revision. */
 export function commandOf(entry: Entry): Command | undefined {
   if (entry.type !== 0 || entry.data.length === 0) return undefined;
   return commandOfRequest(decode(InternalRaftRequest, entry.data));
@@ -53,6 +53,7 @@ export function commandOfRequest(request: InternalRaftRequest): Command | undefi
   if (request.compaction !== undefined) return compactRequestOf(request.compaction);
   if (request.leaseGrant !== undefined) return leaseGrantRequestOf(request.leaseGrant);
   if (request.leaseRevoke !== undefined) return { kind: "leaseRevoke", id: request.leaseRevoke.ID };
+  if (request.alarm !== undefined) return alarmRequestOf(request.alarm);
   return undefined;
 }
 
@@ -61,6 +62,10 @@ function asSent(txn: pb.TxnRequest): pb.TxnRequest {
   const inner = txn.success[0]?.request;
   if (inner?.kind !== "requestTxn" || !hasOnlyNestedPuts(inner.value)) return txn;
   return isDeepStrictEqual(txnRequestOf(withOuterPut(inner.value)), txnRequestOf(txn)) ? inner.value : txn;
+}
+
+export function alarmRequestOf({ action, memberID, alarm }: pb.AlarmRequest): Command {
+  return { kind: "alarm", action, memberID, alarm };
 }
 
 export function compactRequestOf(request: pb.CompactionRequest): Command {
@@ -228,6 +233,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "etcdserver: too many requests",
   "etcdserver: no leader",
   "etcdserver: not leader",
+  "etcdserver: bad leader transferee",
   "etcdserver: member not found",
   "etcdserver: member ID already exist",
   "etcdserver: Peer URLs already exists",

@@ -20,10 +20,12 @@ import { joiningMutants } from "./mutants/joining.ts";
 import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
+import { sometimesWithRareRequests } from "./rare-requests.ts";
 import { type RunOptions, runPlan } from "./run.ts";
 import { reportOf } from "./seed-report.ts";
 import { sometimesSliced } from "./sliced-entries.ts";
 import { sometimesWithSlowLeaders } from "./slow-leader.ts";
+import { sometimesWithStrandedLeaders } from "./stranded-leader.ts";
 import type { Answer } from "./summary.ts";
 import { drawPlan, type Plan } from "./swarm.ts";
 
@@ -39,7 +41,10 @@ const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, a
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
   if (values.mutant !== undefined) return directed(mutantNamed(values.mutant), plan);
-  return values.released ? planWithReleased(plan) : sometimesSliced(sometimesWithSlowLeaders(plan));
+  if (values.released) return planWithReleased(plan);
+  const scripted = sometimesWithStrandedLeaders(sometimesWithSlowLeaders(plan));
+  // A scenario needs a leader that stays, and writes that succeed in time.
+  return scripted === plan ? sometimesWithRareRequests(sometimesSliced(plan)) : scripted;
 }
 
 async function answer(plan: Plan): Promise<Answer> {

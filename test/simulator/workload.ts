@@ -2,6 +2,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { Code } from "../../src/api/errors.ts";
 import { type Call, calls, keepAliveOutcomeOf, membersCall, outcomeOf } from "./calls.ts";
 import { minTtlSeconds } from "./checkers/model.ts";
+import { isAlarmRefusal } from "./checkers/model-alarms.ts";
 import type { Outcome } from "./history.ts";
 import { keepLeases } from "./keeper.ts";
 import type { Random } from "./random.ts";
@@ -27,6 +28,8 @@ export interface Client {
 
 /** A client whose requests a scenario chooses. Each one goes to the member with that number. */
 export interface ScriptedClient {
+  readonly requests: Requests;
+  send(member: number, call: Call): Promise<Outcome>;
   put(member: number): Promise<Outcome>;
   grant(member: number): Promise<Outcome>;
   /** Sends the renewals on one stream. Resolves when all have an outcome. */
@@ -74,10 +77,12 @@ export class Workload {
     if (keepAlives) keepLeases(this.#client(++number), this.#deps, () => this.#isStopping);
   }
 
-  /** A run can have one of these. */
-  scripted(): ScriptedClient {
-    const client = this.#client(300);
+  /** Each of these needs its own number. */
+  scripted(number = 300): ScriptedClient {
+    const client = this.#client(number);
     return {
+      requests: client.requests,
+      send: (member, call) => this.#call(client, member, call),
       put: (member) => this.#one(client, member, "put"),
       grant: (member) => this.#one(client, member, "leaseGrant"),
       keepAlive: (member, ids) => this.#keepAlive(client, member, ids, Math.max(...TIMEOUTS_MS)),
@@ -262,7 +267,9 @@ export class Workload {
     if (result.kind === "error" && result.code === Code.Internal && !STORE_FAULT.test(result.message)) {
       fail("internal error", `${call.rpc.path}: ${result.message}`);
     }
-    const outcome = outcomeOf(call, result);
+    // No simulated member reaches its quota, so only an alarm causes these errors, before the command has any effect.
+    const isAlarmed = result.kind === "error" && isAlarmRefusal(result.message);
+    const outcome: Outcome = isAlarmed ? { kind: "refused", reason: result.message } : outcomeOf(call, result);
     if (outcome.kind === "ok") {
       knowledge.revision = Math.max(knowledge.revision, outcome.response.revision);
       if (outcome.response.kind === "leaseGrant") remember(knowledge.leases, outcome.response.id);

@@ -19,6 +19,8 @@ export function checkHeaders(history: History, truth: Truth): Verdict {
 
   for (const answer of answered(history)) {
     const { outcome, member, invoked, returned, request } = answer;
+    // Its response has no header (H-4).
+    if (request.kind === "moveLeader") continue;
     const { header } = outcome;
     findings.count("answers");
     look(header, request.kind, member, invoked, returned);

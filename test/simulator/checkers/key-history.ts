@@ -97,7 +97,7 @@ function effectsOf({ request, outcome }: Operation, within: Within): ReadonlyMap
       if (response.kind !== request.kind) return NOTHING;
       return alternativesOf([effectsOfBranch([request], [response], within)]);
     case "txn": {
-      if (isReadTxn(request) && (response === undefined || mayBeOld(request))) return NOTHING;
+      if (isReadTxn(request) && (response === undefined || isSerializableTxn(request))) return NOTHING;
       if (response === undefined) {
         return alternativesOf(paths(request).map((ops) => effectsOfBranch(ops, undefined, within)));
       }
@@ -109,12 +109,6 @@ function effectsOf({ request, outcome }: Operation, within: Within): ReadonlyMap
     default:
       return NOTHING;
   }
-}
-
-/** Whether the reads of a transaction may be outdated. If it has no ranges, its comparisons may be, too (TX-11). */
-function mayBeOld(txn: TxnRequest): boolean {
-  if (isSerializableTxn(txn)) return true;
-  return [...txn.success, ...txn.failure].some((op) => op.kind === "range" && op.serializable);
 }
 
 /** All possible operations of a transaction whose branches are unknown, without nesting. */

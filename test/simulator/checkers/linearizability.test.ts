@@ -68,6 +68,7 @@ describe("linearizability by revision order", () => {
     const verdict = check(cluster);
     expect(messages(verdict)).toBe("");
     expect(verdict.counts).toEqual({
+      "partly serializable txns": 1,
       writes: 7,
       txns: 1,
       reads: 3,

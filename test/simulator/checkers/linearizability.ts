@@ -1,4 +1,5 @@
 import { type History, type Operation, seqOf } from "../history.ts";
+import { isAlarmRefusal } from "./model-alarms.ts";
 import { isLogged, type Placement } from "./placement.ts";
 import { readKind, readProblem, refusalProblem } from "./reads.ts";
 import { compactRevisionAt, revisionAt, type Step, type Truth } from "./truth.ts";
@@ -57,7 +58,9 @@ function isRefusedBeforeTheLog(truth: Truth, operation: Operation): boolean {
 
 function countWrite(findings: Findings, { request, outcome }: Operation): void {
   if (outcome.kind === "refused") findings.count("refused");
-  if (outcome.kind === "ok") findings.count(request.kind === "txn" ? "txns" : "writes");
+  if (outcome.kind === "refused" && isAlarmRefusal(outcome.reason)) findings.count("refused by an alarm");
+  if (outcome.kind === "ok" && request.kind === "alarm") findings.count("alarm requests");
+  else if (outcome.kind === "ok") findings.count(request.kind === "txn" ? "txns" : "writes");
 }
 
 function checkRead(findings: Findings, truth: Truth, operation: Operation): void {
@@ -70,6 +73,8 @@ function checkRead(findings: Findings, truth: Truth, operation: Operation): void
   }
   if (outcome.kind !== "ok") return;
   findings.count("reads");
+  const ops = request.kind === "txn" ? [...request.success, ...request.failure] : [];
+  if (ops.some((op) => op.kind === "range" && op.serializable)) findings.count("partly serializable txns");
   const known = revisionAt(truth, invoked.seq);
   const { revision } = outcome.response;
   if (revision < known) {

@@ -13,6 +13,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../history.ts";
+import { ALARM_REFUSAL, ModelAlarms } from "./model-alarms.ts";
 import { holds, inRange, ModelStore, range } from "./model-store.ts";
 
 /** One event of a revision, with the pair at the revision before (W-8). */
@@ -29,6 +30,7 @@ export type Result =
 
 /** The reasons for which apply may refuse a command. Each is a part of the error message. */
 export const REFUSAL = {
+  ...ALARM_REFUSAL,
   noLease: "requested lease not found",
   leaseExists: "lease already exists",
   noKey: "key not found",
@@ -53,6 +55,7 @@ const refused = (...reasons: readonly Refusal[]): Result => ({ kind: "refused", 
 export class Model {
   readonly store = new ModelStore();
   readonly leases = new Map<bigint, ModelLease>();
+  readonly #alarms = new ModelAlarms();
   readonly #minTtlSeconds: number;
   #revision = 1;
   /** -1 before the first compaction. */
@@ -76,7 +79,14 @@ export class Model {
   }
 
   #execute(command: Command): Result {
+    const refusal = this.#alarms.refusalOf(command);
+    if (refusal !== undefined) return refused(refusal);
     switch (command.kind) {
+      case "alarm":
+        return {
+          kind: "ok",
+          response: { kind: "alarm", revision: this.#revision, alarms: this.#alarms.execute(command) },
+        };
       case "put": {
         const reasons = this.#refusals([command]);
         return reasons.length === 0 ? { kind: "ok", response: this.#put(command) } : refused(...reasons);

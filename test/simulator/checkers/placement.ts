@@ -1,6 +1,7 @@
 import { getOrCreate } from "../collections.ts";
 import { type History, type Operation, seqOf } from "../history.ts";
 import { isReadTxn, REFUSAL } from "./model.ts";
+import { DEACTIVATE } from "./model-alarms.ts";
 import { isSameResponse } from "./same-response.ts";
 import type { Step, Truth } from "./truth.ts";
 import { toJson } from "./verdict.ts";
@@ -54,7 +55,7 @@ export function placeOperations(history: History, truth: Truth): Placement {
       if (operation.outcome.kind === "unknown") unknownPlaced++;
     } else if (step.command.kind === "leaseRevoke") {
       expiries.push(step);
-    } else {
+    } else if (!clearsAlarmOfRemoved(history, step)) {
       phantoms.push(step);
     }
   }
@@ -72,10 +73,19 @@ export function placeOperations(history: History, truth: Truth): Placement {
   return { unplaced, phantoms, expiries, unknownPlaced, unknownAbsent };
 }
 
+/** Members clear such an alarm by themselves. Any other alarm of a client must stay. */
+function clearsAlarmOfRemoved({ members }: History, { command, index }: Step): boolean {
+  if (command.kind !== "alarm" || command.action !== DEACTIVATE) return false;
+  const listed = members
+    .filter((step) => step.index < index)
+    .map(({ list }) => list.some(({ id }) => id === command.memberID));
+  return listed.includes(true) && listed.at(-1) === false;
+}
+
 /** Whether the operation goes through the log. Transactions without writes do not (TX-11). */
 export function isLogged({ request }: Operation): boolean {
   if (request.kind === "txn") return !isReadTxn(request);
-  return ["put", "deleteRange", "compact", "leaseGrant", "leaseRevoke"].includes(request.kind);
+  return ["put", "deleteRange", "compact", "leaseGrant", "leaseRevoke", "alarm"].includes(request.kind);
 }
 
 /** Grants for which the server chose the id. */

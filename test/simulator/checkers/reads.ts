@@ -1,5 +1,6 @@
 import type { Operation, RangeRequest, Request, TxnRequest } from "../history.ts";
 import { isReadTxn, isSerializableTxn, readTxn } from "./model.ts";
+import { isAlarmRefusal } from "./model-alarms.ts";
 import { range } from "./model-store.ts";
 import { isSameResponse } from "./same-response.ts";
 import { compactRevisionAt, revisionAt, type Truth } from "./truth.ts";
@@ -47,6 +48,7 @@ function revisionsRead(request: Request): readonly number[] {
 export function refusalProblem(truth: Truth, operation: Operation, isLinearizable: boolean): string | undefined {
   const { request, outcome, returned, invoked } = operation;
   if (outcome.kind !== "refused" || returned === undefined) return undefined;
+  if (isAlarmRefusal(outcome.reason)) return `${show(request)} only reads, and was refused by an alarm`;
   const asked = revisionsRead(request);
   if (outcome.reason.includes("has been compacted")) {
     const compacted = compactRevisionAt(truth, returned.seq);

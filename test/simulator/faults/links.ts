@@ -15,7 +15,12 @@ function storm({ plan, world, network: { weather }, note, onChange }: Scene, cha
 type Link = readonly [from: number, to: number];
 
 /** Cuts the links between two groups: in both directions for "|". */
-export function cut({ network, note }: Scene, from: readonly number[], how: "|" | "-x>", to: readonly number[]): Undo {
+export function cut(
+  { network, note }: Pick<Scene, "network" | "note">,
+  from: readonly number[],
+  how: "|" | "-x>",
+  to: readonly number[],
+): Undo {
   const links = from.flatMap((a) => to.flatMap((b) => linksOf(a, b, how === "|")));
   if (links.length === 0) return undefined;
   note(`${from.join()} ${how} ${to.join()}`);

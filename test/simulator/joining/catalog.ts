@@ -22,6 +22,8 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "joins without an alert": 0.3,
   "branches compared": 1,
   "restores compared": 1,
+  "originals refused at their start": 0.01,
+  "originals refused after a partition": 0.01,
   withdrawals: 0.03,
   "rotations of three or more addresses": 0.05,
   "member lists of a second cluster": 1,

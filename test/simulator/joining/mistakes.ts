@@ -4,6 +4,7 @@ import { majority } from "../../../raft/quorum.ts";
 import { textOf } from "../supervisor.ts";
 import { changeAddress, choose, type Episode, expectRefusal, leavesFounder, roll, scale } from "./episodes.ts";
 import type { Pod } from "./fleet.ts";
+import { cloneWhileDown } from "./late-original.ts";
 import { Process } from "./process.ts";
 import { MAX_MEMBERS } from "./scene.ts";
 import { startSecondCluster } from "./second-cluster.ts";
@@ -14,6 +15,7 @@ export const MISTAKES: readonly Episode[] = [
   { name: "set back to before a growth", minMembers: 1, maxMembers: MAX_MEMBERS - 1, play: setBackBeforeGrowth },
   { name: "set back while another is down", minMembers: 3, play: fork },
   { name: "cloned disk", minMembers: 3, play: cloneDisk },
+  { name: "clone while its original is down", minMembers: 2, play: cloneWhileDown },
   { name: "swapped disks", minMembers: 2, play: swapDisks },
   { name: "swapped addresses", minMembers: 2, play: async (stage) => void rotateAddresses(stage) },
   { name: "swapped addresses and a lost disk", minMembers: 3, play: swapAndLoseDisk },

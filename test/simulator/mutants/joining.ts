@@ -73,6 +73,15 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     aim: only("second process", 3),
   },
   {
+    name: "a-replaced-original-runs-on",
+    file: "src/member/lifecycle/joining/autopilot.ts",
+    from: `throw new ConfigError(twinRefusal(copy));`,
+    to: `void new ConfigError(twinRefusal(copy));`,
+    why: "A clone has taken the place of a member. The original misses it at its start, and stays as a second voter with that id.",
+    seenBy: ["liveness", "second life"],
+    aim: { ...only("clone while its original is down", 3), faults: [] },
+  },
+  {
     name: "the-only-founder-gives-up-healing",
     file: "src/member/lifecycle/decide.ts",
     from: `config.join?.size === 1`,

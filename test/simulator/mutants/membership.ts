@@ -1,3 +1,4 @@
+import { withStrandedLeaders } from "../stranded-leader.ts";
 import type { Mutant } from "./mutant.ts";
 import { changing } from "./plans.ts";
 
@@ -21,6 +22,24 @@ export const membershipMutants: readonly Mutant[] = [
     why: "An entry on the leader and a learner may be on a minority of the voters.",
     seenBy: ["durability", "log-matching"],
     direct: changing(["slowDisk"], { promotes: 0.05, sizes: [3, 1, 2, 4, 3] }),
+  },
+  {
+    name: "learners-keep-a-leader-in-office",
+    file: "raft/election.ts",
+    from: `if (!pr.learner && (pr.recentActive || pr.id === raft.id)) active++;`,
+    to: `if (pr.recentActive || pr.id === raft.id) active++;`,
+    why: "A leader that hears only its learners never steps down, so its clients do not look for the new one.",
+    seenBy: ["stranded leader"],
+    direct: withStrandedLeaders,
+  },
+  {
+    name: "learners-confirm-a-read",
+    file: "raft/read-index.ts",
+    from: `voters.map((pr) => (pr.id === raft.id ?`,
+    to: `progress.map((pr) => (pr.id === raft.id || !voters.includes(pr) ?`,
+    why: "A round does not ask learners, and counts them as confirmed. So a leader answers reads without its voters.",
+    seenBy: ["stranded leader"],
+    direct: withStrandedLeaders,
   },
   {
     name: "two-changes-at-once",

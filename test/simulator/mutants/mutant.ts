@@ -46,6 +46,8 @@ export type Checker =
   | "liveness"
   | "progress"
   | "slow leader"
+  | "stranded leader"
+  | "leader-moves"
   | "permissions"
   | "answers-permitted"
   | "store"

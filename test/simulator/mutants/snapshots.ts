@@ -56,13 +56,7 @@ export const snapshotMutants: readonly Mutant[] = [
     why: "After a crash before the log starts from the snapshot, the state is ahead of its log.",
     seenBy: ["member", "durability"],
     // Members often need a snapshot, and crash while they take it.
-    direct: (plan) => ({
-      ...plan,
-      keepSegments: 1,
-      segmentBytes: 4_096,
-      windowEntries: plan.tinyLimits ? 5 : 50,
-      faults: [...new Set([...plan.faults, "farBehind", "crashAtBoundary"] as const)],
-    }),
+    direct: (plan) => ({ ...lagging(plan), syncMs: 12, faults: ["farBehind", "crashAtBoundary"] }),
   },
   {
     name: "state-removed-that-was-decided-for",

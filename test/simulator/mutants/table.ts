@@ -6,6 +6,7 @@ import { joiningMutants } from "./joining.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
+import { rareRequestMutants } from "./rare-requests.ts";
 import { serverMutants } from "./server.ts";
 import { sliceMutants } from "./slices.ts";
 import { slowLeaderMutants } from "./slow-leader.ts";
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...stateMutants,
   ...sliceMutants,
   ...serverMutants,
+  ...rareRequestMutants,
   ...slowLeaderMutants,
   ...watchMutants,
 ];

@@ -1,0 +1,35 @@
+import type { Mutant } from "./mutant.ts";
+import { only } from "./plans.ts";
+
+const RARE = { rareRequests: true, tinyLimits: false, workload: { clients: 2 } };
+
+/** Mistakes that only the clients of ../rare-requests.ts meet. */
+export const rareRequestMutants: readonly Mutant[] = [
+  {
+    name: "one-serializable-range-is-enough",
+    file: "src/services/kv.ts",
+    from: `success.every(serializable) && failure.every(serializable);`,
+    to: `success.some(serializable) || (success.every(serializable) && failure.every(serializable));`,
+    why: "A member that is behind answers the linearizable ranges of a transaction from its old state.",
+    seenBy: ["linearizability"],
+    direct: only(["isolate"], RARE),
+  },
+  {
+    name: "failed-move-reported-as-done",
+    file: "src/replica/leadership.ts",
+    from: `if (softState().leader !== target) throw errors.timeoutLeaderTransfer;`,
+    to: "",
+    why: "MoveLeader succeeds although its target is cut off. The operator then stops the member that still leads.",
+    seenBy: ["leader-moves"],
+    direct: only(["isolate"], RARE),
+  },
+  {
+    name: "cleared-alarm-stays-on-disk",
+    file: "src/state/alarms.ts",
+    from: `this.#backend.delete("alarm", key);`,
+    to: "",
+    why: "After a restart, one member refuses the entries that the others apply.",
+    seenBy: ["state-hash", "linearizability", "revisions"],
+    direct: only(["kill"], RARE),
+  },
+];
