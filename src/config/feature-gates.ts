@@ -31,7 +31,7 @@ export const gates: ReadonlyMap<string, Gate> = new Map([
   ["TxnModeWriteWithSharedBuffer", gate(true, "ignored", "the state store has no such buffer")],
   ["FastLeaseKeepAlive", gate(true, "ignored", "the leader renews leases without waiting for the log")],
   ["PriorityRequest", gate(false, "ignored", "a member limits its proposals before they reach the log")],
-  [ALL_ALPHA, gate(false, "works", "turn on all gates that work here, except for those that are set themselves")],
+  [ALL_ALPHA, gate(false, "works", "turn on all gates that work here, except for gates that you set explicitly")],
   ["AllBeta", gate(false, "ignored", "no beta feature has a meaning in Quorate")],
 ]);
 

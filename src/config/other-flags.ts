@@ -44,7 +44,7 @@ export const otherFlags: readonly OtherFlag[] = [
   ignored("memory-mlock", "bool", "false", NO_BBOLT),
   ignored("raft-read-timeout", "durationMs", "5s", "heartbeats find broken connections between members"),
   ignored("raft-write-timeout", "durationMs", "5s", "heartbeats find broken connections between members"),
-  ignored("downgrade-check-time", "durationMs", "5s", "the leader checks every 4 seconds"),
+  ignored("downgrade-check-time", "durationMs", "5s", "the leader checks a downgrade every 4 seconds"),
   ignored("logger", "text", "zap", "there is one logger"),
   ignored("enable-distributed-tracing", "bool", "false", NO_TRACING),
   ignored("distributed-tracing-address", "text", "localhost:4317", NO_TRACING),

@@ -18,9 +18,9 @@ export interface MemberFlags {
   readonly listenClientHttpUrls?: string | readonly string[] | undefined;
   /** Further addresses for /metrics, /health, /livez and /readyz */
   readonly listenMetricsUrls?: string | readonly string[] | undefined;
-  /** Addresses that other members connect to; with 0.0.0.0 as listen address, that of the default route replaces localhost. Default: `http://localhost:2380` */
+  /** Addresses that other members connect to; if listening on 0.0.0.0, the default route's address replaces localhost. Default: `http://localhost:2380` */
   readonly initialAdvertisePeerUrls?: string | readonly string[] | undefined;
-  /** Addresses that clients connect to; with 0.0.0.0 as listen address, that of the default route replaces localhost. Default: `http://localhost:2379` */
+  /** Addresses that clients connect to; if listening on 0.0.0.0, the default route's address replaces localhost. Default: `http://localhost:2379` */
   readonly advertiseClientUrls?: string | readonly string[] | undefined;
   /** Certificate (PEM) for the https:// addresses in --listen-client-urls */
   readonly certFile?: string | undefined;
@@ -30,7 +30,7 @@ export interface MemberFlags {
   readonly clientCertAuth?: boolean | undefined;
   /** CA bundle (PEM) for client certificates; clients must then present a certificate */
   readonly trustedCaFile?: string | undefined;
-  /** Certificate (PEM) for connections to client addresses; only checked */
+  /** Certificate (PEM) that 'endpoint health --local' presents; the member only validates it */
   readonly clientCertFile?: string | undefined;
   /** Private key (PEM) of --client-cert-file */
   readonly clientKeyFile?: string | undefined;
@@ -60,11 +60,11 @@ export interface MemberFlags {
   readonly peerCertAllowedCn?: string | undefined;
   /** Host names, one of which a member's certificate must have */
   readonly peerCertAllowedHostname?: string | undefined;
-  /** Accept a member's certificate from addresses that are not in it. Default: `false` */
+  /** Accept a member's certificate even if it does not name the address that the member connects from. Default: `false` */
   readonly peerSkipClientSanVerification?: boolean | undefined;
   /** Use TLS between members with certificates that they create, if none is given. Default: `false` */
   readonly peerAutoTls?: boolean | undefined;
-  /** Years until a certificate expires that this member creates. Default: `1` */
+  /** Lifetime in years of this member's self-signed certificates. Default: `1` */
   readonly selfSignedCertValidity?: number | undefined;
   /** Lowest version of TLS: 'TLS1.2' or 'TLS1.3'. Default: `TLS1.2` */
   readonly tlsMinVersion?: string | undefined;
@@ -88,7 +88,7 @@ export interface MemberFlags {
   readonly cors?: string | undefined;
   /** All members: n1=url,n2=url (default: NAME=advertised peer URLs) */
   readonly initialCluster?: string | undefined;
-  /** 'new', or 'existing' to join the cluster it was added to. Default: `new` */
+  /** 'new', or 'existing' to join a cluster after 'member add'. Default: `new` */
   readonly initialClusterState?: string | undefined;
   /** Must differ between clusters, so that their ids differ. Default: `etcd-cluster` */
   readonly initialClusterToken?: string | undefined;
@@ -98,15 +98,15 @@ export interface MemberFlags {
   readonly discoverySrvName?: string | undefined;
   /** Client URLs of another cluster, where the members of a new one find each other */
   readonly discoveryEndpoints?: string | undefined;
-  /** Name of the new cluster there; also its --initial-cluster-token */
+  /** Name of the new cluster at --discovery-endpoints; also used as --initial-cluster-token */
   readonly discoveryToken?: string | undefined;
   /** Time to connect to one of --discovery-endpoints. Default: `2s` */
   readonly discoveryDialTimeout?: string | number | undefined;
-  /** Time for its response. Default: `5s` */
+  /** Time to wait for a response from a discovery endpoint. Default: `5s` */
   readonly discoveryRequestTimeout?: string | number | undefined;
-  /** Silence after which it is pinged, at least 10s. Default: `2s` */
+  /** Idle time before a discovery endpoint is pinged, at least 10s. Default: `2s` */
   readonly discoveryKeepaliveTime?: string | number | undefined;
-  /** Time that it has to answer this ping. Default: `6s` */
+  /** Time that a discovery endpoint has to answer a ping. Default: `6s` */
   readonly discoveryKeepaliveTimeout?: string | number | undefined;
   /** False: use TLS for --discovery-endpoints without a scheme. Default: `true` */
   readonly discoveryInsecureTransport?: boolean | undefined;
@@ -126,19 +126,19 @@ export interface MemberFlags {
   readonly forceNewCluster?: boolean | undefined;
   /** Continue as the member of the stopped etcd whose data is in --data-dir (not in etcd). Default: `false` */
   readonly adoptEtcd?: boolean | undefined;
-  /** Peer URLs of the founders; replaces the --initial-cluster flags, includes --heal (not in etcd) */
+  /** Peer URLs of the initial members; replaces the --initial-cluster flags, includes --heal (not in etcd) */
   readonly join?: string | readonly string[] | undefined;
   /** Shared secret for --join, unless members have certificates (not in etcd) */
   readonly joinTokenFile?: string | undefined;
   /** With --join: members beyond this number leave; 0 means any number (not in etcd). Default: `0` */
   readonly clusterSize?: number | undefined;
-  /** With --cluster-size: longest delay of a stop while running members need this one (not in etcd). Default: `20s` */
+  /** With --cluster-size: how long a stopping member keeps serving while the majority needs it (not in etcd). Default: `20s` */
   readonly stopWait?: string | number | undefined;
   /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */
   readonly heal?: boolean | undefined;
   /** Pause between two checks of all data on the disk; 0 is never (not in etcd). Default: `1h` */
   readonly scrubInterval?: string | number | undefined;
-  /** Version of etcd to report: 3.5, 3.6 or 3.7, to raise that of the cluster (default: that of the cluster; not in etcd) */
+  /** Version of etcd to report: 3.5, 3.6 or 3.7; changes the cluster version (default: the cluster version; not in etcd) */
   readonly etcdVersion?: string | undefined;
   /** Milliseconds between a leader's heartbeats. Default: `100` */
   readonly heartbeatInterval?: number | undefined;
@@ -158,7 +158,7 @@ export interface MemberFlags {
   readonly maxRequestBytes?: number | undefined;
   /** Maximum number of concurrent gRPC streams per connection. Default: `4294967295` */
   readonly maxConcurrentStreams?: number | undefined;
-  /** Shortest time between two pings of a client that is allowed. Default: `5s` */
+  /** Minimum time that a client must wait between two pings. Default: `5s` */
   readonly grpcKeepaliveMinTime?: string | number | undefined;
   /** Silence of a client after which it is pinged; 0 is never. Default: `2h` */
   readonly grpcKeepaliveInterval?: string | number | undefined;
@@ -174,7 +174,7 @@ export interface MemberFlags {
   readonly memoryLimit?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
-  /** Clear NOSPACE alarms when space is free again; unset: only those that members raised, false: none (not in etcd) */
+  /** Clear NOSPACE alarms when space is free again; unset: only alarms that members raised; false: never (not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
   /** Continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd) */
   readonly archive?: string | undefined;
@@ -182,13 +182,13 @@ export interface MemberFlags {
   readonly archiveInterval?: string | number | undefined;
   /** How far back the archive reaches (not in etcd). Default: `168h` */
   readonly archiveRetention?: string | number | undefined;
-  /** Public keys of age that encrypt the archive (not in etcd) */
+  /** Public keys (in the format of the tool 'age') that encrypt the archive (not in etcd) */
   readonly archiveRecipient?: string | undefined;
-  /** With --join: empty founders restore the archive (not in etcd). Default: `false` */
+  /** With --join: restore the archive if the initial members have no data (not in etcd). Default: `false` */
   readonly archiveRestore?: boolean | undefined;
   /** With --archive-restore: never write to the archive (not in etcd). Default: `false` */
   readonly archiveReadOnly?: boolean | undefined;
-  /** Private keys of age, to restore and verify the archive (not in etcd) */
+  /** Private keys (in the format of the tool 'age') to restore and verify the archive (not in etcd) */
   readonly archiveIdentityFile?: string | undefined;
   /** 'periodic' or 'revision'. Default: `periodic` */
   readonly autoCompactionMode?: string | undefined;
