@@ -6,7 +6,6 @@ import {
   type Base,
   basesOf,
   continues,
-  isBranch,
   type LogObject,
   linkTo,
   logsOf,
@@ -257,9 +256,8 @@ export function chooseHistory(url: string, catalogs: readonly Catalog[], moment:
       others.length === 0
         ? "or use another URL"
         : `or choose one of ${choicesText(others)} with --history or \`quorate archive choose\``;
-    const hint = isBranch(lost.history) ? " (a copy must include the hidden folders)" : "";
     throw new NoMomentError(
-      `${url} has lost the objects of history ${lost.history}, which may be the newest: put them back${hint}, ${advice}`,
+      `${url} has lost the objects of history ${lost.history}, which may be the newest: put them back, ${advice}`,
     );
   }
   if (open.length !== 1) {

@@ -4,12 +4,11 @@ import type { HistoryPoint } from "../datadir/descent.ts";
 import type { Env } from "../platform/env.ts";
 import { type Check, count, list, optional, parseAs, shape, text } from "../platform/json-shape.ts";
 import { type Archive, BadObjectError, getSmall, listAll, putText } from "./archive.ts";
-import { HISTORY, isBranch, type Point, randomHex } from "./objects.ts";
+import { HISTORY, type Point, randomHex } from "./objects.ts";
 
 export const REGISTER = ".archive";
 const RECORD = /^history-(\d{8})-([0-9a-f]{16})\.json$/;
 const ID = /^id-([0-9a-f]{16})$/;
-const NOTE = "branch";
 
 /** Says that `history` is in use, whatever earlier records say. */
 export interface LineageRecord {
@@ -107,25 +106,8 @@ async function add(archive: Archive, name: string, content: string): Promise<Reg
   return register;
 }
 
-async function branchesNotedIn(archive: Archive, folder: string): Promise<string[]> {
-  return (await listAll(archive, folder)).flatMap((name) => (name.startsWith(NOTE) ? name.slice(NOTE.length) : []));
-}
-
 /**
- * Names each branch in the folders of the other histories, so that a copy without hidden folders shows what it lacks. The parent's
- * folder is not enough, because it may be deleted. A branch without objects must have its record already.
- */
-export async function noteBranches(archive: Archive, histories: readonly string[]): Promise<void> {
-  const branches = histories.filter(isBranch);
-  if (branches.length === 0) return;
-  for (const folder of histories.filter((name) => !isBranch(name))) {
-    const noted = await branchesNotedIn(archive, folder);
-    for (const branch of branches) if (!noted.includes(branch)) await putText(archive, `${folder}/${NOTE}${branch}`);
-  }
-}
-
-/**
- * Reads each history that a record, a folder or a note names. Returns those with objects, in the order of their first revisions. An open
+ * Reads each history that a record or a folder names. Returns those with objects, in the order of their first revisions. An open
  * history whose objects are all gone is among them, as the result of `lost`, so that no older one passes for the newest.
  */
 export async function readHistories<T extends Extent>(
@@ -136,17 +118,12 @@ export async function readHistories<T extends Extent>(
   top?: readonly string[],
 ): Promise<T[]> {
   const names = new Set(records.flatMap((record) => record?.history ?? []));
-  const noted = new Set<string>();
-  for (const folder of (top ?? (await listAll(archive, ""))).filter(history)) {
-    names.add(folder);
-    if (!isBranch(folder)) for (const branch of await branchesNotedIn(archive, folder)) noted.add(branch);
-  }
+  for (const folder of top ?? (await listAll(archive, ""))) names.add(folder);
   const found: T[] = [];
-  for (const name of [...new Set([...names, ...noted])].filter(history)) {
-    const own = records.flatMap((record) => (record?.history === name ? record : []));
+  for (const name of [...names].filter(history)) {
     const each = await read(archive, name);
     if (each !== undefined) found.push(each);
-    else if (own.length > 0 ? own.some(provesObjects) : noted.has(name)) found.push(lost(name));
+    else if (records.some((record) => record?.history === name && provesObjects(record))) found.push(lost(name));
   }
   found.sort((a, b) => a.first.revision - b.first.revision || a.first.time - b.first.time);
   const lineage = lineageOf(found, records);

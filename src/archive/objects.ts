@@ -49,17 +49,16 @@ const POINT = String.raw`(\d{16})-r(\d{1,16})-(\d{8}T\d{6}\.\d{3}Z)-([0-9a-f]{8}
 const BASE = new RegExp(String.raw`^${POINT}(-gap)?\.db\.gz(?:\.age)?$`);
 const LOG = new RegExp(String.raw`^${POINT}-from(\d{1,16})\.log\.br(?:\.age)?$`);
 const SEAL = /^([^_]+)_([0-9a-f]{32})_([0-9a-f]{1,16})_([0-9a-f]{1,8})_(\d{1,15})_([0-9a-f-]{1,25})_([0-9a-f]{1,8})$/;
-/** The name of a history is its folder: the history id, or `.ID-RANDOM` for a branch. No name is the start of another. */
-export const HISTORY = /^([0-9a-f]{16}|\.[0-9a-f]{16}-[0-9a-f]{8})$/;
+/** The name of a history is its folder: the history id, or `branch-ID-RANDOM` for a branch. No name is the start of another. */
+export const HISTORY = /^([0-9a-f]{16}|branch-[0-9a-f]{16}-[0-9a-f]{8})$/;
 
 export const randomHex = (env: Pick<Env, "random">): string =>
   env
     .random(2 ** 32)
     .toString(16)
     .padStart(8, "0");
-export const newBranch = (id: string, env: Pick<Env, "random">): string => `.${id}-${randomHex(env)}`;
-export const isBranch = (history: string): boolean => history.startsWith(".");
-export const historyIdOf = (history: string): string => (isBranch(history) ? history.slice(1, 17) : history);
+export const newBranch = (id: string, env: Pick<Env, "random">): string => `branch-${id}-${randomHex(env)}`;
+export const historyIdOf = (history: string): string => history.split("-")[1] ?? history;
 export const linkTo = (object: ArchiveObject | undefined): string => object?.seal?.checksum.slice(0, 16) ?? "0";
 
 const padded = (index: number): string => String(index).padStart(16, "0");

@@ -14,7 +14,7 @@ export interface Descent {
 
 /** The history file has room for two such lists. Further histories stay in doubt. */
 const MAX_POINTS = 24;
-const POINT = /^([0-9a-f]{16}|\.[0-9a-f]{16}-[0-9a-f]{8})@(\d{1,15})$/;
+const POINT = /^([0-9a-f]{16}|branch-[0-9a-f]{16}-[0-9a-f]{8})@(\d{1,15})$/;
 
 /** Such as "PARENT@12 PARENT@15 OTHER@7". */
 export function descentText({ parent, replaces }: Descent): string {

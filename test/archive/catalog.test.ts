@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { BadObjectError } from "../../src/archive/archive.ts";
 import { chooseHistory, type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
-import { addRecord, noteBranches, readRegister, withId } from "../../src/archive/lineage.ts";
+import { addRecord, readRegister, withId } from "../../src/archive/lineage.ts";
 import { Marks } from "../../src/archive/marks.ts";
 import { basePath, logPath, newBranch, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
 import { probe } from "../../src/archive/probe.ts";
@@ -167,7 +167,6 @@ const without = ({ objects }: MemoryArchive, ...prefixes: string[]) =>
 async function branchedArchive() {
   const archive = await restoredArchive();
   await record(archive, BRANCH, {}, "branched");
-  await noteBranches(archive, [A, B, BRANCH]);
   expect(await chosen(archive), "the branch has no base yet").toBe(B);
   archive.objects.set(basePath(BRANCH, point(10, 2e9), false), Buffer.alloc(0));
   await record(archive, BRANCH, { [B]: 9 }, "chosen");
@@ -181,8 +180,12 @@ test("a replaced parent can be deleted by its prefix, and so can a replaced bran
   expect(await chosen(without(archive, BRANCH))).toBe(B);
 });
 
-test.each([[[BRANCH]], [["."]], [[".", B]]])("a copy without %j names the branch that it lacks", async (prefixes) => {
-  const copy = without(await branchedArchive(), ...prefixes);
+test("a copy without the hidden folder has the branch, and does not prefer its parent", async () => {
+  await expect(chosen(without(await branchedArchive(), ".", A)).catch(String)).resolves.toContain(BRANCH);
+});
+
+test("a copy without the branch names what it lacks", async () => {
+  const copy = without(await branchedArchive(), BRANCH);
   await expect(chosen(copy)).rejects.toThrow(`has lost the objects of history ${BRANCH}`);
   await record(copy, A, { [B]: 9, [BRANCH]: 0 }, "chosen");
   expect(await chosen(copy)).toBe(A);

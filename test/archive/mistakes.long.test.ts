@@ -126,7 +126,8 @@ test("a cluster that was set back says so before it serves, and continues in a b
   expect((await place.restore()).stdout).toContain("6 keys");
 
   const partial = await openPlace();
-  cpSync(join(place.path, original.history), join(partial.path, original.history), { recursive: true });
+  for (const name of [".archive", original.history])
+    cpSync(join(place.path, name), join(partial.path, name), { recursive: true });
   expect((await partial.restore()).stderr).toContain(`has lost the objects of history ${branch.history}`);
 
   rmSync(join(place.path, original.history), { recursive: true });

@@ -7,7 +7,6 @@ import {
   impliedRecords,
   isLost,
   type LineageRecord,
-  noteBranches,
   provesObjects,
   withId,
 } from "../lineage.ts";
@@ -105,8 +104,6 @@ export class Surveyor {
       await replica.confirmLeadership();
       register = await addRecord(archive, register, place.record);
     }
-    const others = place.overview.tips.filter((tip) => tip !== place.tip && !isLost(tip));
-    await noteBranches(archive, [place.history, ...others.map(({ history }) => history)]);
     return { ...place, overview: { ...place.overview, ...register } };
   }
 
