@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import * as http from "node:http";
 import { buffer } from "node:stream/consumers";
 import type { Message, NodeId } from "../../raft/types.ts";
@@ -151,6 +152,22 @@ export async function connected(...members: readonly Member[]): Promise<void> {
   const established = (member: Member): number =>
     member.lines.filter(({ msg }) => msg === "established TCP streaming connection with remote peer").length;
   await until(() => members.every((member) => established(member) >= wanted), "all streams are established");
+}
+
+/** Resolves when a peer has dialled both streams of this member twice more. It has then handled a refusal of each. */
+export async function redialled({ port }: Member): Promise<void> {
+  const paths: string[] = [];
+  const record = (event: unknown): void => {
+    const { request } = event as { request: http.IncomingMessage };
+    if (request.socket.localPort === port) paths.push(request.url ?? "");
+  };
+  const dials = (type: string): number => paths.filter((path) => path.startsWith(`/raft/stream/${type}/`)).length;
+  subscribe("http.server.request.start", record);
+  try {
+    await until(() => dials("message") >= 2 && dials("msgapp") >= 2, "both streams are dialled again");
+  } finally {
+    unsubscribe("http.server.request.start", record);
+  }
 }
 
 export async function until(condition: () => boolean, what: string, timeoutMs = 30_000): Promise<void> {

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import type { RequestListener } from "node:http";
 import { afterEach, describe, expect, it } from "vitest";
 import { encode } from "../../proto/codec.ts";
@@ -75,17 +76,17 @@ describe("a member is not harmed by a client that sends", () => {
 
   it("too many bodies at a time", async () => {
     const member = await openMember(1n, { limits: { receivingBytes: 5_000 } });
-    const post = postHead("Content-Length", "4000") + "x".repeat(3_000);
-    const one = connect(member.port, post);
-    await sleep(50);
-    const two = connect(member.port, post);
+    const part = "x".repeat(3_000);
+    const headers = { ...senderHeaders(2n, 1n), "Content-Length": "4000" };
+    const one = connect(member.port, requestHead("POST /raft", { ...headers, Expect: "100-continue" }) + part);
+    await until(() => one.text.includes("100 Continue"), "the first one is read");
+    const two = connect(member.port, requestHead("POST /raft", headers) + part);
     await until(() => two.ended, "the second one is refused");
     expect(two.text).toMatch(/^HTTP\/1\.1 503 /);
-    one.socket.destroy();
-    await sleep(50);
-    const three = connect(member.port, post);
-    await sleep(50);
-    expect(three.ended).toBe(false);
+    one.socket.end();
+    await until(() => one.ended, "the member closes the first one");
+    const third = encode(raftpb.Message, toWire(append(2n, 1n, 0, 1, part.length)));
+    expect((await call(member.port, "POST", "/raft", senderHeaders(2n, 1n), third)).status).toBe(204);
   });
 
   it("requests for the leader without being a member, whose votes and appends are still accepted", async () => {
@@ -149,10 +150,11 @@ describe("a member is not harmed by a client that sends", () => {
 
   it("too many connections: a new one replaces the oldest one that has sent nothing", async () => {
     const member = await openMember(1n, { limits: { connections: 3 } });
-    const [oldest, ...others] = [1, 2, 3].map(() => connect(member.port, ""));
-    await sleep(50);
-    others.push(connect(member.port, ""));
-    await until(() => oldest?.ended === true, "the first is closed");
+    const oldest = connect(member.port, "");
+    // The member accepts connections in the order in which they were established.
+    await once(oldest.socket, "connect");
+    const others = [1, 2, 3].map(() => connect(member.port, ""));
+    await until(() => oldest.ended, "the first is closed");
     expect(others.some(({ ended }) => ended)).toBe(false);
     expect(member.logged("refused a peer connection: too many are open")).toBe(true);
   });

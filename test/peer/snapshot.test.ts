@@ -185,6 +185,7 @@ describe("a snapshot", () => {
     const [a, b] = await pair({}, { onSnapshot });
     const before = heldBytes();
     const sent = send(a, 2n, file);
+    await until(() => got.bytes > 10 * MIB, "the receiver stops reading");
     // The bytes in transfer include those in the kernel's buffers of both sides.
     expect((await atRest(() => state.pulled)) - got.bytes).toBeLessThan(12 * MIB);
     // Memory is released some time after garbage collection.

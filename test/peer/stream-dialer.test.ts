@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import type { Message } from "../../raft/types.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
-import { append, closeMembers, dialling, heartbeat, type Member, openMember, sleep, until } from "./harness.ts";
+import { append, closeMembers, connected, dialling, heartbeat, type Member, openMember, until } from "./harness.ts";
 import { chunk, serveTcp } from "./sockets.ts";
 
 afterEach(closeMembers);
@@ -178,7 +178,7 @@ describe("a dialled stream", () => {
     });
     member.transport.setPeers([{ id: 2n, urls: [peer.url] }]);
     await until(() => got.length > 0, "a message");
-    await sleep(50);
+    await until(() => member.timers.size === 0, "no dial is running or scheduled");
     expect(got).toEqual(beats.slice(0, 1));
     expect(peer.dials).toHaveLength(1);
   });
@@ -195,8 +195,7 @@ describe("a dialled stream", () => {
     const writer = await openMember(2n);
     reader.transport.setPeers([{ id: 2n, urls: [writer.url] }]);
     writer.transport.setPeers([{ id: 1n, urls: [reader.url] }]);
-    await until(() => writer.logged("established TCP streaming connection with remote peer"), "streams");
-    await sleep(100);
+    await connected(reader, writer);
     const sent = Array.from({ length: 150 }, (_, i) => append(2n, 1n, i, 1, 200_000));
     writer.transport.send(sent);
     await until(() => order.length === sent.length, "all");

@@ -3,7 +3,7 @@ import { asChunk, CHUNK_HEAD_BYTES, CHUNK_TAIL_BYTES } from "../../src/peer/chun
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
 import type { Member, MemberOptions } from "./harness.ts";
-import { append, closeMembers, dialling, heartbeat, senderHeaders, sleep, until } from "./harness.ts";
+import { append, call, closeMembers, dialling, heartbeat, senderHeaders, sleep, until } from "./harness.ts";
 import { type Connection, chunk, connect, requestHead } from "./sockets.ts";
 
 afterEach(closeMembers);
@@ -17,6 +17,16 @@ async function stream(member: Member, type: "message" | "msgapp"): Promise<Conne
   const reader = connect(member.port, head(`/raft/stream/${type}/2`));
   await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
   return reader;
+}
+
+/** Waits until the first bytes of a write have reached a paused reader. */
+function writeBegun({ socket }: Connection): Promise<void> {
+  return until(() => socket.readableLength > 1_000, "the write has begun");
+}
+
+/** A request on a new connection takes several turns, in which both sides handle the earlier events of their sockets. */
+async function roundTrip(member: Member): Promise<void> {
+  expect((await call(member.port, "GET", "/raft/probing")).status).toBe(200);
 }
 
 const LOST = "lost TCP streaming connection with remote peer";
@@ -81,7 +91,7 @@ describe("a stream that a peer dialled", () => {
     const reader = connect(member.port, head("/members") + head("/raft/stream/message/2"));
     await until(() => answer !== undefined, "the first request");
     member.transport.send([heartbeat(1n, 2n, 1)]);
-    await sleep(50);
+    await roundTrip(member);
     expect(reader.text).toBe("");
     answer?.();
     await until(() => reader.text.includes("a connection of its own"), "both answers");
@@ -117,7 +127,7 @@ describe("a stream that a peer dialled", () => {
       const reader = await stream(member, "msgapp");
       reader.socket.pause();
       member.transport.send([append(1n, 2n, 0, 1, 20_000_000)]);
-      await sleep(20);
+      await writeBegun(reader);
       reader.socket[leave]();
       reader.socket.resume();
       let index = 1;
@@ -125,7 +135,7 @@ describe("a stream that a peer dialled", () => {
         member.transport.send([append(1n, 2n, index++, 1)]);
         return losses(member).length > 0 && reader.ended;
       }, `the end after ${leave}`);
-      await sleep(50);
+      await roundTrip(member);
       expect(losses(member)).toHaveLength(1);
       await closeMembers();
     }
@@ -136,7 +146,7 @@ describe("a stream that a peer dialled", () => {
     const reader = await stream(member, "msgapp");
     reader.socket.pause();
     member.transport.send([append(1n, 2n, 0, 1, 20_000_000)]);
-    await sleep(20);
+    await writeBegun(reader);
     member.transport.send([append(1n, 2n, 1, 1)]);
     await member.transport.close();
     reader.socket.resume();
@@ -152,7 +162,7 @@ describe("a stream that a peer dialled", () => {
     reader.socket.pause();
     const sent = Array.from({ length: 60 }, (_, i) => append(1n, 2n, i, 1, 90_000));
     member.transport.send(sent);
-    await sleep(20);
+    await writeBegun(reader);
     member.transport.setPeers([]);
     reader.socket.resume();
     await until(() => body(reader).endsWith("\r\n0\r\n\r\n"), "the end");

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
@@ -12,6 +13,7 @@ import {
   introduce,
   openMember,
   pair,
+  redialled,
   sleep,
   until,
 } from "./harness.ts";
@@ -79,7 +81,7 @@ describe("two members", () => {
     const back = await openMember(2n, { port: b.port, identity: { clusterId: 99n } });
     await until(() => a.lines.some(({ fields }) => fields["error"] === "cluster ID mismatch"), "a refusal");
     const told = a.gone.length;
-    await sleep(200);
+    await redialled(back);
     expect(a.gone.length).toBe(told);
     expect(back.received).toEqual([]);
   });
@@ -97,9 +99,9 @@ describe("two members", () => {
     const reply = { type: "MsgAppResp", from: 2n, to: 1n, rejectHint: 0, logTerm: 0 } as const;
     const ack = (index: number, reject = false, term = 5): Message => ({ ...reply, term, index, reject });
     b.transport.send([ack(1), heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(3), ack(4), ack(2)]);
-    await until(() => a.received.length === 5, "what is left");
-    await sleep(20);
-    expect(a.received).toEqual([heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(4), ack(2)]);
+    b.transport.send([heartbeat(2n, 1n, 2)]);
+    await until(() => commits(a.received).includes(2), "a later message on the same stream");
+    expect(a.received.slice(0, -1)).toEqual([heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(4), ack(2)]);
   });
 
   it("know since when the other is active, and the round-trip time", async () => {
@@ -121,11 +123,12 @@ describe("two members", () => {
     expect(a.unreachable).toContain(2n);
     expect(a.logged("peer became inactive (message send to peer failed)")).toBe(true);
 
+    // `connected` must not count the old streams.
+    a.lines.length = 0;
     const again = await openMember(2n, { port: b.port });
     again.transport.setPeers([{ id: 1n, urls: [a.url] }]);
     await connected(again, a);
     await until(() => a.transport.activeSince(2n) !== undefined, "b is back");
-    await sleep(50);
     a.transport.send([append(1n, 2n, 4, 1), heartbeat(1n, 2n, 9)]);
     again.transport.send([heartbeat(2n, 1n, 8)]);
     await until(() => again.received.length === 2 && a.received.length === 1, "messages flow again");
@@ -208,10 +211,10 @@ describe("a message that cannot be sent", () => {
   });
 
   it("is dropped without a report if the receiver is unknown", async () => {
-    const a = await openMember(1n);
-    a.transport.send([heartbeat(1n, 9n, 1)]);
-    await sleep(20);
-    expect(a.unreachable).toEqual([]);
+    const a = await dialling();
+    a.transport.send([heartbeat(1n, 9n, 1), heartbeat(1n, 2n, 1)]);
+    await until(() => a.unreachable.includes(2n), "the report about the later message");
+    expect(a.unreachable).toEqual([2n]);
   });
 
   it("is dropped if it is a snapshot", async () => {
@@ -244,7 +247,7 @@ describe("membership", () => {
     a.transport.setPeers([]);
     expect(a.transport.activeSince(2n)).toBeUndefined();
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await sleep(100);
+    await redialled(a);
     expect(b.received).toEqual([]);
     expect(b.transport.activeSince(1n)).toBeUndefined();
     introduce(a, b);
@@ -266,8 +269,8 @@ describe("membership", () => {
     b.removedIds.add(1n);
     const a = await dialling(b.url);
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => a.removals.length > 0, "the news");
-    await sleep(100);
+    await until(() => a.unreachable.length > 0, "the POST is refused");
+    await redialled(b);
     expect(a.removals).toHaveLength(1);
     expect(b.received).toEqual([]);
     expect(a.logged("the member has been permanently removed from the cluster")).toBe(true);
@@ -291,7 +294,7 @@ describe("membership", () => {
     const [a, b] = await pair();
     a.transport.send([heartbeat(3n, 2n, 1), append(3n, 2n, 0, 1), heartbeat(1n, 2n, 7)]);
     await until(() => b.received.length > 0, "the honest one");
-    await sleep(50);
+    await until(() => b.transport.traffic(1n)?.receivedFailures === 2, "the other two are dropped");
     expect(b.received).toEqual([heartbeat(1n, 2n, 7)]);
     expect(b.logged("dropped a message that does not belong on this stream")).toBe(true);
   });
@@ -464,7 +467,9 @@ describe("a blocked event loop", () => {
     const end = performance.now() + 500;
     while (performance.now() < end);
     await until(() => a.received.length === 2 && b.received.length === 2, "what was said meanwhile");
-    await sleep(50);
+    // The overdue timers have run by the time a later message arrives.
+    a.transport.send([heartbeat(1n, 2n, 2)]);
+    await until(() => b.received.length === 3, "a later message");
     expect([a, b].some((member) => member.logged("lost TCP streaming connection with remote peer"))).toBe(false);
   });
 });
@@ -490,7 +495,8 @@ describe("close", () => {
     expect(b.timers.size).toBe(0);
     a.transport.send([heartbeat(1n, 2n, 1)]);
     a.transport.setPeers([{ id: 2n, urls: [b.url] }]);
-    await sleep(50);
+    await setImmediate();
+    expect(handles()).toEqual([]);
     expect(a.unreachable.length).toBe(reports);
     expect(a.timers.size).toBe(0);
   });
