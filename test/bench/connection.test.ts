@@ -217,7 +217,8 @@ describe("against Node's HTTP/2 server", () => {
   test("GOAWAY lets the calls that were begun end, and no more begin", async () => {
     const { connection, session } = await connectTo((stream, path) => {
       session.goaway(0, 1);
-      setTimeout(() => echo(stream, path), 50);
+      // The client has read the GOAWAY when it acknowledges a PING of a later turn.
+      setImmediate(() => session.ping(() => echo(stream, path)));
     });
     expect((await call(connection, bytesOf(5))).status).toBe("0");
     expect((await call(connection, bytesOf(5))).status).toBe("GOAWAY 0");
@@ -250,8 +251,9 @@ describe("against Node's HTTP/2 server", () => {
     connection.cancel(id);
     connection.send(id, Buffer.from("four"));
     // Comes back behind whatever the cancelled call may still have brought.
-    connection.stream("/bidi", { message: () => undefined, ended: () => undefined });
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await new Promise((message, ended) => {
+      connection.send(connection.stream("/bidi", { message, ended }) as number, Buffer.from("five"));
+    });
     expect(heard).toEqual(["one", "two", "three"]);
   });
 

@@ -144,14 +144,15 @@ describe("connections that never become calls", () => {
 
   it("closes on a half-close, a reset and an end right after the preface", async () => {
     const port = await openPort();
+    const reset = new RawClient(port, "PRI");
+    await until(() => port.listener.connectionCount === 1 && reset.socket.writableLength === 0);
     const ended = new RawClient(port);
     ended.socket.end("PRI * HT");
-    const reset = new RawClient(port, "PRI");
-    await sleep(20);
+    await ended.closed;
     reset.socket.resetAndDestroy();
     const preface = new RawClient(port);
     preface.socket.end("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    await Promise.all([ended.closed, reset.closed, preface.closed]);
+    await Promise.all([reset.closed, preface.closed]);
     await until(() => port.listener.connectionCount === 0);
     await stillServes(port);
   });
@@ -216,18 +217,20 @@ describe("listening", () => {
   });
 
   it("close lets a running HTTP request finish and closes idle connections at once", async () => {
+    let finish: (() => void) | undefined;
     const port = await openPort([], {
       http: async (request) => {
-        if (request.target === "/slow") await sleep(200);
+        if (request.target === "/slow") await new Promise<void>((resolve) => (finish = resolve));
         return { status: 200, headers: {}, body: "done" };
       },
     });
     const idle = new RawClient(port, get());
     await idle.until((received) => String(received).endsWith("done"));
     const slow = new RawClient(port, get("/slow"));
-    await sleep(50);
-    const closing = port.listener.close(5_000);
+    await until(() => finish !== undefined);
+    const closing = port.listener.close(60_000);
     await idle.closed;
+    finish?.();
     await closing;
     await slow.closed;
     expect(String(slow.received)).toContain("done");

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type ClientHttp2Session, constants } from "node:http2";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
-import { Metadata } from "@grpc/grpc-js";
+import { connectivityState, Metadata } from "@grpc/grpc-js";
 import { afterAll, describe, expect, it } from "vitest";
 import { EMPTY, encode } from "../../../proto/codec.ts";
 import { PutRequest, RangeResponse, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
@@ -359,7 +359,8 @@ describe.each<[string, Secured | undefined]>([
       expect(responses.writable).toBe(false);
       responses.send(bulky(10));
       responses.end();
-      await sleep(20);
+      // A later call on the same connection ends after all frames of this call were handled.
+      await range(client);
       expect(events.slice(events.indexOf("closed"))).toEqual(["closed"]);
     });
 
@@ -399,7 +400,8 @@ describe.each<[string, Secured | undefined]>([
       call.end();
       if (details !== undefined) expect(await status).toMatchObject({ code: 13, details });
       await until(() => events.length >= expected.length);
-      await sleep(20);
+      // A later call on the same connection ends after all frames of this call were handled.
+      await range(client);
       expect(events).toEqual(expected);
     });
 
@@ -517,7 +519,8 @@ describe.each<[string, Secured | undefined]>([
       const response = range(client);
       await until(() => running.length + watched.length === 2);
       const closed = listener.close(5_000);
-      await sleep(50);
+      // The client leaves this state when it gets the GOAWAY.
+      await until(() => client.getChannel().getConnectivityState(false) !== connectivityState.READY);
       running[0]?.(RangeResponse.create({ count: 9 }));
       expect((await response).count).toBe(9);
       expect(await status).toMatchObject({ code: 14, details: "etcdserver: server stopped" });

@@ -135,6 +135,19 @@ export class FrameClient {
     return until(condition, withinMs, () => JSON.stringify(this.frames.map(brief)));
   }
 
+  /**
+   * Waits until the server has handled all earlier frames, and the output that they caused at once has arrived. That takes two
+   * PINGs, because the acknowledgement of the first may overtake queued DATA frames.
+   */
+  async barrier(): Promise<void> {
+    const acks = (): number => this.of(FrameType.ping).filter(({ flags }) => flags === Flag.ack).length;
+    for (let round = 0; round < 2; round++) {
+      const before = acks();
+      this.send(frame(FrameType.ping, 0, 0, Buffer.alloc(8)));
+      await this.until(() => acks() > before);
+    }
+  }
+
   /** Waits for the end of a call, and returns its grpc-status. */
   async statusOf(streamId: number): Promise<string | undefined> {
     await this.until(() => this.isEnded(streamId));

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { BufferPool, FrameWriter } from "../../../../src/client-port/rpc/http2/frame-writer.ts";
-import { sleep } from "../harness.ts";
 
 it("releases its buffer when the socket has taken all of it", async () => {
   const taken: (() => void)[] = [];
@@ -15,20 +15,20 @@ it("releases its buffer when the socket has taken all of it", async () => {
   writer.flush();
   writer.frame(6, 0, 0, Buffer.alloc(8));
   taken.shift()?.();
-  await sleep(5);
+  await setImmediate();
   // There is output that is not flushed yet.
   expect(given.length).toBe(0);
   writer.flush();
-  await sleep(5);
+  await setImmediate();
   expect(given.length).toBe(0);
   taken.shift()?.();
-  await sleep(5);
+  await setImmediate();
   expect(given.length).toBe(1);
   expect(writer.buffer.length).toBe(0);
   // It continues with another buffer.
   writer.frame(6, 0, 0, Buffer.alloc(8));
   writer.flush();
   taken.shift()?.();
-  await sleep(5);
+  await setImmediate();
   expect(given.length).toBe(2);
 });

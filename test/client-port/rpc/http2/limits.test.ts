@@ -417,7 +417,7 @@ describe("clients that do not read", () => {
     client.send(windowUpdate(0, 2 ** 31 - 1 - 65_535));
     client.socket.pause();
     client.send(call(1, 32 << 10));
-    await sleep(200);
+    await until(() => client.socket.readableLength > 1_000);
     client.send(call(3, 1));
     client.socket.resume();
     await client.until(() => client.isEnded(1) && client.isEnded(3));
@@ -438,7 +438,7 @@ describe("flow control", () => {
     await client.until(() => client.bodyOf(1).length === 10);
     client.send(windowUpdate(1, 7));
     await client.until(() => client.bodyOf(1).length === 17);
-    await sleep(20);
+    await client.barrier();
     expect(client.bodyOf(1).length).toBe(17);
     client.send(windowUpdate(1, 100_000));
     expect(await client.statusOf(1)).toBe("0");
@@ -452,7 +452,7 @@ describe("flow control", () => {
     client.send(settings([Setting.initialWindowSize, 40]));
     // The window is now -60.
     client.send(windowUpdate(1, 60));
-    await sleep(20);
+    await client.barrier();
     expect(client.bodyOf(1).length).toBe(100);
     client.send(windowUpdate(1, 1));
     await client.until(() => client.bodyOf(1).length === 101);

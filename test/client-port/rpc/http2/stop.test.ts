@@ -67,7 +67,7 @@ describe("a stop", () => {
   it("a connection that breaks while it drains ends once, and leaves no timer", async () => {
     const { port, client, timers } = await connected();
     client.send(headers(1, requestBlock(KVPut.path)));
-    await sleep(50);
+    await client.barrier();
     const closed = port.listener.close(5_000);
     await client.until(() => client.goaway !== undefined);
     // The call gets its response before its request has ended, and the connection fails in the same turn.
