@@ -84,6 +84,7 @@ export const TIERS = {
     },
     script("release", "test:release"),
     script("patroni", "test:patroni --minutes 1"),
+    script("conformance", "test:conformance"),
     suite("long"),
     suite("long-browser"),
     {
