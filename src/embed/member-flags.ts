@@ -104,7 +104,7 @@ export interface MemberFlags {
   readonly discoveryDialTimeout?: string | number | undefined;
   /** Time to wait for a response from a discovery endpoint. Default: `5s` */
   readonly discoveryRequestTimeout?: string | number | undefined;
-  /** Idle time before a discovery endpoint is pinged, at least 10s. Default: `2s` */
+  /** Idle time before a discovery endpoint is pinged; values below 10s count as 10s. Default: `2s` */
   readonly discoveryKeepaliveTime?: string | number | undefined;
   /** Time that a discovery endpoint has to answer a ping. Default: `6s` */
   readonly discoveryKeepaliveTimeout?: string | number | undefined;
@@ -174,7 +174,7 @@ export interface MemberFlags {
   readonly memoryLimit?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
-  /** Clear NOSPACE alarms when space is free again; unset: only alarms that members raised; false: never (not in etcd) */
+  /** NOSPACE alarms to clear once space is free: all (true), none (false), or those raised by members (unset) (not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
   /** Continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd) */
   readonly archive?: string | undefined;
