@@ -101,6 +101,10 @@ test.each([
   ["--days 5", 2, "name a member"],
   ["--renew m1=db1", 2, "leave out either"],
   ["--renew", 1, "no certificates to renew"],
+  ["--rotate-ca all", 2, "trust, sign or retire"],
+  ["--rotate-ca sign --renew", 2, "leave out --renew"],
+  ["--rotate-ca trust --days 5", 2, "no effect"],
+  ["--rotate-ca trust", 1, "name their --dir"],
   ["--client ca.key", 1, "reserved"],
   ["m1=db1 m2=db1:2380", 1, "m1 and m2 would share a port"],
 ])("%s is refused, and creates nothing", async (line, code, message) => {
@@ -111,6 +115,7 @@ test.each([
 test.each([
   ["ca.crt is missing", () => fs.rmSync(at("ca.crt"))],
   ["ca.key is missing", () => fs.rmSync(at("ca.key"))],
+  ["quorate.yaml cannot be read", () => fs.appendFileSync(at("m1/quorate.yaml"), "a: [")],
   ["founders is missing", () => fs.rmSync(at("founders"))],
   ["ca.key holds no private key", () => fs.truncateSync(at("ca.key"), 50)],
   ["ca.key is not the key of ca.crt", () => fs.copyFileSync(at("client-ca.key"), at("ca.key"))],
@@ -122,4 +127,73 @@ test.each([
   const before = contents();
   expect(await attempt("m3=db3 m2=db2")).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
   expect(contents()).toEqual(before);
+});
+
+test("a further member gets the settings and files of the others, with its own paths", async () => {
+  await certs("m1=db1 m2=db2");
+  const added = `archive: s3://m1/x\naudit-log: /log/m1.log\nwal-dir: /wal\nlisten-metrics-urls: http://0.0.0.0:9\nforce-new-cluster: true\njoin-token-file: ${at("m1/token")}\n`;
+  fs.appendFileSync(at("m1/quorate.yaml"), added);
+  fs.writeFileSync(at("m1/token"), "secret", { mode: 0o600 });
+  const out = await certs("m3=db3 m4=db1:4000");
+  expect(out).toContain("m2/quorate.yaml differs in archive, audit-log");
+  expect(parse(read("m3/quorate.yaml"))).toMatchObject({
+    name: "m3",
+    "data-dir": "m3.etcd",
+    archive: "s3://m1/x",
+    "audit-log": "/log/m3.log",
+    "wal-dir": "/wal",
+    "join-token-file": at("m3/token"),
+    "peer-transport-security": { "key-file": at("m3/tls.key") },
+  });
+  expect([read("m3/token"), fs.statSync(at("m3/token")).mode & 0o777]).toEqual(["secret", 0o600]);
+  expect(read("m4/quorate.yaml")).not.toMatch(/force-new|wal-dir|metrics/);
+  expect(out).toContain("wal-dir was left out");
+});
+
+test.each([
+  ["m1=db1", ["root-password", "m1/root-password"]],
+  ["m1=db1", ["root-password", "m1"]],
+  ["pods=*.db.svc", []],
+])("a further member gets no invented password: %s without %j", async (first, deleted) => {
+  await certs(first);
+  for (const file of deleted) fs.rmSync(at(file), { recursive: true });
+  expect(await certs("m2=db2")).not.toContain("password");
+  expect(Object.keys(contents()).join()).not.toContain("password");
+  expect(contents()["m2/quorate.yaml"] ?? "").not.toContain("password");
+});
+
+test("a rotation refuses a skipped step, allows a repeated one, and keeps old keys and other CAs", async () => {
+  const refused = async (step: string, message: string): Promise<void> => {
+    const before = contents();
+    expect(await attempt(`--rotate-ca ${step}`)).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
+    expect(contents()).toEqual(before);
+  };
+  await certs("m1=db1 --client app");
+  const old = contents();
+  fs.appendFileSync(at("app/ca.crt"), read("client-ca.crt"));
+  for (const step of ["sign", "retire"]) await refused(step, "must begin with --rotate-ca trust");
+  await certs("--rotate-ca trust");
+  const trusting = contents();
+  fs.writeFileSync(at("m1/ca.crt"), read("old-ca.crt"));
+  await refused("sign", "m1/ca.crt lacks the new CA");
+  await certs("--rotate-ca trust");
+  expect(contents()).toEqual(trusting);
+  await certs("m2=db2");
+  await refused("retire", "first run --rotate-ca sign");
+  for (const line of ["--rotate-ca sign", "--rotate-ca trust", "--rotate-ca sign", "--renew"]) await certs(line);
+  fs.renameSync(at("new-client-ca.key"), at("away"));
+  await refused("retire", "new-client-ca.key is missing");
+  fs.renameSync(at("away"), at("new-client-ca.key"));
+  await certs("--rotate-ca retire");
+  await refused("retire", "it has finished");
+  expect(read("app/ca.crt")).toBe(`${old["client-ca.crt"]}${trusting["new-ca.crt"]}`);
+  expect(read("m2/trusted-ca.crt")).toBe(`${trusting["new-client-ca.crt"]}${trusting["new-ca.crt"]}`);
+  expect(Object.values(contents())).toEqual(expect.arrayContaining([old["ca.key"], old["client-ca.key"]]));
+});
+
+test("a rotation replaces a CA that has expired and has lost its key", async () => {
+  await certs("m1=db1");
+  fs.rmSync(at("ca.key"));
+  for (const step of ["trust", "sign", "retire"]) await certs(`--rotate-ca ${step}`, "2041-01-01");
+  expect(await certs("--renew", "2041-01-01")).toContain("valid until 2042-01-01");
 });

@@ -9,25 +9,34 @@ const BACKDATED_MS = 3_600_000;
 const FILES = { member: "ca", client: "client-ca" };
 const START_ANEW = "or create new CAs in another --dir";
 
-export function addKey(folder: Folder, file: string): KeyObject {
+/** Creates the key if the file is missing. */
+export function keyIn(folder: Folder, file: string): KeyObject {
+  if (folder.has(file)) return folder.key(file);
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   folder.add(file, privateKey.export({ type: "pkcs8", format: "pem" }).toString(), SECRET);
   return privateKey;
 }
 
+export type Authorities = Record<Holder["kind"], Authority>;
+
 /** The CA of members, or that of clients. Peers trust only the first, so a client's certificate cannot pass as a member's. */
 export class Authority {
   readonly certificate: X509Certificate;
+  /** The name of its files, without the extension. */
+  readonly stem: string;
+  /** Both CAs, while one replaces the other. rotation.ts describes the files. */
+  readonly rotation: { readonly old: X509Certificate; readonly next: X509Certificate } | undefined;
+  /** Whether the new CA of a rotation already signs. */
+  readonly isSwitched: boolean;
   readonly #folder: Folder;
   readonly #kind: Holder["kind"];
   readonly #now: number;
   readonly #certFile: string;
-  readonly #keyFile: string;
   /** Read only to sign, so the key of the members' CA can be locked away while clients are added. */
   #key: KeyObject | undefined;
 
   /** Creates both CAs if the folder has no trace of them. */
-  static open(folder: Folder, now: number): Record<Holder["kind"], Authority> {
+  static open(folder: Folder, now: number): Authorities {
     const isUsed =
       folder.foldersWith("tls.crt").length > 0 ||
       Object.values(FILES).some((name) => folder.has(`${name}.crt`) || folder.has(`${name}.key`));
@@ -37,17 +46,31 @@ export class Authority {
     };
   }
 
-  private constructor(folder: Folder, kind: Holder["kind"], now: number, exists: boolean) {
+  private constructor(folder: Folder, kind: Holder["kind"], now: number, exists: boolean, stem = FILES[kind]) {
     this.#folder = folder;
     this.#kind = kind;
     this.#now = now;
-    this.#certFile = `${FILES[kind]}.crt`;
-    this.#keyFile = `${FILES[kind]}.key`;
-    this.certificate = exists ? this.#read() : this.#create();
+    this.stem = stem;
+    this.#certFile = `${stem}.crt`;
+    this.certificate = exists ? this.#read(this.#certFile) : this.#create();
+    this.rotation = folder.has(`new-${stem}.crt`)
+      ? { next: this.#read(`new-${stem}.crt`), old: this.#read(`old-${stem}.crt`) }
+      : undefined;
+    this.isSwitched = this.rotation?.next.raw.equals(this.certificate.raw) === true;
+  }
+
+  /** Returns the new CA of the rotation. Creates it if no rotation is under way. */
+  successor(): Authority {
+    if (this.isSwitched) return this;
+    return new Authority(this.#folder, this.#kind, this.#now, this.rotation !== undefined, `new-${this.stem}`);
+  }
+
+  get trusted(): X509Certificate[] {
+    return this.rotation ? [this.rotation.old, this.rotation.next] : [this.certificate];
   }
 
   #create(): X509Certificate {
-    this.#key = addKey(this.#folder, this.#keyFile);
+    this.#key = keyIn(this.#folder, `${this.stem}.key`);
     const publicKey = createPublicKey(this.#key);
     const name = this.#nameFor(publicKey);
     const extensions = [
@@ -61,23 +84,27 @@ export class Authority {
     return certificate;
   }
 
-  #read(): X509Certificate {
-    const certificate = this.#folder.certificate(this.#required(this.#certFile));
-    const path = this.#folder.path(this.#certFile);
+  #read(file: string): X509Certificate {
+    const certificate = this.#folder.certificate(this.#required(file));
+    const path = this.#folder.path(file);
     if (certificate.subject !== this.#nameFor(certificate.publicKey).join("=")) {
       throw new Error(`${path} is not this command's CA for ${this.#kind}s: use the tool that made it, ${START_ANEW}`);
     }
-    if (Date.parse(certificate.validTo) > this.#now) return certificate;
-    throw new Error(`${path} expired on ${certificate.validTo}: correct the clock, ${START_ANEW}`);
+    return certificate;
   }
 
   hasIssued(certificate: X509Certificate): boolean {
-    return certificate.verify(this.certificate.publicKey);
+    return this.trusted.some(({ publicKey }) => certificate.verify(publicKey));
   }
 
   /** The certificate expires with the CA at the latest. */
   issue({ name, hosts }: Holder, publicKey: KeyObject, days: number): X509Certificate {
     const own = this.certificate;
+    if (Date.parse(own.validTo) <= this.#now) {
+      throw new Error(
+        `${this.#folder.path(this.#certFile)} expired on ${own.validTo}: correct the clock, or replace the CAs with --rotate-ca`,
+      );
+    }
     const isMember = this.#kind === "member";
     // A common name would make the member a user.
     const subject: Name = [isMember ? "O" : "CN", name];
@@ -92,14 +119,18 @@ export class Authority {
     ];
     const validity = this.#validity(days, Date.parse(own.validTo));
     const content = { subject, issuer: this.#nameFor(own.publicKey), publicKey, extensions, ...validity };
-    return signCertificate(content, this.#signingKey(), "sha256");
+    return signCertificate(content, this.signingKey(), "sha256");
   }
 
-  #signingKey(): KeyObject {
+  /** Throws if the key is missing or wrong. */
+  signingKey(): KeyObject {
     const folder = this.#folder;
-    this.#key ??= folder.key(this.#required(this.#keyFile));
+    const [usual, next] = [`${this.stem}.key`, `new-${this.stem}.key`];
+    const fits = (file: string): boolean => folder.has(file) && this.certificate.checkPrivateKey(folder.key(file));
+    const file = this.isSwitched && (folder.has(next) || !fits(usual)) ? next : usual;
+    this.#key ??= folder.key(this.#required(file));
     if (this.certificate.checkPrivateKey(this.#key)) return this.#key;
-    throw new Error(`${folder.path(this.#keyFile)} is not the key of ${this.#certFile}: restore it, ${START_ANEW}`);
+    throw new Error(`${folder.path(file)} is not the key of ${this.#certFile}: restore it, ${START_ANEW}`);
   }
 
   #required(file: string): string {

@@ -1,21 +1,16 @@
 import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
+import { codeOf } from "../../../storage/is-error.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 
 export const SECRET = 0o600;
 export const PUBLIC = 0o644;
 
-interface Change {
-  readonly content: string;
-  readonly mode: number;
-  readonly replaces: boolean;
-}
-
 /** The directory of `quorate certs`. It collects changes until `save`, so that a refused request changes nothing. */
 export class Folder {
   readonly dir: string;
-  readonly #changes = new Map<string, Change>();
+  readonly #changes: (() => void)[] = [];
 
   constructor(dir: string) {
     this.dir = dir;
@@ -36,6 +31,11 @@ export class Folder {
     return names.filter((name) => fs.statSync(this.path(name)).isDirectory() && this.has(`${name}/${file}`));
   }
 
+  text(file: string): string {
+    return fs.readFileSync(this.path(file), "utf8");
+  }
+
+  /** Returns the first certificate of a bundle. */
   certificate(file: string): X509Certificate {
     return this.#parse(file, "certificate", (pem) => new X509Certificate(pem));
   }
@@ -54,25 +54,75 @@ export class Folder {
   }
 
   /** Leaves an existing file as it is. */
-  add(file: string, content: string, mode: number): void {
-    if (!this.has(file)) this.#changes.set(file, { content, mode, replaces: false });
+  add(file: string, content: string | Buffer, mode: number): void {
+    if (!this.has(file)) this.#changes.push(() => write(this.path(file), content, mode, moveToFreeName));
   }
 
   replace(file: string, content: string, mode: number): void {
-    this.#changes.set(file, { content, mode, replaces: this.has(file) });
+    const move = this.has(file) ? fs.renameSync : moveToFreeName;
+    this.#changes.push(() => write(this.path(file), content, mode, move));
   }
 
-  /** A running member never reads half of a replaced file. Fails if another process has created one of the new files. */
+  /** Never overwrites a file. */
+  rename(from: string, to: string): void {
+    this.#changes.push(() => {
+      refuseExisting(this.path(to));
+      fs.renameSync(this.path(from), this.path(to));
+      syncDirectory(this.dir);
+    });
+  }
+
+  remove(file: `${string}.crt`): void {
+    this.#changes.push(() => {
+      fs.rmSync(this.path(file));
+      syncDirectory(this.dir);
+    });
+  }
+
+  /** Makes the changes in their order, each completely or not at all. Fails if another process has created one of the new files. */
   save(): void {
     fs.mkdirSync(this.dir, { recursive: true, mode: 0o755 });
-    for (const [file, { content, mode, replaces }] of this.#changes) {
-      const path = this.path(file);
-      const written = replaces ? `${path}.${randomUUID()}` : path;
-      fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      fs.writeFileSync(written, content, { mode, flag: "wx", flush: true });
-      // Whatever the umask, a member must be able to read a certificate that another user has renewed.
-      fs.chmodSync(written, mode);
-      if (replaces) fs.renameSync(written, path);
-    }
+    for (const change of this.#changes) change();
+  }
+}
+
+function write(path: string, content: string | Buffer, mode: number, move: (from: string, to: string) => void): void {
+  const written = `${path}.${randomUUID()}`;
+  fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  try {
+    fs.writeFileSync(written, content, { mode, flag: "wx", flush: true });
+    // Whatever the umask, a member must be able to read a certificate that another user has renewed.
+    fs.chmodSync(written, mode);
+    move(written, path);
+  } finally {
+    fs.rmSync(written, { force: true });
+  }
+  syncDirectory(dirname(path));
+}
+
+function moveToFreeName(from: string, to: string): void {
+  try {
+    fs.linkSync(from, to);
+  } catch {
+    // The name is taken, or the file system has no hard links.
+    refuseExisting(to);
+    fs.renameSync(from, to);
+  }
+}
+
+function refuseExisting(path: string): void {
+  if (fs.existsSync(path)) throw new Error(`${path} already exists, and was not overwritten: run the command again`);
+}
+
+function syncDirectory(path: string): void {
+  if (process.platform === "win32") return;
+  const descriptor = fs.openSync(path, "r");
+  try {
+    fs.fsyncSync(descriptor);
+  } catch (error) {
+    // Some shared folders cannot sync a directory.
+    if (codeOf(error) !== "EINVAL") throw error;
+  } finally {
+    fs.closeSync(descriptor);
   }
 }

@@ -1,10 +1,10 @@
 /** Writes the configuration files of members, and the password of root. */
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { stringify } from "yaml";
 import { formatUrl } from "../../platform/network/address.ts";
 import { type Folder, PUBLIC, SECRET } from "./folder.ts";
+import { type Identity, inheritSettings } from "./inherited-settings.ts";
 import type { Holder, Place } from "./request.ts";
 
 export const SETTINGS = "quorate.yaml";
@@ -23,27 +23,47 @@ export function addSettings(folder: Folder, holders: readonly Holder[]): string[
   if (!hasFounders && folder.foldersWith(SETTINGS).length > 0) {
     throw new Error(`${folder.path(FOUNDERS)} is missing: write the value of "join" in a member's ${SETTINGS} into it`);
   }
-  const password = shared(folder, PASSWORD, randomBytes(16).toString("hex"), SECRET);
-  const founders = shared(folder, FOUNDERS, members.map(({ host, port }) => urlOf(host, port + 1)).join(), PUBLIC);
+  const isEarlier = (name: string): boolean => holders.every((holder) => holder.name !== name);
+  const [earlier] = folder.foldersWith("trusted-ca.crt").filter(isEarlier);
+  if (!hasFounders && earlier !== undefined) {
+    return [
+      "",
+      `No ${SETTINGS} was written, because the cluster of ${earlier} has its settings elsewhere. Use those settings,`,
+      `or write their value of "join" into ${folder.path(FOUNDERS)}, and run this command again.`,
+    ];
+  }
+  const stored = (file: string) => (folder.has(file) ? folder.text(file).trim() : undefined);
+  // An existing cluster would not know a new password.
+  const password = stored(PASSWORD) ?? (hasFounders ? undefined : randomBytes(16).toString("hex"));
+  const founders = stored(FOUNDERS) ?? members.map(({ host, port }) => urlOf(host, port + 1)).join();
+  if (password !== undefined) folder.add(PASSWORD, `${password}\n`, SECRET);
+  folder.add(FOUNDERS, `${founders}\n`, PUBLIC);
+  const models = folder.foldersWith(SETTINGS).map((name) => `${name}/${SETTINGS}`);
+  const notes: string[] = [];
   const starts = members.map(({ name, ...place }) => {
     const file = `${name}/${SETTINGS}`;
-    folder.add(`${name}/${PASSWORD}`, `${password}\n`, SECRET);
-    folder.add(file, settingsOf(folder, name, place, founders), PUBLIC);
-    const note = folder.has(file) ? "  # not changed: check its addresses" : "";
-    return `  quorate --config-file ${folder.path(file)}${note}`;
+    const start = `  quorate --config-file ${folder.path(file)}`;
+    const usesPassword = folder.has(file) ? folder.text(file).includes(PASSWORD) : models.length === 0;
+    if (usesPassword && password !== undefined) folder.add(`${name}/${PASSWORD}`, `${password}\n`, SECRET);
+    if (folder.has(file)) return `${start}  # not changed: check its addresses`;
+    const identity = identityOf(name, place);
+    if (models.length > 0) notes.push(...inheritSettings(folder, models, file, identity));
+    else {
+      folder.add(file, settingsOf(folder, identity, founders, password !== undefined), PUBLIC);
+      if (hasFounders)
+        notes.push(
+          `${folder.dir} has no other ${SETTINGS}: copy the cluster's further settings into ${folder.path(file)}`,
+        );
+    }
+    return start;
   });
-  return [
-    "",
-    "Copy each member's folder to the same path on its machine, and start it:",
-    ...starts,
-    hasFounders ? `The founders are still ${founders}` : `The password of root is in ${folder.path(PASSWORD)}`,
-  ];
-}
-
-/** Returns the value that the first run has stored. */
-function shared(folder: Folder, file: string, first: string, mode: number): string {
-  folder.add(file, `${first}\n`, mode);
-  return folder.has(file) ? readFileSync(folder.path(file), "utf8").trim() : first;
+  if (!hasFounders) {
+    notes.push(
+      "These files found a new cluster. To add a member to an existing cluster, use the --dir of its certificates.",
+      `The password of root is in ${folder.path(PASSWORD)}`,
+    );
+  } else if (models.length === 0) notes.push(`The founders are still ${founders}`);
+  return ["", "Copy each member's folder to the same path on its machine, and start it:", ...starts, ...new Set(notes)];
 }
 
 function checkPorts(members: readonly (Place & { readonly name: string })[]): void {
@@ -57,7 +77,17 @@ function checkPorts(members: readonly (Place & { readonly name: string })[]): vo
   }
 }
 
-function settingsOf(folder: Folder, name: string, { host, port }: Place, founders: string): string {
+function identityOf(name: string, { host, port }: Place): Identity {
+  return {
+    name,
+    "listen-client-urls": urlOf(listenHostOf(host), port),
+    "advertise-client-urls": urlOf(host, port),
+    "listen-peer-urls": urlOf(listenHostOf(host), port + 1),
+    "initial-advertise-peer-urls": urlOf(host, port + 1),
+  };
+}
+
+function settingsOf(folder: Folder, { name, ...urls }: Identity, founders: string, hasPassword: boolean): string {
   const path = (file: string): string => folder.path(`${name}/${file}`);
   const tls = (authorities: string) => ({
     "cert-file": path("tls.crt"),
@@ -68,12 +98,9 @@ function settingsOf(folder: Folder, name: string, { host, port }: Place, founder
   const settings = {
     name,
     "data-dir": `${name}.etcd`,
-    "listen-client-urls": urlOf(listenHostOf(host), port),
-    "advertise-client-urls": urlOf(host, port),
-    "listen-peer-urls": urlOf(listenHostOf(host), port + 1),
-    "initial-advertise-peer-urls": urlOf(host, port + 1),
+    ...urls,
     join: founders,
-    "root-password-file": path(PASSWORD),
+    ...(hasPassword && { "root-password-file": path(PASSWORD) }),
     "client-transport-security": tls("trusted-ca.crt"),
     "peer-transport-security": tls("ca.crt"),
   };

@@ -25,17 +25,28 @@ export interface Holder {
   readonly place?: Place;
 }
 
+const STEPS = ["trust", "sign", "retire"] as const;
+export type RotationStep = (typeof STEPS)[number];
+
 export interface Request {
   readonly dir: string;
   readonly days: number;
   readonly renews: boolean;
+  readonly step: RotationStep | undefined;
   readonly holders: readonly Holder[];
 }
 
 export function parseRequest(args: string[]): Request | "help" {
   const { values, positionals } = parseArgs({
     args,
-    options: { dir: TEXT, days: TEXT, client: { ...TEXT, multiple: true }, renew: { type: "boolean" }, help: HELP },
+    options: {
+      dir: TEXT,
+      days: TEXT,
+      client: { ...TEXT, multiple: true },
+      renew: { type: "boolean" },
+      "rotate-ca": TEXT,
+      help: HELP,
+    },
     allowPositionals: true,
   });
   const { dir = "certs", days = "365", client = [], renew = false, help = false } = values;
@@ -49,9 +60,16 @@ export function parseRequest(args: string[]): Request | "help" {
     .map((name): Holder => ({ kind: "client", name, hosts: [] }));
   const holders = [...positionals.map(parseMember), ...clients];
   if (renew && holders.length > 0) throw new Error("--renew renews all certificates: leave out either it or the names");
-  if (!renew && holders.length === 0) throw new Error("name a member or a --client, or give --renew");
+  const step = STEPS.find((each) => each === values["rotate-ca"]);
+  if (step !== values["rotate-ca"])
+    throw new Error(`--rotate-ca must be trust, sign or retire, not "${values["rotate-ca"]}"`);
+  if (step && (renew || holders.length > 0))
+    throw new Error("--rotate-ca covers all certificates: leave out --renew and the names");
+  if (step && step !== "sign" && values.days !== undefined)
+    throw new Error(`--days has no effect on the step ${step}: give it with --rotate-ca sign`);
+  if (!renew && !step && holders.length === 0) throw new Error("name a member or a --client, or give --renew");
   checkNames(holders);
-  return { dir, days: Number(days), renews: renew, holders };
+  return { dir, days: Number(days), renews: renew, step, holders };
 }
 
 function checkNames(holders: readonly Holder[]): void {
