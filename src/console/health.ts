@@ -4,6 +4,7 @@ import { pause } from "../client/abortable.ts";
 import type { Diagnosis, Severity } from "../doctor/diagnosis.ts";
 import { Doctor } from "../doctor/doctor.ts";
 import type { OpenCluster } from "./open-cluster.ts";
+import { forPage } from "./page-words.ts";
 import { stream } from "./route.ts";
 
 const WATCHED_MS = 2_000;
@@ -73,7 +74,17 @@ export class Checkups {
     const at = Date.now();
     const isSame = last !== undefined && stateOf(last) === stateOf(diagnosis);
     const changes = isSame ? last.changes : [{ at, severity, summary }, ...(last?.changes ?? [])];
-    this.#latest = { ...diagnosis, at, changes: changes.slice(0, MOST_CHANGES) };
+    // The advice about the archive names flags of the members.
+    const problems = diagnosis.problems.map((problem) =>
+      problem.kind.startsWith("archive-") ? problem : { ...problem, nextStep: forPage(problem.nextStep) },
+    );
+    this.#latest = {
+      ...diagnosis,
+      problems,
+      unchecked: diagnosis.unchecked.map(forPage),
+      at,
+      changes: changes.slice(0, MOST_CHANGES),
+    };
     this.#failure = undefined;
   }
 }

@@ -34,6 +34,7 @@ function linesOf({ summary, severity, problems, members, archive, unchecked }: D
     memberLines(members),
     members.length === 0 ? [] : [`archive: ${archive.summary}`],
     unchecked.flatMap((text, at) => labeled(at === 0 ? "Not checked" : "", text)),
+    problems.length === 0 ? [] : ["All findings and error messages are listed in docs/troubleshooting.md."],
   ];
   return blocks.filter(({ length }) => length > 0).flatMap((block, at) => (at === 0 ? block : ["", ...block]));
 }

@@ -118,7 +118,7 @@ export interface Server {
   readonly withdrawn: AbortSignal;
   /** Returns what the last check has found, and begins the next one. */
   restartObstacles(): readonly Obstacle[];
-  readonly settings?: Pick<SettingsCheck, "own" | "peers"> | undefined;
+  readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals"> | undefined;
 
   status(): MemberStatus;
   /** The current values of the gauges among the metrics. */

@@ -5,6 +5,7 @@ import { failureOf } from "../../src/console/cluster/failures.ts";
 import { type NewMember, startCommandOf } from "../../src/console/cluster/new-member.ts";
 import { confirm, factsOf, type Operation, planOf, successorOf } from "../../src/console/cluster/plans.ts";
 import type { ClusterState, MemberState } from "../../src/console/cluster/state.ts";
+import { forPage } from "../../src/console/page-words.ts";
 
 const DOWN = { isReachable: false, isWorking: false };
 const LEARNER = { isLearner: true };
@@ -143,4 +144,26 @@ test("a shell reads the start command as it is meant", () => {
 test("a timeout has an unknown outcome, and a refusal has not", () => {
   expect(failureOf(new RequestError("Unavailable", "etcdserver: request timed out", true)).isUnknown).toBe(true);
   expect(failureOf(new RequestError("Unavailable", "etcdserver: unhealthy cluster", true)).isUnknown).toBe(false);
+});
+
+test("the start command and the plan follow the setup, and admit an unknown one", () => {
+  const setup = { isEtcd: false, join: "https://a:1", heals: true, size: 3 };
+  const own = { ...added, program: "quorate", peerUrl: "https://b:1" } as const;
+  const start = (changes: object, member: NewMember = own) =>
+    startCommandOf(member, three.members, { ...setup, ...changes });
+  expect(start({}).command).toMatch(/--join=https:\/\/a:1\W+--cluster-size=3\W+--initial-adv/);
+  expect(start({}).notes.join()).toContain("quorate certs new=10.0.0.9:2379");
+  expect(start({ size: 2 }).command).not.toContain("--cluster-size");
+  expect(start({ join: false }).command).toMatch(/--initial-cluster=.*--heal/s);
+  expect(start({ join: false }).notes.join()).not.toContain("--join");
+  expect(start({ join: undefined }).notes.join()).toContain("cannot tell");
+  expect(start({}, added).command).not.toMatch(/--join|--heal|--cluster-size/);
+  expect(planOf(add(own), { ...three, setup }).warnings.join()).toContain("raise cluster-size to 4");
+});
+
+test("a message asks for no flag that the page lacks", () => {
+  expect(forPage("There is a gap. Choose with --to-revision.")).not.toContain("--");
+  expect(forPage("Use --user")).toBe("Use --user. To set --user, start `quorate console` again.");
+  const others = "Set --cert-file, and run `quorate get --user=a`.";
+  expect(forPage(others)).toBe(others);
 });

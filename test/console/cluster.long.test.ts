@@ -1,10 +1,12 @@
 import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { joinCluster, TOKEN } from "../e2e/join-cluster.ts";
 import { type Cluster, MemberProcess, quorate } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
@@ -47,7 +49,15 @@ async function describeMember(dialog: Locator, name: string): Promise<{ client: 
 async function startFrom(dialog: Locator, cluster: Cluster, name: string, ports: { client: number; peer: number }) {
   const command = await dialog.locator(".command code").textContent();
   const PATH = `${dirname(cluster.member(0).binary)}:${process.env.PATH}`;
-  const member = new MemberProcess(name, "", ports.client, ports.peer, ["-c", `exec ${command}`], "bash", { PATH });
+  const member = new MemberProcess(
+    name,
+    "",
+    ports.client,
+    ports.peer,
+    ["-c", `cd "$0" && exec ${command}`, cluster.directory],
+    "bash",
+    { PATH },
+  );
   member.start();
   cluster.include(member);
   return member;
@@ -194,6 +204,22 @@ describeConsole("the page Cluster", (stage) => {
       ["is the leader", "Removed"].map((text) => expect.stringContaining(text)),
     );
     await expectRemoved(leader);
+  });
+
+  stage.testOnce("adds a member to a cluster with --join, where it promotes itself", async () => {
+    const { cluster, startThree, voters } = await joinCluster();
+    const [first] = await startThree();
+    await writeFile(join(cluster.directory, "join-token"), TOKEN);
+    const page = await stage.open("cluster", { at: await stage.console([], cluster.endpoints) });
+    const dialog = await begin(page, "Add a member…");
+    const ports = await describeMember(dialog, "m4");
+    await shows(dialog, "Wait until m4 has promoted itself");
+    await click(dialog, "Add as a learner");
+    await shows(dialog, "--join-token-file");
+    await picture(page, "cluster-join");
+    await startFrom(dialog, cluster, "m4", ports);
+    expect(await finish(dialog)).toContain("m4 has a vote.");
+    expect(await voters(first)).toBe("m1,m2,m3,m4");
   });
 
   test("replaces a running member by adding first, and a lost one by removing first", async () => {

@@ -164,7 +164,11 @@ test("members tell that backups are missing only if none of them has restarted m
 test("the same certificate on all members is one problem", () => {
   const certificates = [{ what: "the certificate in /ca.crt (--peer-trusted-ca-file)", endsAt: NOW + 120 * HOUR_MS }];
   expect(diagnose({ all: { measured: { quorate: { ...QUORATE, certificates } } } }).problems).toMatchObject([
-    { title: "A certificate of m1, m2 and m3 expires in 5 days", manual: "secure.md#use-tls-between-members" },
+    {
+      title: "A certificate of m1, m2 and m3 expires in 5 days",
+      manual: "secure.md#renew-certificates",
+      nextStep: expect.stringContaining("certs --renew"),
+    },
   ]);
 });
 

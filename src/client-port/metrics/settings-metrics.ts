@@ -4,6 +4,9 @@ import type { MetricPage } from "./metric-page.ts";
 
 export function addSettingsMetrics(page: MetricPage, { memberId, settings: check }: Server): void {
   if (check === undefined) return;
+  page.gauge("quorate_heal_enabled", "1 if this member heals by itself, with --heal or --join.", () =>
+    Number(check.heals()),
+  );
   page.gauge("quorate_setting_info", "The settings that must agree, of this member and its peers, as labels.", () =>
     [{ id: memberId, settings: check.own() }, ...check.peers()].flatMap(({ id, settings }) =>
       Array.from(settings, ([setting, value]) => ({ labels: { member: hexId(id), setting, value }, value: 1 })),

@@ -3,6 +3,7 @@ import { isRequestError, messageOf } from "../../cli/etcdctl/failure.ts";
 import type { Session } from "../../cli/etcdctl/session.ts";
 import { pause } from "../../client/abortable.ts";
 import { needsLogin } from "../../doctor/look.ts";
+import { commonSetup } from "../../doctor/setup.ts";
 import { type Survey, type SurveyedMember, Surveyor } from "../../doctor/survey.ts";
 import { isSecureUrl } from "../../platform/network/address.ts";
 import type { OpenCluster } from "../open-cluster.ts";
@@ -53,7 +54,7 @@ export class Members {
     const given = await Promise.all((await session.addresses).map((each) => session.reach(each)));
     if (!isSecureUrl(address) && given.every(({ url, access }) => isSecureUrl(url) && access.user !== undefined)) {
       throw new Refusal(
-        `${nameOf(member)} has no TLS at ${address}. Add that address to --endpoints to send your password there.`,
+        `${nameOf(member)} has no TLS at ${address}. To send your password there, start the console again with that address in --endpoints.`,
       );
     }
     const opened = await session.openMember(address);
@@ -105,6 +106,7 @@ function stateOf({ members }: Survey): ClusterState {
   );
   return {
     members: members.map(stateOfMember),
+    setup: commonSetup(members.filter(({ vitals }) => vitals !== undefined)),
     alarms,
     revision: newest?.revision,
     compacted: newest?.measured?.compactRevision,

@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
+import type { Setup } from "../../doctor/setup.ts";
 import { isUrl } from "../../platform/network/is-url.ts";
 import { bytesOf, shellWord } from "../text.ts";
 import type { ClusterState, MemberState } from "./state.ts";
@@ -60,11 +61,21 @@ export const uses = ({ peerUrls, clientUrls }: MemberState, url: string): boolea
 export const announced = ({ members }: ClusterState, { peerUrl }: NewMember): MemberState | undefined =>
   members.find(({ name, peerUrls }) => name === "" && peerUrls.join() === peerUrl);
 
+/** Returns the --join of the new member, if it gets that flag. Members abbreviate a very long list, which is then of no use. */
+export const joinOf = (program: NewMember["program"], setup: Setup | undefined): string | undefined =>
+  program === "quorate" && setup?.join && !setup.join.includes(" ") ? setup.join : undefined;
+
 /** `members` includes the new one. */
 export function startCommandOf(
   { name, peerUrl, clientUrl, dataDir, program }: NewMember,
   members: readonly (Pick<MemberState, "id" | "name" | "peerUrls"> & { readonly quota?: number | undefined })[],
+  setup?: Setup,
 ): StartCommand {
+  const join = joinOf(program, setup);
+  const isQuorate = program === "quorate";
+  const needsToken = join !== undefined && ![...join.split(","), peerUrl].every((url) => url.startsWith("https"));
+  // A member beyond the declared size would remove itself.
+  const size = join !== undefined && members.length <= (setup?.size ?? 0) ? setup?.size : undefined;
   // A joining member recognizes the others by their URLs. Their names only have to differ.
   const names = members.map((member) => (member.peerUrls.includes(peerUrl) ? name : member.name));
   const initialCluster = members.flatMap(({ id, peerUrls }, at) => {
@@ -77,8 +88,12 @@ export function startCommandOf(
     program,
     `--name=${name}`,
     ...(dataDir === "" ? [] : [`--data-dir=${dataDir}`]),
-    "--initial-cluster-state=existing",
-    `--initial-cluster=${initialCluster.join(",")}`,
+    ...(join === undefined
+      ? ["--initial-cluster-state=existing", `--initial-cluster=${initialCluster.join(",")}`]
+      : [`--join=${join}`]),
+    ...(needsToken ? ["--join-token-file=join-token"] : []),
+    ...(size === undefined ? [] : [`--cluster-size=${size}`]),
+    ...(isQuorate && join === undefined && setup?.heals ? ["--heal"] : []),
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--listen-peer-urls=${listenUrlOf(peerUrl)}`,
     `--advertise-client-urls=${clientUrl}`,
@@ -87,13 +102,22 @@ export function startCommandOf(
   ];
   const notes = [
     `The data directory ${dataDir || `${name}.etcd`} must be empty or missing.`,
+    needsToken && "First copy the join token of the other members into the file join-token.",
+    join !== undefined && !needsToken && "If the other members have a --join-token-file, add it to the command.",
+    isQuorate &&
+      join === undefined &&
+      setup?.join !== false &&
+      "The console cannot tell whether all members have the same --join. This command works in either case. If they do, replace its two --initial-cluster flags by their --join and token after the promotion.",
+    isQuorate &&
+      peerUrl.startsWith("https") &&
+      `If your certificates are from quorate certs, run \`quorate certs ${shellWord(bytesOf(`${name}=${placeOf(clientUrl)}`))}\`, and use the configuration file that it writes instead of this command. Check the peer URL in that file. \`quorate certs --renew\` renews the certificates.`,
     peerUrl.startsWith("https") &&
       "TLS between members also needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file.",
     clientUrl.startsWith("https") &&
       "TLS for clients also needs --cert-file and --key-file, and --trusted-ca-file to check clients.",
     [peerUrl, clientUrl].some((url) => listenUrlOf(url) !== url) &&
       "A member cannot listen on a host name, so this one listens on all addresses of its machine.",
-    "Add the other settings that your members have, such as timeouts and automatic compaction.",
+    `Add the other settings that your members have, such as ${isQuorate ? "the archive, " : ""}timeouts and automatic compaction.`,
   ];
   return {
     command: words.map((word) => shellWord(bytesOf(word))).join(" \\\n  "),

@@ -8,7 +8,7 @@ import type { UnaryRpc } from "../../client/channel.ts";
 import { Refusal } from "../route.ts";
 import { type Failure, isTemporary } from "./failures.ts";
 import type { Members } from "./members.ts";
-import { announced, type NewMember, type StartCommand, startCommandOf } from "./new-member.ts";
+import { announced, joinOf, type NewMember, type StartCommand, startCommandOf } from "./new-member.ts";
 import { type Change, defragmentOrderOf, memberOf, planOf, successorOf } from "./plans.ts";
 import { alarmText, type ClusterState, entriesText, hasCaughtUp, type MemberState, nameOf } from "./state.ts";
 
@@ -55,8 +55,11 @@ export class Execution {
 
   async *run(operation: Change): Work {
     switch (operation.kind) {
-      case "add":
-        return yield { kind: "promotable", member: yield* this.#join(operation.added) };
+      case "add": {
+        const member = yield* this.#join(operation.added);
+        if (memberOf(this.#state, member).isLearner) yield { kind: "promotable", member };
+        return;
+      }
       case "replace":
         return yield* this.#replace(operation.member, operation.added);
       case "promote":
@@ -74,9 +77,10 @@ export class Execution {
     }
   }
 
-  /** Returns the id of the learner when it has caught up. */
+  /** Returns the id of the new member when it has caught up. */
   async *#join(added: NewMember): Work<string> {
     const { name, peerUrl } = added;
+    const { setup } = this.#state;
     let id = announced(this.#state, added)?.id;
     if (id === undefined) {
       yield step(`Adding ${name} as a learner`, UNKNOWN);
@@ -89,7 +93,7 @@ export class Execution {
     yield step(`Waiting for you to start ${name}`, ifStopped);
     await this.#until(({ members }) => members.some((member) => member.id === id));
     memberOf(this.#state, id);
-    yield { kind: "start", ...startCommandOf(added, this.#state.members) };
+    yield { kind: "start", ...startCommandOf(added, this.#state.members, setup) };
     for (let learner = memberOf(this.#state, id); !hasCaughtUp(learner); learner = memberOf(this.#state, id)) {
       const { applied, lag, clientUrls } = learner;
       if (learner.name === "") yield step(`Waiting for you to start ${name}, and for its copy of the data`, ifStopped);
@@ -101,6 +105,10 @@ export class Execution {
       await this.#look();
     }
     yield done(`${name} has started and caught up.`);
+    if (joinOf(added.program, setup) !== undefined) {
+      yield step(`Waiting until ${name} has promoted itself`, `${name} becomes a voter by itself when it keeps up.`);
+      if (await this.#until((state) => !memberOf(state, id).isLearner)) yield done(`${name} has a vote.`);
+    }
     return id;
   }
 

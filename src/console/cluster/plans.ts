@@ -3,7 +3,7 @@ import { majority } from "../../../raft/quorum.ts";
 import { sizeText } from "../../cli/size-text.ts";
 import { counted } from "../../doctor/wording.ts";
 import { hexId, integer, Refusal } from "../route.ts";
-import { announced, mistakeOf, type NewMember, newMember, uses } from "./new-member.ts";
+import { announced, joinOf, mistakeOf, type NewMember, newMember, uses } from "./new-member.ts";
 import {
   alarmText,
   type ClusterState,
@@ -140,18 +140,34 @@ function otherLearners(others: readonly MemberState[], added: NewMember): string
   return [`By default a cluster takes only one learner. Promote or remove ${namesOf(learners)} first.`];
 }
 
+function setupWarnings({ members, setup }: ClusterState, added: NewMember, leavingFirst?: MemberState): string[] {
+  const count = members.filter((member) => member !== leavingFirst && !uses(member, added.peerUrl)).length + 1;
+  const lacksTls = (url: string, key: "peerUrls" | "clientUrls"): boolean =>
+    !url.startsWith("https") && members.flatMap((member) => member[key]).every((own) => own.startsWith("https"));
+  return present(
+    setup?.size !== undefined &&
+      count > setup.size &&
+      `The members declare a cluster size of ${setup.size}, and may remove a member beyond it. First raise cluster-size to ${count} in their settings.`,
+    lacksTls(added.peerUrl, "peerUrls") && "The members use TLS between them. Begin the peer URL with https://.",
+    lacksTls(added.clientUrl, "clientUrls") && "The members use TLS for clients. Begin the client URL with https://.",
+  );
+}
+
 function add(state: ClusterState, added: NewMember): Plan {
   const steps = addSteps(state, added, state.members);
   const voters = votersOf(state.members);
   const down = voters.filter(({ isWorking }) => !isWorking);
+  const joins = joinOf(added.program, state.setup) !== undefined;
   return {
-    steps,
+    steps: present(...steps, joins && `Wait until ${added.name} has promoted itself to a voter.`),
     effects: [
-      `Until you promote it, ${majority(voters.length)} of ${counted(voters.length, "voter")} will be needed for a majority, as now.`,
+      `Until ${joins ? "it has a vote" : "you promote it"}, ${majority(voters.length)} of ${counted(voters.length, "voter")} will be needed for a majority, as now.`,
+      ...present(joins && `Then ${majority(voters.length + 1)} of ${voters.length + 1} will be needed.`),
     ],
     warnings: present(
       down.length > 0 && `Not working now: ${namesOf(down)}. The cluster may refuse a new member; use Replace instead.`,
       ...otherLearners(state.members, added),
+      ...setupWarnings(state, added),
     ),
   };
 }
@@ -236,7 +252,12 @@ function replace(state: ClusterState, old: MemberState, added: NewMember): Plan 
   return {
     steps: old.isReachable ? [...joining, ...removalSteps(old)] : [...removalSteps(old), ...joining],
     effects: [`In between, ${meanwhile.effects[0]}`, `At the end, ${atEnd.effects.join(" ")}`],
-    warnings: present(...meanwhile.warnings, clientsWarning(old), ...otherLearners(others, added)),
+    warnings: present(
+      ...meanwhile.warnings,
+      clientsWarning(old),
+      ...otherLearners(others, added),
+      ...setupWarnings(state, added, old.isReachable ? undefined : old),
+    ),
   };
 }
 

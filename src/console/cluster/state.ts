@@ -1,3 +1,4 @@
+import type { Setup } from "../../doctor/setup.ts";
 import type { SurveyedMember } from "../../doctor/survey.ts";
 import { counted } from "../../doctor/wording.ts";
 
@@ -30,6 +31,8 @@ export interface AlarmState {
 
 export interface ClusterState {
   readonly members: readonly MemberState[];
+  /** What the members that answer have in common. */
+  readonly setup?: Setup;
   readonly alarms: readonly AlarmState[];
   readonly revision: number | undefined;
   /** The oldest revision that can be read, or 0 before the first compaction. */

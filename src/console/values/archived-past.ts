@@ -1,5 +1,6 @@
 import type { Past } from "../../cli/key-space/past.ts";
 import type { OpenCluster } from "../open-cluster.ts";
+import { forPage } from "../page-words.ts";
 import { Refusal } from "../route.ts";
 
 /** The preview and the undo use the same replay. It is removed when it was not used for this time. */
@@ -36,7 +37,7 @@ export class ArchivedPast {
     opened.users++;
     clearTimeout(this.#timer);
     try {
-      yield* work(await opened.past.catch((error: Error) => Promise.reject(new Refusal(error.message))));
+      yield* work(await opened.past.catch((error: Error) => Promise.reject(new Refusal(forPage(error.message)))));
     } finally {
       opened.users--;
       if (opened !== this.#opened) release(opened);

@@ -1,6 +1,8 @@
 /** Problems of the connection from this machine to the cluster. */
+
 import { hexId } from "../../api/ids.ts";
 import { isSamePlace } from "../../platform/network/address.ts";
+import { RENEW } from "../advice.ts";
 import type { Evidence, Finding, Patient, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
 import { STATE_WORDS, wordsFor } from "../states.ts";
@@ -39,8 +41,8 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
   "ended-certificate": [
     "the member's certificate has expired",
-    "Replace the files of the certificate on the member. It needs no restart.",
-    TLS,
+    `${RENEW} The member needs no restart.`,
+    "secure.md#renew-certificates",
   ],
   "early-certificate": ["the member's certificate is not valid yet", "Check the clock of this machine.", TLS],
   "client-certificate": [
@@ -103,7 +105,7 @@ function byCause(
         state !== undefined
           ? group.map(({ url, failure }) => `At ${url}, ${failure?.text}.`).join(" ")
           : `At ${urls}, ${cause}.${detail}`,
-      nextStep,
+      nextStep: isOwn ? RENEW : nextStep,
       manual,
     };
   });

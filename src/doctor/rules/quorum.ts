@@ -1,4 +1,6 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
+import { isSecureUrl } from "../../platform/network/address.ts";
+import { addManual, byJoin, replaceAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import {
   commandOf,
@@ -11,13 +13,18 @@ import {
   type Patient,
   type Rule,
 } from "../evidence.ts";
+import { commonSetup, setupOf } from "../setup.ts";
 import { wordsFor } from "../states.ts";
 import { counted, listed } from "../wording.ts";
 import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
 const NO_LEADER = "repair.md#find-out-why-there-is-no-leader";
-const CHECK_PEERS =
-  "Check the firewall and the routes between their peer URLs. With TLS, look for `rejected connection on peer endpoint` in their logs.";
+
+function checkPeers({ members }: Evidence): string {
+  const urls = members.flatMap(({ peerUrls }) => peerUrls);
+  const isPlain = urls.length > 0 && !urls.some(isSecureUrl);
+  return `Check the firewall and the routes between their peer URLs.${isPlain ? "" : " With TLS, look for `rejected connection on peer endpoint` in their logs."}`;
+}
 
 function whyMissing({ name, isStarted, state, failure, clientUrls }: Patient): string {
   if (!isStarted && state !== undefined) return `The member ${name} is still joining.`;
@@ -53,8 +60,9 @@ export const noLeader: Rule = (evidence) => {
       "Writes, linearizable reads and logins fail until a majority is connected. No acknowledged write is lost by that.",
     manual: NO_LEADER,
   } as const;
-  const start =
-    "Start the missing members, or repair the network. A running member may be waiting to heal: its log says so. Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.";
+  const healing =
+    commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
+  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.`;
   if (!hasMajority) {
     return {
       ...common,
@@ -72,7 +80,7 @@ export const noLeader: Rule = (evidence) => {
       kind: "members-disconnected",
       title: "The cluster has no leader, because its members cannot reach each other",
       meaning: `Enough members run. ${linksText(links)}`,
-      nextStep: CHECK_PEERS,
+      nextStep: checkPeers(evidence),
       members: namesOf([...new Set(links.flat())]),
     };
   }
@@ -117,7 +125,7 @@ export const membersDown: Rule = (evidence) => {
     title: `${down.length} of ${members.length} members unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
-    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. Replace a member that is lost for good.`,
+    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. ${replaceAdvice(evidence)}`,
     manual: "repair.md#repair-a-cluster",
     members: namesOf(down),
   };
@@ -132,10 +140,9 @@ export const neverStarted: Rule = (evidence) =>
       title: `The ${isLearner ? "learner" : "member"} ${name} was added, but has never started`,
       meaning: `The cluster waits for it at ${listed(peerUrls)}.${isLearner ? "" : " It already counts for the majority."}`,
       ifIgnored: isLearner ? "The cluster may refuse to add another learner." : reserveText(evidence),
-      nextStep:
-        "Start it with an empty data directory and --join or --initial-cluster-state=existing. If it runs already, its log says what it waits for. If it was added by mistake, remove it:",
+      nextStep: `${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} If it runs already, its log says what it waits for. If it was added by mistake, remove it:`,
       command: commandOf(evidence, ["member", "remove", id]),
-      manual: "change.md#add-a-member",
+      manual: addManual(evidence),
       members: [name],
     }));
 
@@ -149,7 +156,7 @@ export const disconnected: Rule = (evidence) => {
       title: `${name} runs, but is cut off from the leader`,
       meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
       ifIgnored: reserveText(evidence),
-      nextStep: CHECK_PEERS,
+      nextStep: checkPeers(evidence),
       manual: NO_LEADER,
       members: [name],
     }),
@@ -164,7 +171,7 @@ export const disconnected: Rule = (evidence) => {
       title: `Some members cannot reach each other: ${listed(members)}`,
       meaning: linksText(links),
       ifIgnored: "When the leader fails, the others may be unable to elect a new one.",
-      nextStep: CHECK_PEERS,
+      nextStep: checkPeers(evidence),
       manual: NO_LEADER,
       members,
     },
@@ -179,13 +186,16 @@ export const promotable: Rule = (evidence) => {
   return evidence.answering
     .filter(({ state }) => wordsFor(state) === undefined)
     .filter(({ isLearner, vitals }) => isLearner && vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
-    .map(({ id, name }) => ({
+    .map((member) => ({ ...member, ...setupOf(member) }))
+    .map(({ id, name, join }) => ({
       kind: "learner-ready",
       severity: "notice",
       title: `The learner ${name} has caught up, and can be promoted`,
       meaning: "A learner has a copy of the data, but does not vote.",
       ifIgnored: "It does not help the cluster to survive the loss of a member.",
-      nextStep: "Give it a vote, unless it is meant to stay a learner:",
+      nextStep: join
+        ? "It has --join, and promotes itself when it keeps up. If it stays a learner, read its log, or give it a vote:"
+        : "Give it a vote, unless it is meant to stay a learner:",
       command: commandOf(evidence, ["member", "promote", id]),
       manual: "change.md#add-a-member",
       members: [name],
@@ -193,7 +203,9 @@ export const promotable: Rule = (evidence) => {
 };
 
 /** A cluster with a learner or a missing member is being changed or repaired. */
-export const evenVoters: Rule = ({ members, survey }) => {
+export const evenVoters: Rule = (evidence) => {
+  const { members, survey } = evidence;
+  const { size } = commonSetup(members);
   const { length } = members;
   if (!survey.isListed || length % 2 === 1 || members.some(({ isLearner, isAlive }) => isLearner || !isAlive))
     return [];
@@ -203,7 +215,7 @@ export const evenVoters: Rule = ({ members, survey }) => {
     title: `The cluster has an even number of voters: ${length}`,
     meaning: `It stops when it loses ${counted(length / 2, "member")}, like a cluster of ${length - 1}.`,
     ifIgnored: "One more member can fail, without any gain in safety.",
-    nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.`,
-    manual: "change.md#add-a-member",
+    nextStep: `Add a member${length > 2 ? ", or remove one" : ""}.${size === undefined ? "" : ` Set --cluster-size, which is ${size}, to the new number.`}`,
+    manual: addManual(evidence),
   };
 };

@@ -3,6 +3,7 @@
 import { historyIn } from "../../cli/etcdctl/metrics.ts";
 import { mayExchange } from "../../peer/history-claim.ts";
 import { isLocal, isSamePlace } from "../../platform/network/address.ts";
+import { healingRestart } from "../advice.ts";
 import {
   type Answering,
   commandOf,
@@ -46,7 +47,7 @@ export const lostData: Rule = (evidence) => {
       ...common,
       severity: "warning",
       ifIgnored: `The cluster has only ${counted(left, "working voter")}, and needs ${majority}.`,
-      nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}. Otherwise restart ${names} with --heal.`,
+      nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}. Otherwise ${healingRestart(lost)}`,
     };
   }
   return {

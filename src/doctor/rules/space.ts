@@ -1,5 +1,7 @@
 /** Alarms, and the limits that lead to them. */
+
 import { sizeText } from "../../cli/size-text.ts";
+import { corruptionAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import type { Vitals } from "../vitals.ts";
@@ -209,7 +211,10 @@ export const corrupt: Rule = (evidence) => {
       : "The data of the members differs, and the alarm does not prove which one is right.",
     ifIgnored: "All writes fail. If the alarm is only cleared, clients get different answers from different members.",
     nextStep: isDecided
-      ? `Keep the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`
+      ? corruptionAdvice(
+          evidence.members.filter(({ name }) => members.includes(name)),
+          names,
+        )
       : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
     manual: isDecided ? "repair.md#alarm-corrupt" : "repair.md#choose-between-stores-that-differ",
     members,

@@ -1,6 +1,7 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
 
 import { isLocal } from "../../platform/network/address.ts";
+import { RENEW, ROTATE } from "../advice.ts";
 import { archiveHealth } from "../archive-state.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
@@ -92,10 +93,8 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
       meaning: `${capitalized(listed(whats))}: valid until ${timeText(endsAt, survey.at)}.`,
       ifIgnored:
         "Once it has expired, new connections that depend on it fail. Open ones continue, which hides the fault until a restart.",
-      nextStep: "Issue a new certificate, and replace the files. A member needs no restart for its own certificate.",
-      manual: whats.every((text) => text.includes("--peer-"))
-        ? "secure.md#use-tls-between-members"
-        : "secure.md#serve-clients-over-tls",
+      nextStep: `${RENEW} ${ROTATE} A member needs no restart for its own certificate.`,
+      manual: "secure.md#renew-certificates",
       members: names,
     });
   }

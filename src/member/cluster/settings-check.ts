@@ -44,6 +44,12 @@ export class SettingsCheck implements Part {
     this.own = own;
   }
 
+  /** This setting is reported, but may differ between members. */
+  heals(): boolean {
+    const { heal, forceNewCluster } = this.#replica.config;
+    return heal && !forceNewCluster;
+  }
+
   peers(): PeerSettings[] {
     return [...this.#peers.values()].flatMap(({ told }) => told ?? []);
   }

@@ -1,0 +1,45 @@
+/** Advice that depends on how the members are set up. If that is unknown, the advice names the condition. */
+import { type Evidence, namesOf, type Patient } from "./evidence.ts";
+import { commonSetup } from "./setup.ts";
+import { capitalized, listed } from "./wording.ts";
+
+export const RENEW =
+  "If the certificate is from `quorate certs`, run `quorate certs --renew`, and copy each tls.crt to its machine. Otherwise get a new certificate from its issuer.";
+export const ROTATE = "A CA of `quorate certs` is replaced with `quorate certs --rotate-ca`.";
+
+/** Both texts are sentences that begin with a small letter. */
+export function byJoin({ answering }: Evidence, withJoin: string, without: string): string {
+  const { join } = commonSetup(answering);
+  if (join === undefined) return `If the members have --join, ${withJoin} Otherwise ${without}`;
+  return capitalized(join ? withJoin : without);
+}
+
+export const addManual = ({ answering }: Evidence): string =>
+  commonSetup(answering).join === false ? "change.md#add-a-member" : "change.md#grow-and-shrink";
+
+export function replaceAdvice(evidence: Evidence): string {
+  const { join, heals } = commonSetup(evidence.answering);
+  if (join === false && heals)
+    return "The other members have --heal. With that flag, a member that has lost its disk gets the data again at its start.";
+  return byJoin(
+    evidence,
+    "replace a member that is lost for good by starting it with its old name on an empty disk.",
+    "replace a member that is lost for good with `member remove` and `member add`.",
+  );
+}
+
+/** Follows the word "Otherwise". */
+export function healingRestart(members: readonly Patient[]): string {
+  const { heals } = commonSetup(members);
+  const restart = `restart ${listed(namesOf(members))}`;
+  if (heals === undefined) return `${restart}, and add --heal unless the settings already have --heal or --join.`;
+  return heals ? `${restart} with the same settings: healing is already on.` : `${restart} with --heal.`;
+}
+
+export function corruptionAdvice(members: readonly Patient[], names: string): string {
+  const { heals } = commonSetup(members);
+  if (heals)
+    return `Healing is on, so wait for ${names} to repair the data and clear the alarm. If the alarm stays, the log says why.`;
+  const byHand = `the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`;
+  return heals === false ? `Keep ${byHand}` : `A member with --heal or --join repairs itself. Otherwise keep ${byHand}`;
+}
