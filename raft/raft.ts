@@ -4,7 +4,7 @@
  *
  * The driver must do the following:
  * - Send Ready.messages at any time, but Persist.thenSend only when that write and all writes before it are on disk.
- *   Messages may be lost, repeated and reordered.
+ *   Messages may be lost, repeated and reordered. Only a MsgProp must not be repeated: it would be a second proposal.
  * - Do the writes in order, and within a write: snapshot, entries, hard state. Report each with `persisted`. A report
  *   also covers all earlier writes.
  * - Apply Ready.committed in order. For a membership change, step `confChange` before `applied`.

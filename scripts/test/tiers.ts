@@ -17,7 +17,8 @@ export const SUITES = {
   long: /\.long\.test\.ts$/,
   browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
   clusters: /\.ci\.test\.ts$/,
-  tools: /^test\/(bench|chaos|cli|client|console|datadir|doctor|embed|oracle|patroni|scripts|simulator\/\w+|stress)\//,
+  tools:
+    /^test\/(bench|chaos|cli|client|console|datadir|doctor|embed|explore|oracle|patroni|scripts|simulator\/\w+|stress)\//,
   unit: /./,
 };
 type Suite = keyof typeof SUITES;
@@ -69,6 +70,7 @@ export const TIERS = {
     { name: "quick", command: ["npm", "test"] },
     { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
     suite("tools"),
+    script("quick-search", "explore --quick"),
     suite("clusters"),
     suite("browser"),
     script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
@@ -97,6 +99,8 @@ export const TIERS = {
     withEngine("long-containers"),
     script("kubernetes", `test:kubernetes ${filesOf("kubernetes").join(" ")}`),
     script("long-shapes", "shapes --minutes 20"),
+    script("explore", "explore"),
+    script("raft-mutants", "explore --mutants"),
     script("mutants", "simulate --mutants"),
     script("seeds", "simulate --minutes 2"),
     script("join-seeds", "simulate --join --minutes 1"),

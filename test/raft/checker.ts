@@ -1,141 +1,99 @@
 /**
- * What Raft promises, looked at from outside after every step:
+ * Checks what Raft promises, by comparing each fact about a member (facts.ts) with all earlier ones:
  *
- * - election safety: one leader a term;
- * - log matching: an index and a term name one entry with one predecessor, wherever it is written;
- * - leader completeness: a leader holds all that was committed before;
- * - state machine safety: what is committed at an index, is applied there, everywhere, for ever, and in order;
- * - durability: what a core considers stable, and what it applies, is on its own disk;
- * - linearizable reads: a read point covers all that was known to be committed when the read was asked for.
+ * - A term has one leader.
+ * - Log matching: an index and a term name one entry with one predecessor, wherever it is written.
+ * - A leader has every entry that was committed in its term or an earlier one.
+ * - All members commit and apply the same entry at an index, also through a snapshot.
+ * - A command is applied once, and always after the same command.
+ * - A read sees every entry that any member had committed when the read was requested.
+ * - No member takes a message for one of another branch.
  */
 
 import { must } from "../../raft/assert.ts";
-import { entryBytes, lastIndex, termAt } from "../../raft/log.ts";
-import type { Entry, NodeId, ReadPoint } from "../../raft/types.ts";
-import type { Event, Image, Member } from "./cluster.ts";
-import { type Cluster, decodeText, memberOf } from "./cluster.ts";
+
+export type Fact =
+  /** `terms` are those of the leader's log, beginning at the index `from`. */
+  | { kind: "leads"; by: string; term: number; from: number; terms: readonly number[] }
+  | { kind: "wrote"; by: string; point: string; entry: string; previousTerm: number | undefined }
+  | { kind: "committed"; by: string; index: number; term: number; entry: string; inTerm: number }
+  | { kind: "applied"; by: string; index: number; entry: string }
+  | { kind: "executed"; by: string; commands: readonly string[] }
+  | { kind: "installed"; by: string; index: number; commands: readonly string[] }
+  | { kind: "asked"; read: string }
+  | { kind: "answered"; by: string; read: string; index: number }
+  | { kind: "disputed"; by: string; index: number };
 
 export class Checker {
-  readonly leaderOf = new Map<number, NodeId>();
+  /** A disk was set back, so committed entries may be lost. The promise that remains is that no member mixes two branches. */
+  hasBranches = false;
+  readonly leaderOf = new Map<number, string>();
   /** By "index@term": the entry and the term before it. */
-  readonly written = new Map<string, { readonly previousTerm: number | undefined; readonly data: string }>();
-  /** committed[i] is the entry at index i + 1. */
-  readonly committed: { readonly term: number; readonly data: string | undefined }[] = [];
-  /** How far each member's commit index was compared since its last start. */
-  readonly seenCommit = new Map<NodeId, number>();
-  /** What was committed when the read was asked for. */
+  readonly written = new Map<string, string>();
+  /** committed[i] is the entry at index i + 1. `inTerm` is the term of the first member that committed it. */
+  readonly committed: { readonly term: number; readonly entry: string; readonly inTerm: number }[] = [];
+  readonly commandBefore = new Map<string, string>();
+  /** The last committed index when the read was requested. */
   readonly reads = new Map<string, number>();
-  answeredReads = 0;
 }
 
-function check(condition: boolean, message: () => string): asserts condition {
+export function check(condition: boolean, message: () => string): asserts condition {
   if (!condition) throw new Error(message());
 }
 
-function show({ type, data }: Entry): string {
-  return `${type}${decodeText(data)}`;
+/** Returns the first value that was given for this key. */
+function first<K>(map: Map<K, string>, key: K, value: string): string {
+  const known = map.get(key) ?? value;
+  map.set(key, known);
+  return known;
 }
 
-export function checkEvent(checker: Checker, cluster: Cluster, event: Event): void {
-  if (event.kind === "writing") checkLogMatching(checker, memberOf(cluster, event.id), event.persist.entries);
-  if (event.kind === "applied") checkApplied(checker, memberOf(cluster, event.id), event.entry);
-  if (event.kind === "installed") checkInstalled(checker, event.id, event.image);
-  if (event.kind === "read") checkRead(checker, event.id, event.point);
+export function checkFact(checker: Checker, fact: Fact): void {
+  if (checker.hasBranches && fact.kind !== "executed") return;
+  (CHECKS[fact.kind] as (checker: Checker, fact: Fact) => void)(checker, fact);
 }
 
-function checkLogMatching(checker: Checker, member: Member, entries: readonly Entry[]): void {
-  const log = must(member.raft, "a member that is down writes").log;
-  const first = entries[0];
-  let previousTerm = first === undefined ? undefined : termAt(log, first.index - 1);
-  for (const entry of entries) {
-    const key = `${entry.index}@${entry.term}`;
-    const data = show(entry);
-    const known = checker.written.get(key);
-    if (known === undefined) checker.written.set(key, { previousTerm, data });
-    else check(known.data === data && known.previousTerm === previousTerm, () => `two entries ${key} at ${member.id}`);
-    previousTerm = entry.term;
-  }
-}
-
-function checkApplied(checker: Checker, member: Member, entry: Entry): void {
-  const { index, term } = entry;
-  // Commit and apply may come in one step.
-  checkCommit(checker, member);
-  const known = must(checker.committed[index - 1], `${index} applied before it was seen committed`);
-  check(known.term === term && known.data === show(entry), () => `${member.id} applies another entry at ${index}`);
-  const { disk } = member;
-  const onDisk = index === disk.start.index ? disk.start.term : disk.entries[index - disk.start.index - 1]?.term;
-  check(onDisk === term, () => `${member.id} applies ${index}@${term}, and has ${onDisk} on disk`);
-}
-
-function checkInstalled(checker: Checker, id: NodeId, image: Image): void {
-  const commands: string[] = [];
-  for (const { data } of checker.committed.slice(0, image.index)) {
-    if (data?.startsWith("0") && data.length > 1) commands.push(data.slice(1));
-  }
-  check(commands.join() === image.commands.join(), () => `the snapshot that ${id} installs has another history`);
-}
-
-function checkRead(checker: Checker, id: NodeId, point: ReadPoint): void {
-  const name = decodeText(point.id);
-  const floor = must(checker.reads.get(name), `nobody asked for read ${name}`);
-  check(point.index >= floor, () => `${id} may read ${name} at ${point.index}, but ${floor} was committed before`);
-  checker.answeredReads++;
-}
-
-/** After each step of a member. */
-export function checkMember(checker: Checker, member: Member): void {
-  const { raft, id } = member;
-  if (raft === undefined) return;
-  const { log } = raft;
-  if (raft.role === "leader") {
-    const leader = checker.leaderOf.get(raft.term);
-    check(leader === undefined || leader === id, () => `${leader} and ${id} lead term ${raft.term}`);
-    if (leader === undefined) {
-      checker.leaderOf.set(raft.term, id);
-      checkCompleteness(checker, member);
-    }
-  }
-  checkCommit(checker, member);
-  check(log.applied <= log.applying, () => `${id}: applied ${log.applied} > applying ${log.applying}`);
-  check(log.commit <= lastIndex(log), () => `${id}: commit ${log.commit} > last ${lastIndex(log)}`);
-  const unapplied = log.entries.reduce((sum, entry) => sum + (entry.index > log.applied ? entryBytes(entry) : 0), 0);
-  check(log.unappliedBytes === unapplied, () => `${id}: counts ${log.unappliedBytes} bytes to apply of ${unapplied}`);
-  check(log.applying <= log.commit, () => `${id}: applying ${log.applying} > commit ${log.commit}`);
-}
-
-function checkCompleteness(checker: Checker, { raft, id }: Member): void {
-  const { log, term } = must(raft, "it leads");
-  const last = checker.committed.length;
-  if (last <= log.before.index) return;
-  const has = termAt(log, last);
-  check(has === checker.committed[last - 1]?.term, () => `${id} leads term ${term} without committed entry ${last}`);
-}
-
-function checkCommit(checker: Checker, { raft, id }: Member): void {
-  const { log } = must(raft, "it runs");
-  const seen = checker.seenCommit.get(id) ?? 0;
-  for (let index = Math.max(seen, log.before.index) + 1; index <= log.commit; index++) {
-    const entry = must(log.entries[index - log.before.index - 1], `entry ${index} is in the window`);
-    const known = checker.committed[index - 1];
-    if (known === undefined) {
-      check(index === checker.committed.length + 1, () => `${id} commits ${index} out of order`);
-      checker.committed.push({ term: entry.term, data: show(entry) });
-    } else {
-      check(known.term === entry.term && known.data === show(entry), () => `${id} commits another entry at ${index}`);
-    }
-  }
-  checker.seenCommit.set(id, Math.max(seen, log.commit));
-}
-
-/** After a write: what the core considers stable must be on disk as it is in memory. */
-export function checkStable({ raft, disk, id }: Member): void {
-  if (raft === undefined) return;
-  const { log } = raft;
-  for (const entry of log.entries) {
-    if (entry.index > log.stable) return;
-    if (entry.index <= disk.start.index) continue;
-    const onDisk = disk.entries[entry.index - disk.start.index - 1]?.term;
-    check(onDisk === entry.term, () => `${id} takes ${entry.index}@${entry.term} for stable, the disk has ${onDisk}`);
-  }
-}
+const CHECKS: { readonly [K in Fact["kind"]]: (checker: Checker, fact: Fact & { kind: K }) => void } = {
+  leads({ leaderOf, committed }, { by, term, from, terms }) {
+    const leader = first(leaderOf, term, by);
+    check(leader === by, () => `${leader} and ${by} lead term ${term}`);
+    const index = committed.findLastIndex(({ inTerm }) => inTerm <= term) + 1;
+    const last = committed[index - 1];
+    if (last === undefined || index < from) return;
+    check(terms[index - from] === last.term, () => `${by} leads term ${term} without the committed ${last.entry}`);
+  },
+  wrote({ written }, { by, point, entry, previousTerm }) {
+    const own = `${entry} after term ${previousTerm}`;
+    const known = first(written, point, own);
+    check(known === own, () => `${by} writes ${own}, but ${known} was written before`);
+  },
+  committed({ committed }, { by, index, term, entry, inTerm }) {
+    if (index === committed.length + 1) committed.push({ term, entry, inTerm });
+    const known = committed[index - 1]?.entry;
+    check(known === entry, () => `${by} commits ${entry}, but ${known ?? "not all before it"} was committed`);
+  },
+  applied({ committed }, { by, index, entry }) {
+    check(committed[index - 1]?.entry === entry, () => `${by} applies ${entry}, which was not committed`);
+  },
+  executed({ commandBefore }, { by, commands }) {
+    const [command = "", previous = "nothing"] = [commands.at(-1), commands.at(-2)];
+    check(commands.indexOf(command) === commands.length - 1, () => `${by} applies ${command} twice`);
+    const known = first(commandBefore, command, previous);
+    check(known === previous, () => `${by} applies ${command} after ${previous}, but it was applied after ${known}`);
+  },
+  installed({ committed }, { by, index, commands }) {
+    const known = committed.slice(0, index).flatMap(({ entry }) => entry.split("=").slice(1));
+    const isSame = index <= committed.length && known.join() === commands.join();
+    check(isSame, () => `the snapshot that ${by} installs has another history`);
+  },
+  asked({ reads, committed }, { read }) {
+    reads.set(read, committed.length);
+  },
+  answered({ reads }, { by, read, index }) {
+    const floor = must(reads.get(read), `the read ${read} was not requested`);
+    check(index >= floor, () => `stale read: ${by} may read ${read} at ${index}, but ${floor} was committed before`);
+  },
+  disputed(_, { by, index }) {
+    throw new Error(`${by} gets a message that contradicts its log at ${index}`);
+  },
+};

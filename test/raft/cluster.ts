@@ -4,13 +4,27 @@
  * accident between two things.
  */
 
+import { crc32 } from "node:zlib";
 import { assert, must } from "../../raft/assert.ts";
 import { entriesBetween, type Log } from "../../raft/log.ts";
-import { createRaft, isCommitUntold, type Raft, status, step, takeReady } from "../../raft/raft.ts";
+import {
+  bindsProposals,
+  canPropose,
+  commitIndex,
+  createRaft,
+  disputedIndex,
+  isCommitUntold,
+  isConfirmedBy,
+  type Raft,
+  status,
+  step,
+  takeReady,
+} from "../../raft/raft.ts";
 import { ascending } from "../../raft/state.ts";
 import type {
   ConfChange,
   ConfState,
+  Digest,
   Entry,
   HardState,
   Input,
@@ -37,6 +51,8 @@ export interface Image {
 /** What survives a crash. */
 export interface Disk {
   hardState: HardState;
+  /** What a power cut leaves of the hard state, if its last write had no sync. */
+  synced: HardState | undefined;
   /** Just before entries[0]. */
   start: { index: number; term: number };
   entries: Entry[];
@@ -63,6 +79,10 @@ export class Member {
   autoTell = true;
   /** While it is set, inputs are collected without a Ready, as a driver does during a turn. */
   held = false;
+  /** The commit index up to which the checker has seen the entries since the last start. */
+  seenCommit = 0;
+  /** Commands that were submitted here and are not applied, each with the term to which its proposal is bound. */
+  bound = new Map<string, number>();
 
   constructor(config: RaftConfig, disk: Disk) {
     this.id = config.id;
@@ -79,6 +99,8 @@ export type Event =
   | { readonly kind: "written"; readonly id: NodeId; readonly persist: Persist }
   | { readonly kind: "applied"; readonly id: NodeId; readonly entry: Entry }
   | { readonly kind: "installed"; readonly id: NodeId; readonly image: Image }
+  | { readonly kind: "disputed"; readonly id: NodeId; readonly index: number }
+  | { readonly kind: "asked"; readonly id: NodeId; readonly read: string }
   | { readonly kind: "read"; readonly id: NodeId; readonly point: ReadPoint }
   | { readonly kind: "logRead"; readonly id: NodeId; readonly read: LogRead };
 
@@ -102,6 +124,10 @@ export function decodeText(value: Uint8Array): string {
   return text.decode(value);
 }
 
+export function digestOf({ type, data }: Entry): Digest {
+  return type === 0 && data.length > 0 ? crc32(data) : undefined;
+}
+
 export function newCluster(observe: (event: Event) => void): Cluster {
   return { members: new Map(), network: [], cut: new Set(), observe };
 }
@@ -109,6 +135,7 @@ export function newCluster(observe: (event: Event) => void): Cluster {
 export function blankDisk(conf: ConfState): Disk {
   return {
     hardState: { term: 0, vote: NONE, commit: 0 },
+    synced: undefined,
     start: { index: 0, term: 0 },
     entries: [],
     image: { index: 0, term: 0, conf, commands: [] },
@@ -140,7 +167,26 @@ export function linkOf(from: NodeId, to: NodeId): string {
 
 // Life and death.
 
+/** The power fails, so everything is lost that was not synced. */
+export function powerCut(member: Member): void {
+  const { disk } = member;
+  disk.hardState = disk.synced ?? disk.hardState;
+  disk.synced = undefined;
+  crash(member);
+}
+
+/** The power fails during the oldest write: after its entries, and before its hard state. */
+export function tearWrite(member: Member): void {
+  const { disk, writes } = member;
+  if (writes[0] !== undefined) writeTo(disk, { ...writes[0], hardState: undefined });
+  powerCut(member);
+  // As the replay of the real log does.
+  const { term } = disk.entries.at(-1) ?? disk.start;
+  if (term > disk.hardState.term) disk.hardState = { ...disk.hardState, term, vote: NONE };
+}
+
 export function crash(member: Member): void {
+  member.bound.clear();
   member.raft = undefined;
   member.writes = [];
   member.toApply = [];
@@ -148,8 +194,9 @@ export function crash(member: Member): void {
 }
 
 /** Brings back what the disk has. The window starts where the state machine is, so that older entries are on disk only. */
-export function start(cluster: Cluster, member: Member): void {
+export function start(cluster: Cluster, member: Member, isBehind = false): void {
   const { disk } = member;
+  member.seenCommit = 0;
   member.image = disk.image;
   member.offered = undefined;
   const at = Math.max(disk.image.index, disk.start.index);
@@ -157,6 +204,7 @@ export function start(cluster: Cluster, member: Member): void {
     hardState: disk.hardState,
     confState: disk.image.conf,
     applied: at,
+    isBehind,
     before: { index: at, term: termOnDisk(disk, at) },
     entries: disk.entries.filter((entry) => entry.index > at),
     storedFrom: disk.start.index + 1,
@@ -174,8 +222,31 @@ function termOnDisk(disk: Disk, index: number): number {
 
 export function give(cluster: Cluster, member: Member, input: Input): void {
   if (member.raft === undefined) return;
+  if (input.kind === "readIndex") cluster.observe({ kind: "asked", id: member.id, read: decodeText(input.id) });
   step(member.raft, input);
   pump(cluster, member);
+}
+
+/** Proposes a command that `resubmit` may repeat. Both follow the rules of src/replica/proposals.ts. */
+export function submit(cluster: Cluster, member: Member, command: string): void {
+  const { raft, bound } = member;
+  if (raft === undefined || !canPropose(raft)) return;
+  bound.delete(command);
+  if (bindsProposals(raft)) bound.set(command, raft.term);
+  give(cluster, member, { kind: "propose", proposals: [{ type: 0, data: encodeText(command) }] });
+}
+
+/** Repeats the proposals that are bound to a term before that of the last applied entry. */
+export function resubmit(cluster: Cluster, member: Member): void {
+  for (const [command, term] of [...member.bound]) if (term < member.image.term) submit(cluster, member, command);
+}
+
+/** A follower forwards a request with its term, as it does for leases. A MsgReadIndex with a term stands for this request. */
+export function forward(cluster: Cluster, member: Member, read: string): void {
+  const { raft, id } = member;
+  if (raft?.role !== "follower" || raft.leader === NONE) return;
+  cluster.observe({ kind: "asked", id, read });
+  send(cluster, member, { type: "MsgReadIndex", from: id, to: raft.leader, term: raft.term, id: encodeText(read) });
 }
 
 /** Does what the core asks for, until it asks for nothing more. */
@@ -239,7 +310,13 @@ function readImage(data: Uint8Array, metadata: SnapshotMetadata): Image {
 export function deliver(cluster: Cluster, message: Message): void {
   if (cluster.cut.has(linkOf(message.from, message.to))) return;
   const member = cluster.members.get(message.to);
-  if (member !== undefined) give(cluster, member, { kind: "message", message });
+  if (member?.raft === undefined) return;
+  const { id, raft } = member;
+  const index = member.config.digestOf === undefined ? 0 : disputedIndex(raft, message);
+  if (index !== 0) cluster.observe({ kind: "disputed", id, index });
+  else if (message.type === "MsgReadIndex" && isConfirmedBy(raft, message.from, message.term)) {
+    cluster.observe({ kind: "read", id, point: { id: message.id, index: commitIndex(raft) } });
+  } else give(cluster, member, { kind: "message", message });
 }
 
 // The disk.
@@ -252,6 +329,7 @@ export function finishWrite(cluster: Cluster, member: Member): void {
     member.image = member.disk.image;
     // The core may name it as the snapshot to send from now on.
     member.offered = member.image;
+    member.bound.clear();
     cluster.observe({ kind: "installed", id: member.id, image: member.image });
   }
   cluster.observe({ kind: "written", id: member.id, persist });
@@ -259,7 +337,10 @@ export function finishWrite(cluster: Cluster, member: Member): void {
   if (member.raft !== undefined) step(member.raft, { kind: "persisted", seq: persist.seq });
 }
 
-function writeTo(disk: Disk, { snapshot, entries, hardState }: Persist): void {
+function writeTo(disk: Disk, { snapshot, entries, hardState, mustSync }: Persist): void {
+  assert(mustSync || (snapshot === undefined && entries.length === 0), "entries are written without a sync");
+  if (mustSync) disk.synced = undefined;
+  else if (hardState !== undefined) disk.synced ??= disk.hardState;
   if (snapshot !== undefined) {
     const { index, term } = snapshot.metadata;
     disk.image = readImage(snapshot.data, snapshot.metadata);
@@ -324,6 +405,7 @@ export function applyNext(cluster: Cluster, member: Member): void {
     conf: change === undefined ? member.image.conf : changeConf(member.image.conf, change),
     commands: entry.type === 0 && data !== "" ? [...member.image.commands, data] : member.image.commands,
   };
+  member.bound.delete(data);
   cluster.observe({ kind: "applied", id: member.id, entry });
   if (member.raft === undefined) return;
   if (change !== undefined) step(member.raft, { kind: "confChange", change });

@@ -13,6 +13,7 @@
 import { must } from "../../raft/assert.ts";
 import type { EntryType, Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
 import { NONE } from "../../raft/types.ts";
+import { Checker } from "./checker.ts";
 import type { Cluster, Member } from "./cluster.ts";
 import {
   addMember,
@@ -23,18 +24,24 @@ import {
   compact,
   crash,
   deliver,
+  digestOf,
   encodeText,
   finishAutomatic,
   finishWrite,
+  forward,
   give,
   linkOf,
   memberOf,
+  powerCut,
   pump,
+  resubmit,
   start,
+  submit,
+  tearWrite,
 } from "./cluster.ts";
 import { expectation } from "./expectations.ts";
-import { idOf, parseEntry, parseMessage } from "./notation.ts";
-import { Session, say, showStatus } from "./session.ts";
+import { idOf, parseEntry, parseMessage, showMessage } from "./notation.ts";
+import { checkMembers, Session, say, showStatus } from "./session.ts";
 import { DEFAULTS } from "./setup.ts";
 
 type Command = (session: Session, words: readonly string[], line: string) => void;
@@ -42,8 +49,7 @@ type Command = (session: Session, words: readonly string[], line: string) => voi
 type MemberCommand = (it: Member, words: readonly string[], session: Session) => void;
 
 /** The script with its outputs as they are now. Throws when an expectation fails. */
-export function runScript(source: string): string {
-  const session = new Session();
+export function runScript(source: string, session = new Session()): string {
   const result: string[] = [];
   let inOutput = false;
   for (const [at, line] of source.split("\n").entries()) {
@@ -70,7 +76,7 @@ export function runScript(source: string): string {
   return result.join("\n");
 }
 
-function run(session: Session, line: string): void {
+export function run(session: Session, line: string): void {
   const [name = "", ...words] = line.split(" ").filter((word) => word !== "");
   const [first = "", ...rest] = words;
   const [command, input, ofMember] = [commands[name], inputs[name], memberCommands[name]];
@@ -78,6 +84,7 @@ function run(session: Session, line: string): void {
   else if (input !== undefined) give(session.cluster, member(session, first), input(rest));
   else if (ofMember !== undefined) ofMember(member(session, first), rest, session);
   else throw new Error("no such command");
+  checkMembers(session);
 }
 
 const commands: Readonly<Record<string, Command>> = {
@@ -156,12 +163,16 @@ const inputs: Readonly<Record<string, (words: readonly string[]) => Input>> = {
   gone: ([node = ""]) => ({ kind: "gone", node: idOf(node) }),
   unreachable: ([node = ""]) => ({ kind: "unreachable", node: idOf(node) }),
   report: ([to = "", verdict]) => ({ kind: "snapshotReport", to: idOf(to), ok: verdict === "ok" }),
-  /** trim n1 3: entries up to 3 leave the memory. */
-  trim: ([index]) => ({ kind: "trim", index: Number(index) }),
+  tell: () => ({ kind: "tellCommit" }),
 };
 
 const memberCommands: Readonly<Record<string, MemberCommand>> = {
   given,
+  submit: (it, [command = ""], { cluster }) => submit(cluster, it, command),
+  resubmit: (it, _, { cluster }) => resubmit(cluster, it),
+  forward: (it, [read = ""], { cluster }) => forward(cluster, it, read),
+  /** trim n1 [3]: entries up to 3, or all applied ones, leave the memory. */
+  trim: (it, [index], { cluster }) => give(cluster, it, { kind: "trim", index: Number(index ?? it.image.index) }),
   tick: repeated((cluster, it) => give(cluster, it, { kind: "tick" })),
   /** hold n1: it only receives inputs, until release n1. */
   hold: (it) => Object.assign(it, { held: true }),
@@ -177,10 +188,10 @@ const memberCommands: Readonly<Record<string, MemberCommand>> = {
   apply: repeated(applyNext),
   "answer-log-read": repeated((_, it) => answerLogRead(it)),
   "lose-log-read": (it) => it.toRead.shift(),
-  /** compact n1 3: entries up to 3 leave the disk, and the state there is offered as a snapshot. */
+  /** compact n1 [3]: entries up to 3, or all applied ones, leave the disk, and the state there is offered as a snapshot. */
   compact: (it, [index], { cluster }) => {
     it.disk.image = it.image;
-    compact(cluster, it, Number(index));
+    compact(cluster, it, Number(index ?? it.image.index));
   },
   /** shrink n1 3: they leave the disk, and the core has not been told yet. */
   shrink: ({ disk }, [index]) => {
@@ -188,7 +199,10 @@ const memberCommands: Readonly<Record<string, MemberCommand>> = {
     disk.start = { index: last.index, term: last.term };
   },
   crash,
-  restart: (it, _, { cluster }) => start(cluster, it),
+  "power-cut": powerCut,
+  "tear-write": tearWrite,
+  /** restart n1 [behind] */
+  restart: (it, [word], { cluster }) => start(cluster, it, word === "behind"),
   status: (it, _, session) => showStatus(session, it),
 };
 
@@ -207,19 +221,21 @@ function proposalsOf(type: EntryType, data: readonly string[]): Input {
 function configOf(session: Session, id: NodeId): RaftConfig {
   // n1 loses patience first.
   const random = (n: number) => (session.chance.get(id) ?? (Number(id) - 1) * 2) % n;
-  return { ...DEFAULTS, ...session.options, id, random };
+  return { ...DEFAULTS, ...session.options, ...(session.checker && { digestOf }), id, random };
 }
 
 /**
  * cluster 3 [learners=1] [preVote=false] [maxInflight=2] ...: n1 to n3 vote, n4 learns, all with an empty log. What the
- * script did before it is forgotten.
+ * script did before it is forgotten. With check=all, checker.ts watches every step. check=branches is for disks that are set back.
  */
 function createCluster(session: Session, [size = "", ...words]: readonly string[]): void {
   let learners = 0;
+  session.checker = undefined;
   const options: Record<string, number | boolean> = {};
   for (const word of words) {
     const [name = "", value = ""] = word.split("=");
     if (name === "learners") learners = Number(value);
+    else if (name === "check") session.checker = Object.assign(new Checker(), { hasBranches: value === "branches" });
     else if (!(name in DEFAULTS)) throw new Error(`no option ${name}`);
     else options[name] = value === "true" || (value !== "false" && Number(value));
   }
@@ -244,6 +260,7 @@ function given(it: Member, words: readonly string[], session: Session): void {
     vote: vote === undefined ? NONE : idOf(vote),
     commit: Number(field("commit") ?? 0),
   };
+  it.disk.synced = undefined;
   it.disk.entries = field("log")?.split(",").filter(Boolean).map(parseEntry) ?? [];
   crash(it);
   start(session.cluster, it);
@@ -267,8 +284,17 @@ function setAuto(it: Member, what: string, value: boolean): void {
   else throw new Error(`slow or fast what? ${what}`);
 }
 
-/** Takes what is underway on a link ("n1->n2") or to a member ("n2"), all kinds or the one named after it. */
-function take({ cluster }: Session, [where = "", type]: readonly string[]): Message[] {
+/**
+ * Takes what is underway on a link ("n1->n2") or to a member ("n2"), all kinds or the one named after it. Or takes one message
+ * that is spelled out ("n1@1 -> n2 MsgHeartbeat commit=1").
+ */
+function take({ cluster }: Session, words: readonly string[]): Message[] {
+  const [where = "", type] = words;
+  if (type === "->") {
+    const at = cluster.network.findIndex((message) => showMessage(message) === words.join(" "));
+    if (at < 0) throw new Error("no such message is underway");
+    return cluster.network.splice(at, 1);
+  }
   const [first = "", second] = where.split("->");
   const matches = (m: Message) =>
     (second === undefined ? m.to === idOf(first) : m.from === idOf(first) && m.to === idOf(second)) &&

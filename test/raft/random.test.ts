@@ -12,7 +12,7 @@ import { canPropose, status } from "../../raft/raft.ts";
 import type { Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
 import { effort } from "../support/effort.ts";
 import { createRandom } from "../support/random.ts";
-import { Checker, checkEvent, checkMember, checkStable } from "./checker.ts";
+import { Checker, checkFact } from "./checker.ts";
 import type { Cluster, Member } from "./cluster.ts";
 import {
   addMember,
@@ -34,6 +34,7 @@ import {
   pump,
   start,
 } from "./cluster.ts";
+import { factsOfEvent, factsOfMember } from "./facts.ts";
 
 interface World {
   readonly cluster: Cluster;
@@ -41,13 +42,22 @@ interface World {
   readonly members: readonly Member[];
   readonly random: (n: number) => number;
   readonly changesMembers: boolean;
+  readonly answered: { reads: number };
   counter: number;
+}
+
+function checkMember(checker: Checker, member: Member): void {
+  for (const fact of factsOfMember(member)) checkFact(checker, fact);
 }
 
 function createWorld(seed: number, size: number): World {
   const random = createRandom(seed).below;
   const checker = new Checker();
-  const cluster: Cluster = newCluster((event) => checkEvent(checker, cluster, event));
+  const answered = { reads: 0 };
+  const cluster: Cluster = newCluster((event) => {
+    if (event.kind === "read") answered.reads++;
+    for (const fact of factsOfEvent(cluster, event)) checkFact(checker, fact);
+  });
   const checkQuorum = random(8) > 0;
   // Without check-quorum there is no lease, and a removed member could disturb the others as long as it likes.
   const changesMembers = checkQuorum && random(2) === 0;
@@ -73,7 +83,7 @@ function createWorld(seed: number, size: number): World {
     const member = addMember(cluster, { ...common, id }, disk);
     return Object.assign(member, { autoPersist: false, autoApply: false, autoRead: false, autoTell: random(2) === 0 });
   });
-  return { cluster, checker, members, random, changesMembers, counter: 0 };
+  return { cluster, checker, members, random, changesMembers, answered, counter: 0 };
 }
 
 function pick<T>(world: World, list: readonly T[]): T | undefined {
@@ -114,7 +124,8 @@ function moveMessage(world: World): void {
   const at = random(3) > 0 ? random(Math.min(3, network.length)) : random(network.length);
   const message = network[at];
   if (message === undefined) return;
-  const fate = random(100);
+  // A repeated MsgProp would be a second proposal, so no transport repeats one.
+  const fate = Math.max(random(100), message.type === "MsgProp" ? 4 : 0);
   const overflow = network.length > MAX_UNDERWAY;
   if (fate >= 8 || overflow) network.splice(at, 1);
   const isLost = fate >= 4 && fate < 8;
@@ -142,7 +153,6 @@ function changeMembers(world: World, member: Member): void {
 
 function read(world: World, member: Member): void {
   const name = `r${world.counter++}`;
-  world.checker.reads.set(name, world.checker.committed.length);
   input(world, member, { kind: "readIndex", id: encodeText(name) });
 }
 
@@ -161,7 +171,6 @@ function breakLinks(world: World): void {
 }
 
 function restart(world: World, member: Member): void {
-  world.checker.seenCommit.delete(member.id);
   member.held = false;
   start(world.cluster, member);
   checkMember(world.checker, member);
@@ -209,7 +218,6 @@ function finishOne(world: World, queue: "writes" | "toApply" | "toRead", finish:
   const member = pick(world, busy);
   if (member === undefined) return;
   within(world, member, () => finish(member));
-  checkStable(member);
 }
 
 function restartOne(world: World): void {
@@ -266,11 +274,11 @@ function recover(world: World): void {
     if (leader?.raft === undefined || leaders(cluster).length !== 1) continue;
     // A leader that fell may have taken its proposal with it.
     if (proposedIn !== leader.raft.term && canPropose(leader.raft)) {
-      give(cluster, leader, { kind: "propose", proposals: [{ type: 0, data: encodeText("last") }] });
       proposedIn = leader.raft.term;
+      give(cluster, leader, { kind: "propose", proposals: [{ type: 0, data: encodeText(`last${proposedIn}`) }] });
     }
     const up = members.filter((member) => voters.includes(member.id));
-    if (proposedIn > 0 && up.every((member) => member.image.commands.at(-1) === "last")) return;
+    if (proposedIn > 0 && up.every((member) => member.image.commands.at(-1)?.startsWith("last"))) return;
   }
   const view = members.map(({ raft }) => (raft === undefined ? "down" : inspect(status(raft), { depth: 3 })));
   throw new Error(`no progress after everything was mended:\n${view.join("\n")}`);
@@ -289,7 +297,7 @@ function arriveMended(world: World, message: Message): void {
 
 const STEPS = 3_000;
 
-function run(seed: number, size: number): Checker {
+function run(seed: number, size: number): World {
   const world = createWorld(seed, size);
   let at = 0;
   try {
@@ -300,7 +308,7 @@ function run(seed: number, size: number): Checker {
       cause,
     });
   }
-  return world.checker;
+  return world;
 }
 
 const SEEDS = Number(process.env["RAFT_SEEDS"] ?? effort(20, 120));
@@ -309,10 +317,10 @@ for (const size of [3, 5]) {
   test(`${size} members keep Raft's promises under random schedules`, () => {
     const sum = { elections: 0, commits: 0, reads: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { leaderOf, committed, answeredReads } = run(seed, size);
-      sum.elections += leaderOf.size;
-      sum.commits += committed.length;
-      sum.reads += answeredReads;
+      const { checker, answered } = run(seed, size);
+      sum.elections += checker.leaderOf.size;
+      sum.commits += checker.committed.length;
+      sum.reads += answered.reads;
     }
     if (process.env["RAFT_SEEDS"] !== undefined) console.info(size, sum);
     // A schedule in which nothing happens proves nothing.

@@ -4,8 +4,10 @@ import { must } from "../../raft/assert.ts";
 import { status } from "../../raft/raft.ts";
 import type { ConfState, NodeId, Persist, RaftConfig } from "../../raft/types.ts";
 import { NONE } from "../../raft/types.ts";
+import { type Checker, checkFact, type Fact } from "./checker.ts";
 import type { Event, Member } from "./cluster.ts";
 import { decodeText, memberOf, newCluster } from "./cluster.ts";
+import { factsOfEvent, factsOfMember } from "./facts.ts";
 import { nameOf, showEntries, showEntry, showMembers, showMessage } from "./notation.ts";
 
 export class Session {
@@ -20,6 +22,15 @@ export class Session {
   readonly chance = new Map<NodeId, number>();
   /** The read points that were given. */
   readonly reads = new Map<string, number>();
+  /** Defined if the script checks the promises of Raft at every step. */
+  checker: Checker | undefined;
+  /** Receives what the members do while there is a checker. */
+  witness = (fact: Fact): void => checkFact(must(this.checker, "no checker"), fact);
+}
+
+export function checkMembers({ checker, cluster, witness }: Session): void {
+  if (checker === undefined) return;
+  for (const member of cluster.members.values()) for (const fact of factsOfMember(member)) witness(fact);
 }
 
 export function say(session: Session, line: string): void {
@@ -29,8 +40,9 @@ export function say(session: Session, line: string): void {
 /** The session's view of what the members do. */
 function record(session: Session, event: Event): void {
   if (event.kind === "read") session.reads.set(`${nameOf(event.id)} ${decodeText(event.point.id)}`, event.point.index);
-  const line = showEvent(session, event);
+  const line = session.silent ? undefined : showEvent(session, event);
   if (line !== undefined) say(session, line);
+  if (session.checker !== undefined) for (const fact of factsOfEvent(session.cluster, event)) session.witness(fact);
 }
 
 /** Writes are shown where the script has made the disk slow: else each is done at once. */
@@ -52,6 +64,10 @@ function showEvent({ cluster }: Session, event: Event): string | undefined {
       return `${nameOf(event.id)} applies ${showEntry(event.entry)}`;
     case "installed":
       return `${nameOf(event.id)} installs snapshot ${event.image.index}@${event.image.term}`;
+    case "disputed":
+      return `${nameOf(event.id)} drops a message that contradicts its log at ${event.index}`;
+    case "asked":
+      return undefined;
     case "read":
       return `${nameOf(event.id)} may read ${decodeText(event.point.id)} at ${event.point.index}`;
     case "logRead": {

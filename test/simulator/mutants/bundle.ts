@@ -30,7 +30,7 @@ export function plant({ name, from, to }: Pick<Mutant, "name" | "from" | "to">, 
  */
 export async function bundle(
   entry: string,
-  mutant: Omit<Mutant, "seenBy"> | undefined,
+  mutant: Pick<Mutant, "name" | "file" | "from" | "to"> | undefined,
   outfile: string,
 ): Promise<void> {
   let planted = false;

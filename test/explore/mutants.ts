@@ -1,0 +1,121 @@
+/** The planted mistakes that the search must find. They show that a search without a fault means something. */
+import type { Mutant } from "../simulator/mutants/mutant.ts";
+import { regressions } from "../simulator/mutants/regressions.ts";
+import { mutants } from "../simulator/mutants/table.ts";
+
+export type Mistake = Pick<Mutant, "name" | "file" | "from" | "to">;
+
+const own: readonly Mistake[] = [
+  {
+    name: "read-confirmed-by-an-earlier-round",
+    file: "raft/read-index.ts",
+    from: "pr.confirmedReadRound = number;",
+    to: "pr.confirmedReadRound = leadership.lastReadRound;",
+  },
+  {
+    name: "copies-counted-once-the-term-has-an-entry",
+    file: "raft/replication.ts",
+    from: "termAt(log, index) !== raft.term) return;",
+    to: "termAt(log, lastIndex(log)) !== raft.term) return;",
+  },
+  {
+    name: "repeated-vote-sent-before-its-sync",
+    file: "raft/persist.ts",
+    from: "if (log.writes.length === 0) {",
+    to: "if (log.stable === log.writing) {",
+  },
+  {
+    name: "one-follower-confirms-any-leader",
+    file: "raft/read-index.ts",
+    from: "return isMajority(voters.length, raft.voters.length);",
+    to: "return voters.length === 2;",
+  },
+  {
+    name: "stands-before-applying-the-change",
+    file: "raft/election.ts",
+    from: " &&\n    lastConfChangeBetween(log, log.applied + 1, log.commit) === 0",
+    to: "",
+  },
+  {
+    name: "votes-as-if-nothing-were-lost",
+    file: "raft/election.ts",
+    from: "!hasLostEntries(raft) || hasLost(raft, message)",
+    to: "true",
+  },
+  {
+    name: "snapshot-commits-a-conflicting-log",
+    file: "raft/snapshot.ts",
+    from: "if (termAt(log, index) === term) {",
+    to: "if (termAt(log, index) !== undefined) {",
+  },
+];
+
+/** Every mutant of raft/, by its name. Each must be in FOUND_BY or in SAFE. */
+export const mistakes: ReadonlyMap<string, Mistake> = new Map(
+  [...mutants, ...regressions, ...own].filter(({ file }) => file.startsWith("raft/")).map((it) => [it.name, it]),
+);
+
+/** By the configuration that finds them. */
+export const FOUND_BY: Readonly<Record<string, readonly string[]>> = {
+  "repeated-vote": [
+    "repeated-vote-sent-before-its-sync",
+    "vote-answered-before-disk",
+    "vote-without-sync",
+    "votes-for-whoever-asks",
+  ],
+  "candidate-crashes": ["vote-request-before-disk"],
+  "pre-vote": ["prevotes-counted-as-votes"],
+  "five-voters": ["one-follower-confirms-any-leader"],
+  replication: [
+    "acknowledged-before-disk",
+    "leader-counts-itself-before-disk",
+    "persisted-covers-later-writes",
+    "claims-survive-replacement",
+    "applies-before-its-own-disk",
+  ],
+  "repeated-append": [
+    "vote-without-looking-at-the-log",
+    "up-to-date-by-term",
+    "older-term-heard",
+    "conflicting-entry-kept",
+    "old-append-truncates",
+    "heartbeat-commit-not-bounded",
+    "replaced-bytes-still-counted",
+    "commits-what-its-own-disk-has",
+  ],
+  "figure-8": [
+    "copies-counted-once-the-term-has-an-entry",
+    "commits-older-terms-by-count",
+    "up-to-date-by-length",
+    "previous-term-not-compared",
+    "commit-not-bounded-by-the-message",
+  ],
+  reads: ["read-index-before-own-commit"],
+  "read-rounds": ["read-confirmed-by-an-earlier-round", "read-confirmed-by-any-heartbeat", "read-index-without-quorum"],
+  "learners-outnumber": ["learner-counts-for-commit"],
+  grow: ["learner-taken-for-a-voter", "promoted-learner-stays-one"],
+  shrink: ["two-changes-at-once", "removed-leader-goes-on", "stands-before-applying-the-change"],
+  "rival-changes": ["half-is-a-majority"],
+  "repeated-proposal": ["bound-proposal-accepted-in-a-later-term"],
+  "log-on-disk": ["snapshot-commits-a-conflicting-log"],
+  "lost-entries": ["votes-as-if-nothing-were-lost"],
+  branches: ["index-and-term-prove-a-log"],
+};
+
+/** These delay or stop a cluster, and lead to no wrong result. The simulator or a script finds them. */
+export const SAFE: readonly string[] = [
+  "vote-outlives-its-term",
+  "no-answer-to-an-older-term",
+  "check-quorum-never-forgets",
+  "lost-probe-never-repeated",
+  "lost-append-unnoticed",
+  "window-keeps-its-last",
+  "transfer-never-given-up",
+  "change-in-force-before-its-commit-is-stored",
+  "unfit-member-campaigns-as-usual",
+  "campaign-while-the-disk-hangs",
+  "no-candidate-yields",
+  "candidates-yield-to-a-deaf-member",
+  "loser-waits-as-long-as-its-rival",
+  "granted-vote-without-the-commit",
+];
