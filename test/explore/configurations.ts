@@ -66,6 +66,17 @@ export const configurations: readonly Configuration[] = [
     isQuick: true,
   },
   {
+    name: "unsynced-commit",
+    setup: `cluster 3 check=all; elect n1; ${BUSY}; cut n3; propose n1 a; deliver; heal; gone n3 n1; tick n1 2; drop n2; drop n3; slow n1 disk`,
+    events: {
+      "flush n1 | tick n1 | tick n2 2": 1,
+      [powerCut("n1")]: 1,
+      "campaign n1 | campaign n3": 1,
+      "read n1 r | read n2 r": 1,
+    },
+    inFlight: 2,
+  },
+  {
     name: "figure-8",
     setup: `cluster 3 ${EAGER} maxMessageBytes=1; ${BUSY}; ${CONFLICT}`,
     events: { "campaign n1 | campaign n3": 2 },
@@ -149,10 +160,16 @@ export const configurations: readonly Configuration[] = [
     inFlight: 2,
   },
   {
+    name: "torn-change",
+    setup: `cluster 3 learners=2 ${EAGER}; elect n1; ${BUSY}; slow n3 disk; change n1 addVoter:4 addVoter:5; deliver n2; deliver n1; hold n3; deliver n3; release n3; slow n2 disk; deliver n2; cut n1->n2; cut n1->n3; deliver; cut n1->n5; cut n3->n1; cut n4->n2; cut n4->n3`,
+    events: { [tornWrite("n3")]: 1, "campaign n3": 1, "campaign n4": 1 },
+    inFlight: 2,
+  },
+  {
     name: "last-voter",
     setup: `cluster 2 check=all; elect n1; ${BUSY}; slow * disk; slow * apply`,
     events: {
-      "change n1 remove:1 remove:2 | change n1 remove:2": 1,
+      "change n1 remove:1 | change n1 remove:2": 1,
       "transfer n1 n2 | propose n1 a": 1,
       "campaign *": 1,
       [`${powerCut("*")} | ${tornWrite("*")}`]: 1,

@@ -12,9 +12,11 @@
 
 import { must } from "../../raft/assert.ts";
 
+/** `terms` are those of the leader's log, beginning at the index `from`. */
+type Leader = { kind: "leads"; by: string; term: number; from: number; terms: readonly number[] };
+
 export type Fact =
-  /** `terms` are those of the leader's log, beginning at the index `from`. */
-  | { kind: "leads"; by: string; term: number; from: number; terms: readonly number[] }
+  | Leader
   | { kind: "wrote"; by: string; point: string; entry: string; previousTerm: number | undefined }
   | { kind: "committed"; by: string; index: number; term: number; entry: string; inTerm: number }
   | { kind: "applied"; by: string; index: number; entry: string }
@@ -27,7 +29,8 @@ export type Fact =
 export class Checker {
   /** A disk was set back, so committed entries may be lost. The promise that remains is that no member mixes two branches. */
   hasBranches = false;
-  readonly leaderOf = new Map<number, string>();
+  /** By term, with its log when it was elected. */
+  readonly leaderOf = new Map<number, Leader>();
   /** By "index@term": the entry and the term before it. */
   readonly written = new Map<string, string>();
   /** committed[i] is the entry at index i + 1. `inTerm` is the term of the first member that committed it. */
@@ -42,7 +45,7 @@ export function check(condition: boolean, message: () => string): asserts condit
 }
 
 /** Returns the first value that was given for this key. */
-function first<K>(map: Map<K, string>, key: K, value: string): string {
+function first<K, V>(map: Map<K, V>, key: K, value: V): V {
   const known = map.get(key) ?? value;
   map.set(key, known);
   return known;
@@ -53,24 +56,31 @@ export function checkFact(checker: Checker, fact: Fact): void {
   (CHECKS[fact.kind] as (checker: Checker, fact: Fact) => void)(checker, fact);
 }
 
+function checkHasCommitted(committed: Checker["committed"], { by, term, from, terms }: Leader): void {
+  const index = committed.findLastIndex(({ inTerm }) => inTerm <= term) + 1;
+  const last = committed[index - 1];
+  if (last === undefined || index < from) return;
+  check(terms[index - from] === last.term, () => `${by} leads term ${term} without the committed ${last.entry}`);
+}
+
 const CHECKS: { readonly [K in Fact["kind"]]: (checker: Checker, fact: Fact & { kind: K }) => void } = {
-  leads({ leaderOf, committed }, { by, term, from, terms }) {
-    const leader = first(leaderOf, term, by);
-    check(leader === by, () => `${leader} and ${by} lead term ${term}`);
-    const index = committed.findLastIndex(({ inTerm }) => inTerm <= term) + 1;
-    const last = committed[index - 1];
-    if (last === undefined || index < from) return;
-    check(terms[index - from] === last.term, () => `${by} leads term ${term} without the committed ${last.entry}`);
+  leads({ leaderOf, committed }, leader) {
+    const { by, term } = first(leaderOf, leader.term, leader);
+    check(leader.by === by, () => `${by} and ${leader.by} lead term ${term}`);
+    checkHasCommitted(committed, leader);
   },
   wrote({ written }, { by, point, entry, previousTerm }) {
     const own = `${entry} after term ${previousTerm}`;
     const known = first(written, point, own);
     check(known === own, () => `${by} writes ${own}, but ${known} was written before`);
   },
-  committed({ committed }, { by, index, term, entry, inTerm }) {
-    if (index === committed.length + 1) committed.push({ term, entry, inTerm });
+  committed({ committed, leaderOf }, { by, index, term, entry, inTerm }) {
+    const isNew = index === committed.length + 1;
+    if (isNew) committed.push({ term, entry, inTerm });
     const known = committed[index - 1]?.entry;
     check(known === entry, () => `${by} commits ${entry}, but ${known ?? "not all before it"} was committed`);
+    // The leader of an earlier term may commit after an election.
+    for (const leader of isNew ? leaderOf.values() : []) if (leader.term > inTerm) checkHasCommitted(committed, leader);
   },
   applied({ committed }, { by, index, entry }) {
     check(committed[index - 1]?.entry === entry, () => `${by} applies ${entry}, which was not committed`);

@@ -205,12 +205,19 @@ export function start(cluster: Cluster, member: Member, isBehind = false): void 
     confState: disk.image.conf,
     applied: at,
     isBehind,
-    before: { index: at, term: termOnDisk(disk, at) },
+    before: { index: at, term: termOnDisk(disk, at), digest: digestOnDisk(member, at) },
     entries: disk.entries.filter((entry) => entry.index > at),
     storedFrom: disk.start.index + 1,
   });
   if (disk.start.index > 0) offerSnapshot(cluster, member, disk.start.index);
   pump(cluster, member);
+}
+
+function digestOnDisk({ disk, config }: Member, index: number): Digest {
+  return disk.entries
+    .slice(0, index - disk.start.index)
+    .map((entry) => config.digestOf?.(entry))
+    .findLast((it) => it !== undefined);
 }
 
 function termOnDisk(disk: Disk, index: number): number {
@@ -367,7 +374,16 @@ export function answerLogRead(member: Member): void {
     return;
   }
   const entries = entriesBetween({ before: disk.start, entries: disk.entries } as Log, from, through, maxBytes);
-  step(raft, { kind: "logRead", to, result: { kind: "entries", prevTerm: termOnDisk(disk, from - 1), entries } });
+  step(raft, {
+    kind: "logRead",
+    to,
+    result: {
+      kind: "entries",
+      prevTerm: termOnDisk(disk, from - 1),
+      prevDigest: digestOnDisk(member, from - 1),
+      entries,
+    },
+  });
 }
 
 /** Cuts the log on disk up to `index`, which the state on disk covers, and offers that state as a snapshot. */

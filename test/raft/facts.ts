@@ -2,12 +2,12 @@
  * Turns what one member does into the facts that checker.ts compares between members. Checks what concerns this member alone:
  *
  * - What a core considers stable, and what it applies, is on its own disk.
- * - A leader is a voter.
+ * - A core has the voters of its state machine, and a leader is one of them.
  * - The indexes and the counted bytes of its log are consistent.
  */
 
 import { must } from "../../raft/assert.ts";
-import { entryBytes, type Log, lastIndex, termAt } from "../../raft/log.ts";
+import { entryBytes, isInstalling, type Log, lastIndex, termAt } from "../../raft/log.ts";
 import type { Entry } from "../../raft/types.ts";
 import { check, type Fact } from "./checker.ts";
 import { type Cluster, decodeText, type Event, type Member, memberOf } from "./cluster.ts";
@@ -56,6 +56,11 @@ export function* factsOfMember(member: Member): Generator<Fact> {
   for (const entry of log.entries) {
     if (entry.index > disk.start.index && entry.index <= log.stable) checkOnDisk(member, entry, "relies on");
   }
+  const { voters } = member.image.conf;
+  check(
+    isInstalling(log) || raft.voters.join() === voters.join(),
+    () => `${by} counts the voters ${raft.voters} instead of ${voters}`,
+  );
   if (raft.role === "leader") {
     check(raft.voters.includes(raft.id), () => `${by} leads term ${term}, but is no voter`);
     const terms = [log.before, ...log.entries].map((entry) => entry.term);

@@ -188,6 +188,8 @@ const memberCommands: Readonly<Record<string, MemberCommand>> = {
   apply: repeated(applyNext),
   "answer-log-read": repeated((_, it) => answerLogRead(it)),
   "lose-log-read": (it) => it.toRead.shift(),
+  /** flush n1: the applied state reaches the disk. */
+  flush: (it) => Object.assign(it.disk, { image: it.image }),
   /** compact n1 [3]: entries up to 3, or all applied ones, leave the disk, and the state there is offered as a snapshot. */
   compact: (it, [index], { cluster }) => {
     it.disk.image = it.image;
