@@ -98,6 +98,8 @@ class Reference {
     if (this.#described.has(symbol)) return [];
     this.#described.add(symbol);
     const nodes = declarationsOf(symbol);
+    // Callers do not see the implementation of a function with overloads.
+    if (kindOf(symbol) === "function" && nodes.length > 1) nodes.pop();
     const printer = new DeclarationPrinter(this.#project.checker);
     const code = nodes.map((node) => printer.print(node, isType)).join("\n");
     const related = new Set(printer.references.flatMap((name) => this.#ownType(name) ?? []));

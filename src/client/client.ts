@@ -10,6 +10,7 @@ import type { Key } from "./key-range.ts";
 import { Login, type User } from "./login.ts";
 import { memberAddresses } from "./member-addresses.ts";
 import { Namespace } from "./namespace.ts";
+import { type OptionNames, warnOfUnknown, warnOnce } from "./option-warnings.ts";
 import { text } from "./value-codec.ts";
 
 export interface ConnectOptions {
@@ -24,6 +25,14 @@ export interface ConnectOptions {
   readonly timeoutMs?: number;
 }
 
+const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
+  endpoints: true,
+  namespace: true,
+  user: true,
+  tls: true,
+  timeoutMs: true,
+};
+
 export interface TlsOptions {
   /** The authorities that may have signed the members' certificates. Default: those of the operating system. */
   readonly ca?: string | Uint8Array;
@@ -32,6 +41,8 @@ export interface TlsOptions {
   /** Accept any certificate of a member. Only for tests. */
   readonly insecureSkipVerify?: boolean;
 }
+
+const TLS_OPTIONS: OptionNames<TlsOptions> = { ca: true, cert: true, key: true, insecureSkipVerify: true };
 
 const TIMEOUT_MS = 10_000;
 /**
@@ -66,9 +77,14 @@ export class Client extends Namespace implements AsyncDisposable {
 }
 
 /** Creates a client. It connects in the background, so the first request reports a wrong address. */
-export function connect(given: string | readonly string[] | ConnectOptions): Client {
+export function connect(given: string | readonly string[] | ConnectOptions): Client;
+export function connect(given: string | readonly string[] | ConnectOptions, surplus?: unknown): Client {
+  if (typeof surplus === "object")
+    warnOnce("connect() ignores its second argument", "Write connect({ endpoints, ...options }).");
   const options: ConnectOptions = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
   const { user, tls, timeoutMs = TIMEOUT_MS } = options;
+  warnOfUnknown("connect()", options, CONNECT_OPTIONS);
+  if (typeof tls === "object") warnOfUnknown("connect({ tls })", tls, TLS_OPTIONS);
   const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
   const addresses = memberAddresses(options.endpoints, tls !== undefined);
   const settings = {

@@ -5,6 +5,7 @@ import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { Credentials, Login } from "./login.ts";
+import type { OptionNames } from "./option-warnings.ts";
 import {
   clientClosed,
   mayBeCarriedOut,
@@ -23,6 +24,8 @@ export interface CallOptions {
   /** Includes the time that the request waits in the client's queue. Default: the limit of the client. */
   readonly timeoutMs?: number | undefined;
 }
+
+export const CALL_OPTIONS: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 
 export interface CallKind extends CallOptions {
   /** The request may be sent again although a member may have carried it out. */

@@ -3,6 +3,7 @@ import { type Condition, compare } from "./conditions.ts";
 import type { CallOptions } from "./connection.ts";
 import { type Key, keyBytes, wireKey } from "./key-range.ts";
 import { type Operation, put, remove } from "./operations.ts";
+import { warnOfUnknown } from "./option-warnings.ts";
 import { pairOf } from "./pair.ts";
 import { RequestError } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
@@ -38,7 +39,9 @@ export class Draft<Value> {
     return pair?.value;
   }
 
-  put(key: Key, value: Value): void {
+  put(key: Key, value: Value): void;
+  put(key: Key, value: Value, options?: unknown): void {
+    warnOfUnknown("draft.put()", options, {});
     this.#written.set(wireKey(key), { value });
   }
 

@@ -1,13 +1,14 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { compare } from "./conditions.ts";
-import type { CallOptions } from "./connection.ts";
+import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { Keys } from "./keys.ts";
 import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
+import { warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
-import { Turn, type TurnOptions } from "./turn.ts";
+import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { retryWhileUnavailable } from "./wait-queue.ts";
 
 export interface Leader<Value> {
@@ -39,6 +40,7 @@ export class Election<Value> {
 
   /** Resolves when this program leads. */
   async campaign(value: Value, options: TurnOptions = {}): Promise<Leadership<Value>> {
+    warnOfUnknown("campaign()", options, TURN_OPTIONS);
     const turn = await Turn.wait(this.#scope, this.#name, value, options);
     const proclaim = async (next: Value): Promise<void> => {
       turn.signal.throwIfAborted();
@@ -54,12 +56,15 @@ export class Election<Value> {
 
   /** Returns undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<Leader<Value> | undefined> {
+    warnOfUnknown("leader()", options, CALL_OPTIONS);
     const { pair } = await this.#first(options);
     return pair && leaderOf(pair);
   }
 
   /** Yields the current leader, and then each new leader and each new value. Waits while there is no leader. */
-  async *leaders({ signal }: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Leader<Value>, void, undefined> {
+  async *leaders(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Leader<Value>, void, undefined> {
+    warnOfUnknown("leaders()", options, { signal: true });
+    const { signal } = options;
     const stopping = signal === undefined ? {} : { signal };
     let last: Pair<Value> | undefined;
     for (;;) {

@@ -1,4 +1,7 @@
 import { afterPrefix, type Key, type KeyRange, OPEN, type WireRange, wireKey, wireRange } from "./key-range.ts";
+import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
+
+const RANGE_OPTIONS: OptionNames<KeyRange> = { prefix: true, from: true, to: true };
 
 /** Converts between the keys of a namespace and those of the cluster, which begin with its prefix. */
 export class KeyPrefix {
@@ -27,8 +30,9 @@ export class KeyPrefix {
 
   /** A range without a beginning or an end stops at the border of the namespace. */
   range(range: Key | KeyRange): WireRange {
-    if (this.#wire === "") return wireRange(range);
     if (typeof range === "string" || ArrayBuffer.isView(range)) return { key: this.key(range), rangeEnd: "" };
+    warnOfUnknown("A range of keys", range, RANGE_OPTIONS);
+    if (this.#wire === "") return wireRange(range);
     const { rangeEnd } = wireRange(range);
     const key = this.key(range.prefix ?? range.from);
     if (range.prefix !== undefined) return { key, rangeEnd: afterPrefix(key) };

@@ -5,22 +5,28 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { Draft } from "./draft.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
+  DELETE_OPTIONS,
   type DeleteOptions,
   type DeleteResult,
   deleteRequest,
   deleteResult,
+  PUT_OPTIONS,
   type PutOptions,
   type PutResult,
   putRequest,
   putResult,
 } from "./operations.ts";
-import { type PageOptions, Pages, type ReadOptions } from "./pages.ts";
+import { warnOfUnknown } from "./option-warnings.ts";
+import { PAGE_OPTIONS, type PageOptions, Pages, READ_OPTIONS, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import type { Scope } from "./scope.ts";
 import { transact } from "./transact.ts";
-import { Transaction, type WriteOptions } from "./transaction.ts";
+import { Transaction, WRITE_OPTIONS, type WriteOptions } from "./transaction.ts";
 import type { ValueCodec } from "./value-codec.ts";
-import { Watch, type WatchOptions } from "./watch.ts";
+import { WATCH_OPTIONS, Watch, type WatchOptions } from "./watch.ts";
+
+const PUT_CALL_OPTIONS = { ...PUT_OPTIONS, ...WRITE_OPTIONS };
+const DELETE_CALL_OPTIONS = { ...DELETE_OPTIONS, ...WRITE_OPTIONS };
 
 /** The keys of a cluster, with values of one type. */
 export class Keys<Value> {
@@ -42,10 +48,9 @@ export class Keys<Value> {
   }
 
   /** Returns undefined if the key does not exist. */
-  async get(
-    key: Key,
-    { revision = 0, mayBeStale = false, ...options }: ReadOptions = {},
-  ): Promise<Pair<Value> | undefined> {
+  async get(key: Key, options: ReadOptions = {}): Promise<Pair<Value> | undefined> {
+    warnOfUnknown("get()", options, READ_OPTIONS);
+    const { revision = 0, mayBeStale = false } = options;
     const { kvs } = await this.#scope.connection.call(
       rpcs.KVRange,
       { key: this.#scope.prefix.key(key), revision, serializable: mayBeStale },
@@ -56,11 +61,13 @@ export class Keys<Value> {
 
   /** Returns the pairs one after the other, in the order of their keys, as they were at one revision. */
   list(range: KeyRange, options: PageOptions = {}): AsyncIterable<Pair<Value>> {
+    warnOfUnknown("list()", options, PAGE_OPTIONS);
     return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#scope));
   }
 
   /** Like `list`, without the values. */
   names(range: KeyRange, options: PageOptions = {}): AsyncIterable<string> {
+    warnOfUnknown("names()", options, PAGE_OPTIONS);
     return this.#pages(range, options, true).items((encoded) =>
       keyText(this.#scope.prefix.strip(decode(KeyValue, encoded).key)),
     );
@@ -68,13 +75,16 @@ export class Keys<Value> {
 
   /** Returns all pairs, and their revision. A watch after this revision returns every later change. */
   async getAll(range: KeyRange, options: PageOptions = {}): Promise<{ revision: number; pairs: Pair<Value>[] }> {
+    warnOfUnknown("getAll()", options, PAGE_OPTIONS);
     const pages = this.#pages(range, options);
     const pairs: Pair<Value>[] = [];
     for await (const pair of pages.items((encoded) => pairOf(encoded, this.#scope))) pairs.push(pair);
     return { revision: pages.revision, pairs };
   }
 
-  async count(range: KeyRange, { revision = 0, mayBeStale = false, ...options }: ReadOptions = {}): Promise<number> {
+  async count(range: KeyRange, options: ReadOptions = {}): Promise<number> {
+    warnOfUnknown("count()", options, READ_OPTIONS);
+    const { revision = 0, mayBeStale = false } = options;
     const { count } = await this.#scope.connection.call(
       rpcs.KVRange,
       { ...this.#scope.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
@@ -84,6 +94,7 @@ export class Keys<Value> {
   }
 
   put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
+    warnOfUnknown("put()", options, PUT_CALL_OPTIONS);
     // Not an async function, whose frame would double the memory of each put that waits in the queue.
     try {
       const request = putRequest({ key, value, options }, this.#scope);
@@ -96,6 +107,7 @@ export class Keys<Value> {
 
   /** Deletes a key, or all keys of a range. */
   async delete(range: Key | KeyRange, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResult<Value>> {
+    warnOfUnknown("delete()", options, DELETE_CALL_OPTIONS);
     const request = deleteRequest({ range, options }, this.#scope);
     const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
     return deleteResult(await this.#scope.connection.call(rpcs.KVDeleteRange, request, kind), this.#scope);
@@ -112,11 +124,13 @@ export class Keys<Value> {
    * function can also run again after its writes were applied. The signal ends the call even while the function is pending.
    */
   transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
+    warnOfUnknown("transact()", options, WRITE_OPTIONS);
     return transact(this.#scope, run, options);
   }
 
   /** Watches a key or a range. Resolves when no later change can be missed. */
   watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
+    warnOfUnknown("watch()", options, WATCH_OPTIONS);
     return Watch.open(this.#scope, range, options);
   }
 

@@ -1,3 +1,5 @@
+import { CALL_OPTIONS } from "./connection.ts";
+import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -16,6 +18,8 @@ export interface LeaseOptions extends CallOptions {
   /** After this time without a renewal, the cluster deletes the keys of the lease. Default: 30. */
   readonly ttlSeconds?: number;
 }
+
+export const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlSeconds: true, ...CALL_OPTIONS };
 
 const TTL_SECONDS = 30;
 
@@ -91,6 +95,7 @@ export class Lease implements AsyncDisposable {
 
   /** Ends the lease, which deletes its keys. */
   async revoke(options: CallOptions = {}): Promise<void> {
+    warnOfUnknown("revoke()", options, CALL_OPTIONS);
     this.#end("the lease was revoked");
     try {
       await this.#connection.call(rpcs.LeaseLeaseRevoke, { ID: this.id }, { ...options, isRepeatable: true });

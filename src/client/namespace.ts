@@ -1,11 +1,12 @@
 import { rpcs } from "../../proto/generated/services.ts";
-import type { CallOptions } from "./connection.ts";
+import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { Election } from "./election.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
-import { Lease, type LeaseOptions } from "./lease.ts";
+import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
+import { warnOfUnknown } from "./option-warnings.ts";
 import type { Scope } from "./scope.ts";
-import { Turn, type TurnOptions } from "./turn.ts";
+import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { bytes, text, type ValueCodec } from "./value-codec.ts";
 
 /** The keys, locks and elections under one prefix. A namespace uses the connection of its client, and ends with it. */
@@ -23,11 +24,13 @@ export class Namespace extends Keys<string> {
 
   /** Grants a lease and renews it until it is revoked or the client is closed. */
   lease(options: LeaseOptions = {}): Promise<Lease> {
+    warnOfUnknown("lease()", options, LEASE_OPTIONS);
     return Lease.grant(this.#scope.connection, options);
   }
 
   /** Returns the keys of this namespace that have the lease, in order. A key that is no UTF-8 comes as bytes. */
   async keysOfLease(id: bigint, options: CallOptions = {}): Promise<Key[]> {
+    warnOfUnknown("keysOfLease()", options, CALL_OPTIONS);
     const { connection, prefix } = this.#scope;
     const request = { ID: id, keys: true };
     const { keys } = await connection.call(rpcs.LeaseLeaseTimeToLive, request, { ...options, isRepeatable: true });
@@ -42,11 +45,13 @@ export class Namespace extends Keys<string> {
    * begins with this one and a slash.
    */
   lock(name: string, options: TurnOptions = {}): Promise<Turn> {
+    warnOfUnknown("lock()", options, TURN_OPTIONS);
     return Turn.wait({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options);
   }
 
   /** Returns undefined if another program has the lock or waits for it. */
   tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
+    warnOfUnknown("tryLock()", options, TURN_OPTIONS);
     return Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
   }
 

@@ -1,5 +1,6 @@
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import type { Key, KeyRange } from "./key-range.ts";
+import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import type { Scope } from "./scope.ts";
 
@@ -12,10 +13,14 @@ export interface PutOptions {
   readonly withPrevious?: boolean;
 }
 
+export const PUT_OPTIONS: OptionNames<PutOptions> = { lease: true, keepLease: true, withPrevious: true };
+
 export interface DeleteOptions {
   /** Also return the pairs that were deleted. */
   readonly withPrevious?: boolean;
 }
+
+export const DELETE_OPTIONS: OptionNames<DeleteOptions> = { withPrevious: true };
 
 export interface PutResult<Value> {
   readonly revision: number;
@@ -68,6 +73,7 @@ export type ResultOf<Value, Done> = Done extends { readonly kind: "put" }
 
 /** An operation for a transaction, which writes a key. */
 export function put<Value>(key: Key, value: Value, options: PutOptions = {}): PutOperation<Value> {
+  warnOfUnknown("The operation put()", options, PUT_OPTIONS);
   return { kind: "put", key, value, options };
 }
 
@@ -77,12 +83,14 @@ export function get(key: Key): GetOperation {
 }
 
 /** An operation for a transaction, which reads the pairs of a range. It returns at most `limit` pairs. */
-export function list(range: KeyRange, { limit = 0 }: { readonly limit?: number } = {}): ListOperation {
-  return { kind: "list", range, limit };
+export function list(range: KeyRange, options: { readonly limit?: number } = {}): ListOperation {
+  warnOfUnknown("The operation list()", options, { limit: true });
+  return { kind: "list", range, limit: options.limit ?? 0 };
 }
 
 /** An operation for a transaction, which deletes a key or all keys of a range. */
 export function remove(range: Key | KeyRange, options: DeleteOptions = {}): DeleteOperation {
+  warnOfUnknown("The operation remove()", options, DELETE_OPTIONS);
   return { kind: "delete", range, options };
 }
 

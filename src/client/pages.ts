@@ -1,8 +1,9 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import type { CallOptions, Connection } from "./connection.ts";
+import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import type { WireRange } from "./key-range.ts";
+import type { OptionNames } from "./option-warnings.ts";
 
 export interface ReadOptions extends CallOptions {
   /** Read the keys as they were at this revision. */
@@ -10,6 +11,8 @@ export interface ReadOptions extends CallOptions {
   /** Any member may answer from its own data, which can be old. This works without a majority of members. */
   readonly mayBeStale?: boolean;
 }
+
+export const READ_OPTIONS: OptionNames<ReadOptions> = { ...CALL_OPTIONS, revision: true, mayBeStale: true };
 
 export interface PageOptions extends ReadOptions {
   /** The most pairs to return. */
@@ -19,6 +22,8 @@ export interface PageOptions extends ReadOptions {
   /** Begin with the last key. */
   readonly reverse?: boolean;
 }
+
+export const PAGE_OPTIONS: OptionNames<PageOptions> = { ...READ_OPTIONS, limit: true, pageSize: true, reverse: true };
 
 const PAGE_SIZE = 1_000;
 const DESCENDING = 2;

@@ -1,8 +1,9 @@
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compareOf } from "./conditions.ts";
-import type { CallOptions } from "./connection.ts";
+import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
+import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import type { Scope } from "./scope.ts";
 
 export interface WriteOptions extends CallOptions {
@@ -13,6 +14,8 @@ export interface WriteOptions extends CallOptions {
    */
   readonly repeat?: boolean;
 }
+
+export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ...CALL_OPTIONS, repeat: true };
 
 type Operations<Value> = readonly Operation<Value>[];
 type ResultsOf<Value, Done extends Operations<Value>> = { readonly [At in keyof Done]: ResultOf<Value, Done[At]> };
@@ -53,7 +56,8 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
     return new Transaction(this.#scope, { ...this.#plan, onFailure: [...this.#plan.onFailure, ...operations] });
   }
 
-  async commit({ repeat = false, ...options }: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
+  async commit(options: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
+    warnOfUnknown("commit()", options, WRITE_OPTIONS);
     const { conditions, onSuccess, onFailure } = this.#plan;
     const requests = (operations: Operations<Value>): pb.RequestOp[] =>
       operations.map((operation) => requestOf(operation, this.#scope));
@@ -64,7 +68,7 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
         success: requests(onSuccess),
         failure: requests(onFailure),
       },
-      { ...options, isRepeatable: repeat },
+      { ...options, isRepeatable: options.repeat ?? false },
     );
     const { succeeded, header } = response;
     const revision = header?.revision ?? 0;

@@ -1,5 +1,6 @@
 import { settledWithin } from "./abortable.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
+import type { OptionNames } from "./option-warnings.ts";
 import type { Scope } from "./scope.ts";
 import { deletedError, LEAVE_TIMEOUT_MS, type Place, WaitQueue } from "./wait-queue.ts";
 
@@ -18,6 +19,8 @@ export type TurnOptions = {
       readonly ttlSeconds?: never;
     }
 );
+
+export const TURN_OPTIONS: OptionNames<TurnOptions> = { signal: true, ttlSeconds: true, lease: true };
 
 /** A held lock or leadership. It lasts as long as this program is the first in the queue of its name. */
 export class Turn implements AsyncDisposable {

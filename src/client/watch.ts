@@ -1,3 +1,4 @@
+import type { OptionNames } from "./option-warnings.ts";
 import "./dispose-symbols.ts";
 import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
@@ -31,6 +32,8 @@ export interface WatchOptions {
   /** Ends the watch. Its loop throws the reason of the signal. */
   readonly signal?: AbortSignal;
 }
+
+export const WATCH_OPTIONS: OptionNames<WatchOptions> = { after: true, withPrevious: true, only: true, signal: true };
 
 interface Opened extends OpenStream<WatchRequest, WatchResponse> {
   readonly responses: AsyncIterator<WatchResponse>;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { errors } from "../api/errors.ts";
 import { type Client, type ConnectOptions, connect } from "../client/client.ts";
+import { type OptionNames, warnOfUnknown } from "../client/option-warnings.ts";
 import { parseDurationMs } from "../config/flag-values.ts";
 import type { Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
@@ -43,6 +44,8 @@ export interface TestClusterOptions {
   /** Receives what the members log. Those of pino and winston fit. Without one, they log nothing. */
   readonly logger?: Logger;
 }
+
+const CLUSTER_OPTIONS: OptionNames<TestClusterOptions> = { size: true, dataDir: true, flags: true, logger: true };
 
 export interface AdvanceOptions {
   /**
@@ -91,6 +94,7 @@ const CAMPAIGN_MS = 2;
 
 /** Starts a cluster in this process. Resolves when all members serve clients. */
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  warnOfUnknown("testCluster()", options, CLUSTER_OPTIONS);
   const { size = 1, flags = {}, logger } = options;
   // Wrong options must not leave anything behind.
   if (!Number.isInteger(size) || size < 1 || size > MOST_PORTS) {
@@ -199,7 +203,9 @@ class LocalTestCluster implements TestCluster {
     client.close();
   }
 
-  advance(duration: string | number, { keepAlive = false }: AdvanceOptions = {}): Promise<void> {
+  advance(duration: string | number, options: AdvanceOptions = {}): Promise<void> {
+    warnOfUnknown("advance()", options, { keepAlive: true });
+    const { keepAlive = false } = options;
     const ms = durationOf(duration);
     if (typeof keepAlive !== "boolean" && !(Array.isArray(keepAlive) && keepAlive.every(isBigint))) {
       throw new TypeError(`keepAlive is ${inspect(keepAlive)}: use true, false, or a list of the bigint ids of leases`);
