@@ -98,6 +98,10 @@ export function packagesOf(files) {
   });
 }
 
+const PROTOCOL_NOTICE = `The protocol definitions of this program follow those of etcd (Copyright The etcd Authors) and of gRPC's health service
+(Copyright The gRPC Authors). Both are licensed under the Apache License, Version 2.0.
+`;
+
 export function licensesOf(files) {
   const texts = foldersOf(files).map((folder) => {
     const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
@@ -110,5 +114,5 @@ export function licensesOf(files) {
     const text = notices.map((file) => readFileSync(file, "utf8")).join("\n");
     return `This program contains ${name} ${version}, under this license:\n\n${text}`;
   });
-  return texts.join("\n\n");
+  return [...texts, PROTOCOL_NOTICE].join("\n\n");
 }

@@ -79,6 +79,7 @@ const TOOLS = {
   "newer etcd": (): void => {
     process.env.NEWER_ETCD_BIN ||= join(unpack("etcd", NEWER_ETCD_VERSION), "etcd");
   },
+  actionlint: fromConda("actionlint", ["actionlint"]),
   age: fromConda("age", ["age"], ["age", "age-keygen"]),
   chromium,
   curl: fromPackage("curl", "curl"),

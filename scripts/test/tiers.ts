@@ -69,6 +69,7 @@ export const TIERS = {
   ci: (): Step[] => [
     { name: "quick", command: ["npm", "test"] },
     { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
+    { name: "workflows", tools: ["actionlint"], command: ["actionlint"] },
     suite("tools"),
     script("quick-search", "explore --quick"),
     suite("clusters"),
