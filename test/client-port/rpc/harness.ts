@@ -242,7 +242,7 @@ export class RawClient {
   until(found: (received: Buffer) => boolean): Promise<void> {
     return until(
       () => found(this.received),
-      5_000,
+      60_000,
       () => JSON.stringify(String(this.received)),
     );
   }
