@@ -34,7 +34,7 @@ export function isUnchanged(key: Key, modRevision: number): Condition<never> {
   return { range: key, operator: "=", operand: { kind: "modRevision", value: modRevision } };
 }
 
-/** Compares a number that the cluster keeps for each key. That of a missing key is 0. */
+/** Compares a key's create revision, mod revision or version. All three are 0 for a missing key. */
 export function compare(
   range: Key | KeyRange,
   kind: keyof typeof NUMBERS,

@@ -119,9 +119,10 @@ export class Keys<Value> {
   }
 
   /**
-   * Calls the function, and then makes all its writes together. If another client has changed a key that it read, it is
-   * called again. So it should do nothing but read and write keys. Returns what the function returns. With `repeat`, the
-   * function can also run again after its writes were applied. The signal ends the call even while the function is pending.
+   * Calls the function, and then makes all its writes together. The function runs again if another client has changed a
+   * key that the function read. So the function should do nothing but read and write keys. Returns what the function
+   * returns. With `repeat`, the function can also run again after its writes were applied. The signal ends the call even
+   * while the function is pending.
    */
   transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
     warnOfUnknown("transact()", options, WRITE_OPTIONS);

@@ -9,7 +9,10 @@ import { type HeldLease, heldLeases } from "./held-lease.ts";
 import { RequestError } from "./request-error.ts";
 import { clearTimeout, setTimeout, steadyNow, wallNow } from "./timers.ts";
 
-/** The reason of the signal of a lease that has expired or was revoked. Its keys are gone. */
+/**
+ * The program can no longer rely on a lease, lock or leadership, although its keys may still exist. This error is the
+ * `reason` of the aborted signal.
+ */
 export class LeaseLostError extends Error {
   override readonly name = "LeaseLostError";
 }
@@ -85,8 +88,9 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the lease may have expired, or was revoked. Pass it on to everything that relies on the lease. Read it
-   * again after work that blocked the event loop: the getter checks the clock.
+   * Aborted when the lease may have expired, or was revoked. Pass it on to everything that relies on the lease. A blocked
+   * event loop delays the abort, so read this property again after blocking work. Each read checks the clock, and aborts
+   * the signal if the time to live has passed.
    */
   get signal(): AbortSignal {
     if (this.#leftMs() <= 0) this.#end(LATE);
@@ -104,7 +108,7 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  /** Never rejects if the lease has ended before, because that would hide the reason. */
+  /** Revokes the lease. Never rejects if the lease has already ended, because a second error would hide why it ended. */
   async [Symbol.asyncDispose](): Promise<void> {
     await (this.signal.aborted ? settledWithin(RETRY_MS, this.revoke()) : this.revoke());
   }

@@ -41,8 +41,8 @@ export class Namespace extends Keys<string> {
   }
 
   /**
-   * Waits until no other program has the lock of this name. No other key, and no lock or election, may have a name that
-   * begins with this one and a slash.
+   * Waits until no other program has the lock of this name. The lock stores its queue under the prefix `NAME/`. Do not use
+   * that prefix for other keys, locks or elections.
    */
   lock(name: string, options: TurnOptions = {}): Promise<Turn> {
     warnOfUnknown("lock()", options, TURN_OPTIONS);

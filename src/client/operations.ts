@@ -7,7 +7,7 @@ import type { Scope } from "./scope.ts";
 export interface PutOptions {
   /** The key expires with this lease. Default: none, also if the key had one. */
   readonly lease?: bigint;
-  /** The key keeps its lease. It must exist. */
+  /** The key keeps its lease. The put fails if the key does not exist. */
   readonly keepLease?: boolean;
   /** Also return the pair that was there before. */
   readonly withPrevious?: boolean;

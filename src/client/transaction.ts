@@ -9,8 +9,8 @@ import type { Scope } from "./scope.ts";
 export interface WriteOptions extends CallOptions {
   /**
    * Send the request again if a member may have carried it out but did not answer. It can then take effect twice, and a
-   * transaction whose first attempt was applied can report that its conditions do not hold. Default: false, and the error
-   * has `mayBeApplied`.
+   * transaction whose first attempt was applied can report that its conditions do not hold. Default: false, so such a
+   * request rejects with an error whose `mayBeApplied` is true.
    */
   readonly repeat?: boolean;
 }

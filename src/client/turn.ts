@@ -24,7 +24,10 @@ export const TURN_OPTIONS: OptionNames<TurnOptions> = { signal: true, ttlSeconds
 
 /** A held lock or leadership. It lasts as long as this program is the first in the queue of its name. */
 export class Turn implements AsyncDisposable {
-  /** The key of this program in the queue. It exists as long as the turn, so transactions can require that. */
+  /**
+   * The key of this program in the queue. A transaction with the condition `exists(key)` succeeds only while this program
+   * holds the lock or leadership.
+   */
   readonly key: string;
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
@@ -84,15 +87,19 @@ export class Turn implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the turn may have ended, always with a LeaseLostError. Pass it on to everything that only one program
-   * may do. Read it again after work that blocked the event loop: the getter checks the clock.
+   * Aborted when the turn may have ended, always with a LeaseLostError. Pass it on to everything that only one program may
+   * do. A blocked event loop delays the abort, so read this property again after blocking work. Each read checks the
+   * clock, and aborts the signal if the time to live has passed.
    */
   get signal(): AbortSignal {
     // Reading the signal of the lease aborts both if the time is up.
     return this.#lease.signal.aborted && !this.#signal.aborted ? this.#lease.signal : this.#signal;
   }
 
-  /** Releases the lock or leadership. Never rejects if the turn has already ended, because that would hide the reason. */
+  /**
+   * Releases the lock or leadership. Never rejects if the turn has already ended, because a second error would hide why it
+   * ended.
+   */
   async release(): Promise<void> {
     const hasEnded = this.signal.aborted;
     this.#ended.abort(new LeaseLostError("the turn was released"));

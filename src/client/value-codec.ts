@@ -18,7 +18,10 @@ export const bytes: ValueCodec<Uint8Array> = {
   decode: (value) => Uint8Array.from(value),
 };
 
-/** JSON. `check` throws an error if the parsed value is not one that the program expects, as schema libraries do. */
+/**
+ * Stores values as JSON. Pass `check`, such as a schema library's parser, to validate each parsed value. It must return
+ * the value or throw.
+ */
 export function json<Value>(check?: (parsed: unknown) => Value): ValueCodec<Value> {
   return {
     encode: (value) => {

@@ -95,9 +95,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   }
 
   /**
-   * The last revision of which the watch has returned all changes. A change counts as soon as the loop receives it. After a
-   * `break` between two changes of one revision, a watch after this number returns that whole revision again. Use `position`
-   * to continue exactly.
+   * The last revision of which the watch has returned all changes. A change counts as soon as the loop receives it. If the
+   * loop ends in the middle of a revision, a new watch with `after: watch.revision` repeats the changes already received
+   * from that revision. Use `position` to continue exactly.
    */
   get revision(): number {
     return this.#next - 1;

@@ -12,7 +12,10 @@ import { readProcessMetrics } from "./shared-metrics.ts";
 export type { Logger, MemberEnd, MemberFlags };
 
 export interface MemberOptions extends MemberFlags {
-  /** Receives what the member logs, from `logLevel` on. Those of pino and winston fit. Without one, the member logs nothing. */
+  /**
+   * Receives what the member logs, at `logLevel` and above. You can pass a pino or winston logger. Without a logger, the
+   * member logs nothing.
+   */
   readonly logger?: Logger | undefined;
 }
 

@@ -41,7 +41,7 @@ export interface TestClusterOptions {
   readonly dataDir?: string;
   /** Further options of all members, such as `maxTxnOps`. */
   readonly flags?: Omit<MemberFlags, OwnFlags>;
-  /** Receives what the members log. Those of pino and winston fit. Without one, they log nothing. */
+  /** Receives what the members log. You can pass a pino or winston logger. Without a logger, the members log nothing. */
   readonly logger?: Logger;
 }
 
@@ -49,9 +49,9 @@ const CLUSTER_OPTIONS: OptionNames<TestClusterOptions> = { size: true, dataDir: 
 
 export interface AdvanceOptions {
   /**
-   * With `true`, living clients keep their leases, locks and leaderships, as they would if the time really passed. A client
-   * lives if it is one of this library in this thread, is not closed, and has the address of a member of the majority. For
-   * other clients, list the ids of the leases that they keep in addition. Default: false.
+   * With `true`, running clients keep their leases, locks and leaderships, as they would if the time really passed. This
+   * covers the open clients of this library in the current thread. A client must have the address of a member that is part
+   * of the majority. To keep the leases of other clients too, pass their lease ids instead of `true`. Default: false.
    */
   readonly keepAlive?: boolean | readonly bigint[];
 }

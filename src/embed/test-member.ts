@@ -10,8 +10,8 @@ export interface TestMember {
   isolate(): void;
   /**
    * Starts the member again after `kill`, and connects it again after `isolate`. Resolves when it serves clients and has
-   * caught up. That needs a majority. Without one, it resolves when the member waits for the others, and the call that brings
-   * the majority back waits for all of them.
+   * caught up. That needs a majority. Without a majority, the call resolves once the member has started. The later call
+   * that restores the majority waits until all revived members serve clients.
    */
   revive(): Promise<void>;
 }
