@@ -205,7 +205,7 @@ export const flags: readonly Flag[] = [
     "auto-disarm-nospace",
     "bool",
     "",
-    "NOSPACE alarms to clear once space is free: all (true), none (false), or those raised by members (unset) (not in etcd)",
+    "clear NOSPACE alarms once space is free (default: only alarms that members have raised themselves; not in etcd)",
   ),
   flag("archive", "text", "", "continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd)"),
   flag("archive-interval", "durationMs", "5s", "how often new writes go to the archive (not in etcd)"),
@@ -266,7 +266,12 @@ export const flags: readonly Flag[] = [
     "maxsize: MB per log file; maxage: days to keep old files; maxbackups: number of old files to keep",
   ),
   flag("audit-log", "text", "", "file that records each change, administrative call and denial (not in etcd)"),
-  flag("config-file", "text", "", "YAML file; all other flags and ETCD_* variables are then ignored"),
+  flag(
+    "config-file",
+    "text",
+    "",
+    "YAML file; other flags and ETCD_* variables are then ignored, except ETCD_ROOT_PASSWORD and ETCD_ROOT_PASSWORD_FILE",
+  ),
 ];
 
 export const flagsByName: ReadonlyMap<string, Flag> = new Map(flags.map((flag) => [flag.name, flag]));

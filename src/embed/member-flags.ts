@@ -174,7 +174,7 @@ export interface MemberFlags {
   readonly memoryLimit?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
-  /** NOSPACE alarms to clear once space is free: all (true), none (false), or those raised by members (unset) (not in etcd) */
+  /** Clear NOSPACE alarms once space is free (default: only alarms that members have raised themselves; not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
   /** Continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd) */
   readonly archive?: string | undefined;
