@@ -189,6 +189,8 @@ export class Autopilot implements Part {
     await this.#timers.sleep(SLOW_START_ELECTIONS * electionMs);
     if (this.phase !== "starting") return true;
     const own = this.view();
+    // A member that is not at its listed address meets the other process in `#move`.
+    if (!own.records.some((record) => record.id === own.memberId && hasUrls(record, advertisePeerUrls))) return false;
     const listed = own.records.flatMap(({ urls }) => urls);
     const answers = await this.#context.channel.surveyAll([...this.#join.founders, ...listed]);
     const copy = presencesIn(answers).find((other) => hasReplaced(other, own, advertisePeerUrls));
