@@ -2,6 +2,7 @@ import type { Member as WireMember } from "../../proto/generated/etcdserverpb.ts
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import type { CallOptions, Connection } from "./connection.ts";
+import { idOfName } from "./member-names.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
 
 export interface Member {
@@ -46,9 +47,20 @@ export class Cluster {
   }
 
   async members(options?: CallOptions): Promise<readonly Member[]> {
+    return (await this.#list(options)).map(memberOf);
+  }
+
+  async #list(options?: CallOptions): Promise<readonly WireMember[]> {
     const kind = { ...options, isRepeatable: true };
     const { members } = await this.#connection.call(rpcs.ClusterMemberList, { linearizable: true }, kind);
-    return members.map(memberOf);
+    return members;
+  }
+
+  async #idOf(member: bigint | string, options?: CallOptions): Promise<bigint> {
+    if (typeof member !== "string") return member;
+    // Programs in plain JavaScript also pass ids as strings, because JSON has no bigint.
+    if (/^(\d{15,20}|0x[\da-f]{13,16})$/i.test(member)) return BigInt(member);
+    return idOfName(await this.#list(options), member);
   }
 
   /** The new member must then be started with these URLs. */
@@ -61,17 +73,22 @@ export class Cluster {
     return memberOf(member);
   }
 
-  async remove(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#connection.call(rpcs.ClusterMemberRemove, { ID: id }, options);
+  /** `member` is an id or a name, as in `update`, `promote` and `moveLeader`. Exactly one member must have the name. */
+  async remove(member: bigint | string, options?: CallOptions): Promise<void> {
+    await this.#connection.call(rpcs.ClusterMemberRemove, { ID: await this.#idOf(member, options) }, options);
   }
 
-  async update(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
-    await this.#connection.call(rpcs.ClusterMemberUpdate, { ID: id, peerURLs: peerUrls }, options);
+  async update(member: bigint | string, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
+    await this.#connection.call(
+      rpcs.ClusterMemberUpdate,
+      { ID: await this.#idOf(member, options), peerURLs: peerUrls },
+      options,
+    );
   }
 
   /** Makes a learner a full member. */
-  async promote(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#connection.call(rpcs.ClusterMemberPromote, { ID: id }, options);
+  async promote(member: bigint | string, options?: CallOptions): Promise<void> {
+    await this.#connection.call(rpcs.ClusterMemberPromote, { ID: await this.#idOf(member, options) }, options);
   }
 
   /** The state of each member that this client was given, or why it does not answer. */
@@ -121,12 +138,13 @@ export class Cluster {
   }
 
   /** Makes another member the leader. Needs the address of the present one. */
-  async moveLeader(to: bigint, options?: CallOptions): Promise<void> {
+  async moveLeader(to: bigint | string, options?: CallOptions): Promise<void> {
+    const targetID = await this.#idOf(to, options);
     const states = await this.status(options);
     const at = states.findIndex((state) => "id" in state && state.id === state.leader);
     const leader = this.#connection.endpoints[at];
     if (leader === undefined) throw new RequestError("Unavailable", "none of the client's endpoints is the leader");
-    await this.#connection.callAt(leader, rpcs.MaintenanceMoveLeader, { targetID: to }, options);
+    await this.#connection.callAt(leader, rpcs.MaintenanceMoveLeader, { targetID }, options);
   }
 
   /** All data of a member, as a file that `restore` accepts. */

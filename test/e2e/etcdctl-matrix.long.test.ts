@@ -57,6 +57,9 @@ async function answers(program: string, side: Side, name: string, given: Subcomm
 /** etcdctl 3.5 announces a change of etcdctl 3.6. */
 const ANNOUNCEMENT = /^In etcd v3\.6, .*\n/m;
 
+/** Quorate's command adds this list to the error if an unknown member may have been meant as a name. */
+const MEMBERS = /^The members are:\n( {2}.*\n)+/m;
+
 /** etcdctl refuses some formats with the name of a type in Go, and crashes in others. Only the exit code counts then. */
 function comparable(answers: readonly Answer[], theirs: readonly Answer[]): readonly Answer[] {
   return answers.flatMap((answer, at) => {
@@ -64,7 +67,11 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
     if (reference === undefined) return [answer];
     if (isPanic(reference)) return [];
     const isRefused = isUnsupported(reference) || reference.err.includes("marshal unsupported for type");
-    return [isRefused ? { ...answer, out: "", err: "" } : { ...answer, err: answer.err.replace(ANNOUNCEMENT, "") }];
+    return [
+      isRefused
+        ? { ...answer, out: "", err: "" }
+        : { ...answer, err: answer.err.replace(ANNOUNCEMENT, "").replace(MEMBERS, "") },
+    ];
   });
 }
 

@@ -97,8 +97,7 @@ test("three members in one process form a cluster, from which one can be removed
   await db.put("k", "v");
   await using other = b.connect();
   expect((await other.get("k"))?.value).toBe("v");
-  const removed = (await db.cluster.members()).find(({ name }) => name === "c");
-  await db.cluster.remove(removed?.id ?? 0n);
+  await db.cluster.remove("c");
   expect(await c.ended).toEqual({ reason: "removed" });
   await db.put("k", "after the removal");
 });

@@ -98,7 +98,7 @@ test("add and remove a member", async () => {
   await changeMembers(block("member add quorate4"));
   const fourth = await terminal.serve(block("--name quorate4"), 3);
   await expectGreetingAt(fourth);
-  await changeMembers(block('$3 == "quorate4"'));
+  await changeMembers(block("member remove quorate4"));
   await expect.poll(() => terminal.type("etcdctl member list"), PATIENT).not.toContain("quorate4");
 });
 

@@ -2,15 +2,9 @@ import { AlarmRequestAlarmAction, type AlarmResponse, AlarmType } from "../../..
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Action } from "./command.ts";
-import {
-  badArguments,
-  CommandFailure,
-  exitCodeAfter,
-  onlyArgument,
-  parsedArgument,
-  requestMessage,
-} from "./failure.ts";
-import { clamped, durationText, parseInt64, parseUint64, quotedText } from "./go-text.ts";
+import { badArguments, CommandFailure, exitCodeAfter, onlyArgument, requestMessage } from "./failure.ts";
+import { clamped, durationText, parseInt64, quotedText } from "./go-text.ts";
+import { withMember } from "./member-argument.ts";
 import type { Printer } from "./printer.ts";
 import { tableText } from "./table.ts";
 
@@ -87,15 +81,17 @@ export const defragment: Action = async ({ session, deps }) => {
 
 export const moveLeader: Action = async ({ args, session, printer }) => {
   const text = onlyArgument(args, "move-leader command needs 1 argument");
-  const targetID = parsedArgument(() => parseUint64(text, 16));
   const addresses = await session.addresses;
   for (const address of addresses) {
     const { connection, endpoint } = await session.openMember(address);
     const { leader, header } = await connection.callAt(endpoint, rpcs.MaintenanceStatus, {});
     if (leader !== header?.memberId) continue;
-    const response = await connection.callAt(endpoint, rpcs.MaintenanceMoveLeader, { targetID });
-    return printer.response(rpcs.MaintenanceMoveLeader, response, {
-      simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
+    const members = () => connection.callAt(endpoint, rpcs.ClusterMemberList, { linearizable: true });
+    return await withMember(text, members, async (targetID) => {
+      const response = await connection.callAt(endpoint, rpcs.MaintenanceMoveLeader, { targetID });
+      printer.response(rpcs.MaintenanceMoveLeader, response, {
+        simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
+      });
     });
   }
   throw badArguments(`no leader endpoint given at [${addresses.join(" ")}]`);

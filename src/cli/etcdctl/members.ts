@@ -3,10 +3,11 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../api/ids.ts";
 import type { UnaryRpc } from "../../client/channel.ts";
 import type { Action, Call } from "./command.ts";
-import { badArguments, CommandFailure, Exit, onlyArgument, parsedArgument } from "./failure.ts";
-import { parseUint64, quotedText } from "./go-text.ts";
+import { badArguments, CommandFailure, Exit, onlyArgument } from "./failure.ts";
+import { quotedText } from "./go-text.ts";
 import { type JsonValue, messageValue } from "./json.ts";
 import { isSerializable } from "./keys.ts";
+import { withMember } from "./member-argument.ts";
 import type { Views } from "./printer.ts";
 
 export const add: Action = async ({ args, flags, session, printer }) => {
@@ -39,25 +40,31 @@ const initialCluster = (members: readonly Member[], added: bigint, name: string)
     .join(",");
 
 export const remove: Action = (call) =>
-  change(call, rpcs.ClusterMemberRemove, { ID: memberIdOf(call.args) }, "removed from");
+  change(call, memberIn(call), rpcs.ClusterMemberRemove, (ID) => ({ ID }), "removed from");
 
 export const update: Action = (call) => {
-  const request = { ID: memberIdOf(call.args), peerURLs: peerUrlsOf(call.flags.text("peer-urls")) };
-  return change(call, rpcs.ClusterMemberUpdate, request, "updated in");
+  const member = memberIn(call);
+  const peerURLs = peerUrlsOf(call.flags.text("peer-urls"));
+  return change(call, member, rpcs.ClusterMemberUpdate, (ID) => ({ ID, peerURLs }), "updated in");
 };
 
 export const promote: Action = (call) =>
-  change(call, rpcs.ClusterMemberPromote, { ID: memberIdOf(call.args) }, "promoted in");
+  change(call, memberIn(call), rpcs.ClusterMemberPromote, (ID) => ({ ID }), "promoted in");
 
-async function change<Request extends { readonly ID: bigint }, Response extends { header: ResponseHeader | undefined }>(
+function change<Request extends { readonly ID: bigint }, Response extends { header: ResponseHeader | undefined }>(
   { session, printer }: Call,
+  member: string,
   rpc: UnaryRpc<Request, Response>,
-  request: Request,
+  requestFor: (id: bigint) => Request,
   done: string,
 ): Promise<void> {
-  const response = await (await session.connection).call(rpc, request);
-  const line = `Member ${padded(request.ID)} ${done} cluster ${padded(response.header?.clusterId ?? 0n)}`;
-  printer.response(rpc, response, { simple: () => [line] });
+  const members = async () =>
+    (await session.connection).call(rpcs.ClusterMemberList, { linearizable: true }, { isRepeatable: true });
+  return withMember(member, members, async (id) => {
+    const response = await (await session.connection).call(rpc, requestFor(id));
+    const line = `Member ${padded(id)} ${done} cluster ${padded(response.header?.clusterId ?? 0n)}`;
+    printer.response(rpc, response, { simple: () => [line] });
+  });
 }
 
 export const list: Action = async (call) => {
@@ -119,13 +126,7 @@ function hexJson(
 
 const padded = (id: bigint): string => hexId(id).padStart(16);
 
-function memberIdOf(args: readonly string[]): bigint {
-  const text = onlyArgument(args, "member ID is not provided");
-  return parsedArgument(
-    () => parseUint64(text, 16),
-    (why) => `bad member ID arg (${why}), expecting ID in Hex`,
-  );
-}
+const memberIn = ({ args }: Call): string => onlyArgument(args, "member ID is not provided");
 
 function peerUrlsOf(text: string): string[] {
   if (text === "") throw badArguments("member peer urls not provided");

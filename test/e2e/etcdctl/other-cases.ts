@@ -71,7 +71,11 @@ export const member: Subcommands = {
   "member remove": [
     { words: "member remove $added", before: add, mask: members },
     "member remove 123456",
-    "member remove nonsense",
+    // Quorate's command reads the word as a name. The exit code is the same.
+    {
+      words: "member remove nonsense",
+      mask: (text) => text.replace(/bad member ID arg .*/, 'no member is named "nonsense"'),
+    },
   ],
 };
 
