@@ -1,4 +1,4 @@
-# Settings of one member of Quorate. `quorate --help` lists all of them.
+# Settings of one member of Quorate. `quorate help flags` lists all of them.
 # As it is, this file describes a cluster of one member, which only this machine can reach.
 #
 # For a cluster of several machines, edit the file BEFORE the first start. A member stores its cluster in its data

@@ -19,30 +19,6 @@ import { TlsFiles } from "./platform/tls/tls-files.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
-const HEAL_USAGE = `Usage: quorate heal [flags]
-
-  Repairs the data of a stopped member with copies from the others, and waits
-  until they can give them. Only a lost log needs a majority. Data without
-  visible damage, such as an older copy, is replaced as a whole. A replaced
-  store or log moves to DATA-DIR/damaged-N.
-
-  Give it the flags, variables or --config-file with which the member starts.
-  quorate --help lists them.
-`;
-
-const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
-
-  Continues a cluster with --join after most members have lost their data. The
-  running member with the latest log becomes the only one, and empty members
-  join it. Writes that only the lost members had are gone.
-
-  --confirm-lost  voters that do not answer will never start with their data,
-                  and writes that only the archive has are given up
-
-  Give it the flags, variables or --config-file with which any member starts.
-  quorate --help lists them.
-`;
-
 const NOT_WRITABLE = "this member needs a directory of its own that it may write to: see --data-dir and --wal-dir";
 const ROOM = "this member needs room for its state, and 64 MB at a time for its log";
 /** For a start that has failed with this code. */
@@ -60,8 +36,6 @@ const ADVICE: Readonly<Record<string, string>> = {
   ENOSPC: `the disk is full: ${ROOM}`,
 };
 
-const asksForHelp = (words: readonly string[]): boolean => words.some((word) => /^--?h(elp)?$/.test(word));
-
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
 export function serve(words: readonly string[]): Promise<void> {
   return runWithLog(words, (config, log, exit) => runMember(config, log, exit, words), "failed to start the member");
@@ -69,7 +43,6 @@ export function serve(words: readonly string[]): Promise<void> {
 
 /** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
 export async function healOnce(words: readonly string[]): Promise<void> {
-  if (asksForHelp(words)) return void process.stdout.write(HEAL_USAGE);
   const run: Run = async (config, { logger }, exit) => {
     const host = await createNodeHost(config, logger, createProcessMetrics());
     host.watchMemory();
@@ -83,7 +56,6 @@ export async function healOnce(words: readonly string[]): Promise<void> {
 
 /** `words` are the flags of any member, and --confirm-lost. */
 export async function forceOnce(words: readonly string[]): Promise<void> {
-  if (asksForHelp(words)) return void process.stdout.write(FORCE_USAGE);
   const flags = words.filter((word) => word !== "--confirm-lost");
   const config = configOf(flags, readFileSync);
   if (config === undefined) return;

@@ -12,6 +12,7 @@ import { reportAdoption } from "./adoption-report.ts";
 import { ACCESS_FLAGS, accessOf } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { refuseRunning } from "./etcd-directory.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import type { SubcommandDeps } from "./subcommand.ts";
 
 const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
@@ -24,6 +25,8 @@ const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
   --back   turns the data directory of a stopped member of Quorate into one of
            etcd. The etcd of the cluster's version then continues as the same
            member, with its old flags.
+
+${examplesOf(["adopt"])}
 
   --wal-dir           the log, if it is not in DATA-DIR/member/wal
   --wal-segment-bytes, --max-learners

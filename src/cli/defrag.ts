@@ -14,6 +14,9 @@ const USAGE = `Usage: quorate defrag [flags] DATA-DIR
   running member does this by itself, and for \`etcdctl defrag\`. Prints the size
   before and after.
 
+  Example:
+    quorate defrag /var/lib/quorate
+
   --data-dir DIR    the same as DATA-DIR, as in etcdutl
   --wal-dir DIR     the log of the member, if it is not in DATA-DIR
   --write-out, -w   simple (default), json, table or fields

@@ -1,4 +1,5 @@
 import { dataCommand } from "./data-command.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import { hashOfKeys } from "./row-summary.ts";
 import { readStored } from "./stored-data.ts";
 
@@ -8,6 +9,8 @@ const USAGE = `Usage: quorate hashkv [flags] PATH
   the compact revision, like \`etcdutl hashkv\`. A running member returns the same
   for this revision. PATH is the data directory of a stopped member or etcd, or a
   snapshot file. Changes nothing.
+
+${examplesOf(["hashkv"])}
 
   --rev N           hash the history up to this revision (default: the latest)
   --wal-dir DIR     the log of the member, if it is not in PATH

@@ -13,6 +13,7 @@ import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { fillFrom, warnIfRemoved } from "./restore.ts";
 
 export const importEtcd = makerCommand({
+  names: ["import"],
   usage: "import ETCD-DATA-DIR",
   about: [
     "  Creates the data directory of a member of a new cluster from that of a stopped etcd (3.5 to 3.7), which is not",

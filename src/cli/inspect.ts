@@ -4,6 +4,7 @@ import { hexId } from "../api/ids.ts";
 import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/inspection.ts";
 import { HELP, ownCommand } from "./command-line.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
 import { processOf, userOf } from "./stopped-member.ts";
 
@@ -11,6 +12,8 @@ const USAGE = `Usage: quorate inspect [--json] DATA-DIR[,WAL-DIR]...
 
   Shows what the data directories of stopped members contain, whether they are
   damaged, and which has the most recent data. Changes nothing.
+
+${examplesOf(["inspect"])}
 
   --json    print the report for programs
   --help    print this and exit

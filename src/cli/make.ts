@@ -1,4 +1,5 @@
 /** The command line of the subcommands that create the data directory of a member: `restore` and `import`. */
+
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -8,6 +9,7 @@ import { asFounder } from "../datadir/founding.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../datadir/new-member.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import type { Run } from "./subcommand.ts";
 
 /** A flag whose default is "false" is a boolean. */
@@ -55,6 +57,8 @@ export interface SourceDeps extends MakeDeps {
 }
 
 interface Maker {
+  /** The names under which the command can be called. */
+  readonly names: readonly string[];
   readonly usage: string;
   readonly about: readonly string[];
   readonly ownOptions: readonly Option[];
@@ -87,8 +91,8 @@ export function makerCommand(maker: Maker): Run {
   });
 }
 
-function usageOf({ usage, about }: Maker, options: readonly Option[]): string {
-  const lines = [`Usage: quorate ${usage} --data-dir DIR [flags]`, "", ...about, ""];
+function usageOf({ names, usage, about }: Maker, options: readonly Option[]): string {
+  const lines = [`Usage: quorate ${usage} --data-dir DIR [flags]`, "", ...about, "", examplesOf(names), ""];
   for (const [name, fallback, help] of options) {
     lines.push(`  --${name}${fallback === "false" || fallback === "" ? "" : ` '${fallback}'`}`, `        ${help}`);
   }

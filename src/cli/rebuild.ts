@@ -7,6 +7,7 @@ import { createProgress } from "../platform/logging/progress.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
@@ -15,6 +16,8 @@ const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
   running member that you choose, through its client URL. It needs a leader only
   if the log cannot be kept. The damaged store is renamed, not deleted. A store
   that has more data than the other member is not replaced.
+
+${examplesOf(["rebuild"])}
 
   --data-dir          the member's data directory
   --wal-dir           its log, if that is elsewhere

@@ -18,6 +18,7 @@ import { restoreBefore } from "./restore-before.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export const restore = makerCommand({
+  names: ["restore", "snapshot restore"],
   usage: "restore FILE|URL",
   about: [
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",

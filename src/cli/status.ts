@@ -1,4 +1,5 @@
 import { dataCommand } from "./data-command.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
 import { statusOfRows } from "./row-summary.ts";
 import { sizeText } from "./size-text.ts";
 import { readStored } from "./stored-data.ts";
@@ -9,6 +10,8 @@ const USAGE = `Usage: quorate status [flags] PATH
   and the version of the storage format, like \`etcdutl snapshot status\`. PATH is
   a snapshot file, or the data directory of a stopped member or etcd. Changes
   nothing.
+
+${examplesOf(["status", "snapshot status"])}
 
   --wal-dir DIR     the log of the member, if it is not in PATH
   --write-out, -w   simple (default), json, table or fields

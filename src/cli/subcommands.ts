@@ -1,7 +1,7 @@
 import { type ClientDeps, type Run, withStores } from "./subcommand.ts";
 
 /** The subcommands for the files of members. Each is loaded only when it is used, because a member needs none of them. */
-const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map([
+export const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = new Map([
   ["adopt", withStores(async () => (await import("./adopt.ts")).adopt)],
   ["archive", withStores(async () => (await import("./archive/archive-command.ts")).archiveCommand)],
   ["audit", async () => (await import("./audit/audit.ts")).audit],
@@ -25,22 +25,47 @@ const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
 const CLIENT_FLAG =
   /^(--(endpoints|write-out|output|hex|user|password|cacert|cert|key|(command|dial)-timeout|insecure-(transport|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
 
+type Subcommand = (deps: ClientDeps) => Promise<number>;
+
 /**
  * Returns the subcommand of a command line, or undefined if the command line starts a member. `program` is the name under
  * which this program was called: as `etcdctl` and `etcdutl`, it has their commands.
  */
-export async function subcommandOf(
-  program: string,
-  words: readonly string[],
-): Promise<((deps: ClientDeps) => Promise<number>) | undefined> {
+export async function subcommandOf(program: string, words: readonly string[]): Promise<Subcommand | undefined> {
+  if (program === "etcdctl" || program === "etcdutl") return withWords(await clientProgram(program), words);
   const [first = "", ...rest] = words;
+  const [topic = ""] = rest;
+  // `etcd --help`, and --help among the flags of a member, print those flags.
+  const isTopic = rest.length === 0 || subcommands.has(topic) || takesMemberFlags(topic) || CLIENT_COMMANDS.has(topic);
+  if (first === "help" || (isHelpFlag(first) && program !== "etcd" && isTopic)) return await helpFor(rest);
+  if (takesMemberFlags(first) && rest.some(isHelpFlag)) return await helpFor([first]);
   const run = await subcommands.get(first)?.();
-  const isOther = program === "etcdctl" || program === "etcdutl";
-  if (run !== undefined && !isOther) return (deps) => run(rest, deps);
+  if (run !== undefined) return withWords(run, rest);
   const isCommand = /^[a-z-]{2,}$/.test(first) && [...CLIENT_COMMANDS].some((name) => name.startsWith(first));
-  if (!isOther && !isCommand && !CLIENT_FLAG.test(first)) return undefined;
-  const client = await clientProgram(isOther ? program : "quorate");
-  return (deps) => client(words, deps);
+  return isCommand || CLIENT_FLAG.test(first) ? withWords(await clientProgram("quorate"), words) : undefined;
+}
+
+const isHelpFlag = (word: string): boolean => /^--?h(elp)?$/.test(word);
+
+/** main.ts runs these commands with the code of a member. */
+const takesMemberFlags = (name: string) => name === "heal" || name === "force-new-cluster";
+
+const withWords =
+  (run: Run<ClientDeps>, words: readonly string[]): Subcommand =>
+  (deps) =>
+    run(words, deps);
+
+/** `words` follow `quorate help`. */
+async function helpFor(words: readonly string[]): Promise<Subcommand> {
+  const [topic = ""] = words;
+  if (topic === "flags" || takesMemberFlags(topic)) {
+    return async ({ out }) => {
+      out((await import("./member-help.ts")).MEMBER_HELP[topic]);
+      return 0;
+    };
+  }
+  const run = await subcommands.get(topic)?.();
+  return run ? withWords(run, ["--help"]) : withWords(await clientProgram("quorate"), ["help", ...words]);
 }
 
 async function clientProgram(program: string): Promise<Run<ClientDeps>> {

@@ -21,6 +21,7 @@ import { replay } from "../../archive/replay.ts";
 import { replayedText } from "../../archive/restore.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
 import { configOf, HELP, ownCommand, TEXT } from "../command-line.ts";
+import { examplesOf } from "../etcdctl/catalog.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 import type { SubcommandDeps } from "../subcommand.ts";
 import { temporaryStore, withArchive } from "./access.ts";
@@ -41,6 +42,8 @@ const USAGE = `Usage: quorate archive list URL [--json]
 
   choose records which history is the right one after two clusters have written
   to one archive. Restores then take that one. It deletes nothing.
+
+${examplesOf(["archive list", "archive verify", "archive choose"])}
 
 ${MOMENT_FLAGS.map(({ name, help }) => `  --${name}\n        ${help}\n`).join("")}`;
 

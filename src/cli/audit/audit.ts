@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 import { keyOfText } from "../../api/key-text.ts";
 import { columnLines } from "../columns.ts";
 import { HELP, ownCommand, TEXT, wholeNumber } from "../command-line.ts";
+import { examplesOf } from "../etcdctl/catalog.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 import { parseTime } from "../parse-time.ts";
 import type { Terminal } from "../subcommand.ts";
@@ -13,7 +14,7 @@ const USAGE = `Usage: quorate audit [flags] FILE...
   Searches the files of --audit-log, and their rotated files. Name those of all
   members: only the member that has received a request knows its address.
 
-    quorate audit --deleted --key /config/db m1/audit.log m2/audit.log
+${examplesOf(["audit"])}
 
   --key KEY        lines about this key; \\xNN stands for a byte
   --prefix PREFIX  lines about the keys that begin with it

@@ -15,6 +15,8 @@ const consistency = flag(
   "l",
 );
 
+const RANGE = "A range has the keys from KEY up to END, without END itself.";
+
 const prefix = flag("prefix", "all keys that begin with KEY");
 const fromKey = flag("from-key", "all keys from KEY on");
 const prevKv = flag("prev-kv", "also print the previous values");
@@ -76,7 +78,7 @@ const snapshotFiles: readonly Command[] = [
   },
 ];
 
-/** All commands, in the order of --help. */
+/** The commands of etcdctl, and further commands for running clusters. catalog.ts has their tasks and examples. */
 export const commands: readonly Command[] = [
   {
     name: "put",
@@ -97,7 +99,8 @@ export const commands: readonly Command[] = [
   {
     name: "get",
     args: "KEY [END]",
-    about: "read a key, or the keys from KEY up to END",
+    about: "read a key, or a range of keys",
+    notes: [RANGE],
     flags: [
       prefix,
       fromKey,
@@ -115,7 +118,8 @@ export const commands: readonly Command[] = [
   {
     name: "del",
     args: "KEY [END]",
-    about: "delete a key, or the keys from KEY up to END",
+    about: "delete a key, or a range of keys",
+    notes: [RANGE],
     flags: [prefix, fromKey, prevKv, flag("range", "no effect; etcdctl 3.6 needs it to delete several keys at once")],
     load: keys("del"),
   },
@@ -141,8 +145,9 @@ export const commands: readonly Command[] = [
   {
     name: "watch",
     args: "KEY [END] [-- PROGRAM ARGS]",
-    about: "print the changes of a key, or of the keys from KEY up to END",
+    about: "print the changes of a key, or of a range of keys",
     notes: [
+      RANGE,
       "PROGRAM runs for each change, with ETCD_WATCH_KEY, ETCD_WATCH_VALUE,",
       "ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION in its environment.",
     ],
@@ -177,7 +182,7 @@ export const commands: readonly Command[] = [
   {
     name: "lock",
     args: "NAME [PROGRAM ARGS]",
-    about: "take a lock, and release it when PROGRAM ends or at an interrupt",
+    about: "hold a lock while a program runs, or until an interrupt",
     notes: ["PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. Put -- before it if it has flags."],
     flags: [flag("ttl", "seconds after which others get the lock if this command fails", "number", "10")],
     load: async () => (await import("./locks.ts")).lock,
@@ -198,9 +203,9 @@ export const commands: readonly Command[] = [
       "add",
       [peerUrls, flag("learner", "the member does not vote until it is promoted")],
     ],
-    ["remove", "ID", "remove a member", "remove"],
-    ["update", "ID", "change the peer URLs of a member", "update", [peerUrls]],
-    ["promote", "ID", "let a learner vote", "promote"],
+    ["remove", "NAME|ID", "remove a member", "remove"],
+    ["update", "NAME|ID", "change the peer URLs of a member", "update", [peerUrls]],
+    ["promote", "NAME|ID", "let a learner vote", "promote"],
   ]),
   {
     name: "endpoint health",
@@ -282,7 +287,7 @@ export const commands: readonly Command[] = [
   {
     name: "defrag",
     args: "[DATA-DIR]",
-    about: "free unused disk space of running members, or of a stopped one",
+    about: "free unused disk space of running or stopped members",
     flags: [
       clusterFlag,
       flag("data-dir", "the same as DATA-DIR", "text"),
@@ -293,12 +298,13 @@ export const commands: readonly Command[] = [
   },
   {
     name: "move-leader",
-    args: "ID",
+    args: "NAME|ID",
     about: "make another member the leader",
+    notes: ["--endpoints must include the current leader."],
     load: async () => (await import("./maintenance.ts")).moveLeader,
   },
   ...inGroup("downgrade", () => import("./downgrade.ts"), [
-    ["validate", "VERSION", "check whether the cluster can go back to this version of etcd", "validate"],
+    ["validate", "VERSION", "check whether the cluster can go back to an etcd version", "validate"],
     ["enable", "VERSION", "start a downgrade to the previous minor version of etcd", "enable"],
     ["cancel", "", "cancel the downgrade", "cancel"],
   ]),
@@ -322,7 +328,7 @@ export const commands: readonly Command[] = [
   {
     name: "backup",
     args: "DIRECTORY",
-    about: "save a current snapshot under a new name, check it, and delete old ones",
+    about: "save a new snapshot, check it, and delete old snapshots",
     flags: [flag("keep", "how many backups of this cluster stay in DIRECTORY; 0: all", "number", "0")],
     load: async () =>
       (await import("./backup.ts")).backupWith(withStores(async () => (await import("../status.ts")).status)),
@@ -330,9 +336,10 @@ export const commands: readonly Command[] = [
   {
     name: "recover",
     args: "URL|FILE",
-    about: "bring keys back into the running cluster, from an archive or a snapshot file",
+    about: "bring keys back from an archive or a backup",
     notes: [
-      "It shows the difference and asks. It deletes no key, and skips those that change meanwhile.",
+      "It writes to the running cluster, after it has shown the difference and asked.",
+      "It deletes no key, and skips those that change meanwhile.",
       "A key that another lease holds now stays as it is.",
       "With -w json, the result is one object, and the text goes to stderr.",
       "The state is built in the directory for temporary files (TMPDIR).",
@@ -377,7 +384,7 @@ export const commands: readonly Command[] = [
   {
     name: "top",
     args: "",
-    about: "show the load of the members or of their clients, again every second",
+    about: "show the live load of the members or of their clients",
     notes: [
       "--clients covers the last 5 to 10 seconds. A user includes its hosts, and a host its connections. -w json prints it once.",
       "TIME adds up the durations of calls, without streams and waits for locks. DELAY is the part in which writes waited for their turn.",

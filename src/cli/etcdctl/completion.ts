@@ -1,3 +1,4 @@
+import { ownCommandsOf, type Summary } from "./catalog.ts";
 import type { Action, Command } from "./command.ts";
 import { badArguments } from "./failure.ts";
 import { globalFlags, groupFlagsOf } from "./global-flags.ts";
@@ -8,7 +9,7 @@ export const completion: Action = async ({ args, program, commands, deps }) => {
   if (script === undefined || more.length > 0) {
     throw badArguments("completion needs the name of a shell: bash, zsh or fish");
   }
-  deps.out(script(program, choicesIn(commands)));
+  deps.out(script(program, choicesIn([...commands, ...ownCommandsOf(program)])));
 };
 
 interface Choice {
@@ -19,7 +20,7 @@ interface Choice {
 /** What can follow after the words of a command, such as "lease grant". */
 type Choices = ReadonlyMap<string, readonly Choice[]>;
 
-function choicesIn(commands: readonly Command[]): Choices {
+function choicesIn(commands: readonly (Command | Summary)[]): Choices {
   const found = new Map<string, Choice[]>([["", []]]);
   for (const command of commands) {
     const [first = "", second] = command.name.split(" ");
@@ -29,6 +30,7 @@ function choicesIn(commands: readonly Command[]): Choices {
       if (!top.some(({ word }) => word === first)) top.push({ word: first, about: `commands for ${first}` });
       found.set(first, [...(found.get(first) ?? []), { word: second, about: command.about }]);
     }
+    if (!("args" in command)) continue;
     const flags = [...(command.flags ?? []), ...groupFlagsOf(command.name), ...globalFlags];
     const choices = flags.map(({ name, help }) => ({ word: `--${name}`, about: help }));
     found.set(command.name, choices);

@@ -7,7 +7,6 @@ import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage } from 
 import { checkValue, type Flag, type Flags, parseFlags, UsageFailure } from "./flags.ts";
 import { clusterFlag, globalFlags, groupFlagsOf } from "./global-flags.ts";
 import { quotedText } from "./go-text.ts";
-import { helpOf, listOf } from "./help.ts";
 import { Input } from "./input.ts";
 
 /** Returns a program that has these commands. `program` is its name in messages. */
@@ -16,10 +15,12 @@ export function programOf(program: string, commands: readonly Command[]): Run<Cl
     let found: Found | undefined;
     try {
       refuseOtherBytes(words);
-      const isHelp = words[0] === "help";
-      found = find(commands, isHelp ? [...words.slice(1), "--help"] : words);
-      if (found.command !== undefined) return await run({ program, commands, deps }, found.command, found.rest);
-      deps.out(listOf(program, commands, found.group));
+      const isHelp = words[nameAt(words, 0) ?? 0] === "help";
+      found = find(commands, isHelp ? words.filter((word) => word !== "help") : words);
+      // Among other words, --help could become an argument or a value, and the command would run.
+      const rest = isHelp ? ["--help"] : found.rest;
+      if (found.command !== undefined) return await run({ program, commands, deps }, found.command, rest);
+      deps.out((await import("./help.ts")).listOf(program, commands, found.group));
       return 0;
     } catch (error) {
       const message = requestMessage(error);
@@ -64,7 +65,7 @@ async function run(context: Pick<Call, "program" | "commands" | "deps">, command
   const inherited = [...groupFlagsOf(command.name), ...globalFlags];
   const parsed = parseFlags([...(command.flags ?? []), ...inherited], rest);
   if (parsed === undefined) {
-    deps.out(helpOf(program, command));
+    deps.out((await import("./help.ts")).helpOf(program, command));
     return 0;
   }
   if (command.local?.isMeant(parsed)) return await (await command.local.loadLocal())(withoutGlobalFlags(rest), deps);

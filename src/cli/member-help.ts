@@ -1,0 +1,33 @@
+/** The help for the flags of a member, and for the commands that take those flags. */
+import { usage } from "../config/usage.ts";
+import { examplesOf } from "./etcdctl/catalog.ts";
+
+const HEAL_USAGE = `Usage: quorate heal [flags]
+
+  Repairs the data of a stopped member with copies from the others, and waits
+  until they can give them. Only a lost log needs a majority. Data without
+  visible damage, such as an older copy, is replaced as a whole. A replaced
+  store or log moves to DATA-DIR/damaged-N.
+
+  Give it the flags, variables or --config-file with which the member starts.
+  'quorate help flags' lists them.
+
+${examplesOf(["heal"])}
+`;
+
+const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
+
+  Continues a cluster with --join after most members have lost their data. The
+  running member with the latest log becomes the only one, and empty members
+  join it. Writes that only the lost members had are gone.
+
+  --confirm-lost  voters that do not answer will never start with their data,
+                  and writes that only the archive has are given up
+
+  Give it the flags, variables or --config-file with which any member starts.
+  'quorate help flags' lists them.
+
+${examplesOf(["force-new-cluster"])}
+`;
+
+export const MEMBER_HELP = { flags: `${usage()}\n`, heal: HEAL_USAGE, "force-new-cluster": FORCE_USAGE };
