@@ -1,8 +1,9 @@
 import type { Member as WireMember } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
-import type { CallOptions, Connection } from "./connection.ts";
+import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import { idOfName } from "./member-names.ts";
+import { warnOfUnknown } from "./option-warnings.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
 
 export interface Member {
@@ -47,6 +48,7 @@ export class Cluster {
   }
 
   async members(options?: CallOptions): Promise<readonly Member[]> {
+    warnOfUnknown("members()", options, CALL_OPTIONS);
     return (await this.#list(options)).map(memberOf);
   }
 
@@ -66,19 +68,26 @@ export class Cluster {
   /** The new member must then be started with these URLs. */
   async add(
     peerUrls: readonly string[],
-    { isLearner = false, ...options }: CallOptions & { readonly isLearner?: boolean } = {},
+    options: CallOptions & { readonly isLearner?: boolean } = {},
   ): Promise<Member> {
-    const { member } = await this.#connection.call(rpcs.ClusterMemberAdd, { peerURLs: peerUrls, isLearner }, options);
+    warnOfUnknown("add()", options, { isLearner: true, ...CALL_OPTIONS });
+    const { member } = await this.#connection.call(
+      rpcs.ClusterMemberAdd,
+      { peerURLs: peerUrls, isLearner: options.isLearner ?? false },
+      options,
+    );
     if (member === undefined) throw new RequestError("Internal", "the response has no member");
     return memberOf(member);
   }
 
   /** `member` is an id or a name, as in `update`, `promote` and `moveLeader`. Exactly one member must have the name. */
   async remove(member: bigint | string, options?: CallOptions): Promise<void> {
+    warnOfUnknown("remove()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.ClusterMemberRemove, { ID: await this.#idOf(member, options) }, options);
   }
 
   async update(member: bigint | string, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
+    warnOfUnknown("update()", options, CALL_OPTIONS);
     await this.#connection.call(
       rpcs.ClusterMemberUpdate,
       { ID: await this.#idOf(member, options), peerURLs: peerUrls },
@@ -88,6 +97,7 @@ export class Cluster {
 
   /** Makes a learner a full member. */
   async promote(member: bigint | string, options?: CallOptions): Promise<void> {
+    warnOfUnknown("promote()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.ClusterMemberPromote, { ID: await this.#idOf(member, options) }, options);
   }
 
@@ -95,6 +105,7 @@ export class Cluster {
   async status(
     options?: CallOptions,
   ): Promise<readonly (MemberStatus | { readonly endpoint: string; readonly error: RequestError })[]> {
+    warnOfUnknown("status()", options, CALL_OPTIONS);
     return await Promise.all(
       this.#connection.endpoints.map(async (at) => {
         const endpoint = at.address;
@@ -112,6 +123,7 @@ export class Cluster {
   }
 
   async alarms(options?: CallOptions): Promise<readonly Alarm[]> {
+    warnOfUnknown("alarms()", options, CALL_OPTIONS);
     const { alarms } = await this.#connection.call(rpcs.MaintenanceAlarm, { action: LIST }, options);
     return alarms.flatMap(({ memberID, alarm }) => {
       const kind = ALARM_KINDS[alarm - 1];
@@ -121,17 +133,20 @@ export class Cluster {
 
   /** Lets the cluster accept writes again after the reason of the alarm is gone. */
   async disarm({ member, kind }: Alarm, options?: CallOptions): Promise<void> {
+    warnOfUnknown("disarm()", options, CALL_OPTIONS);
     const request = { action: DISARM, memberID: member, alarm: ALARM_KINDS.indexOf(kind) + 1 };
     await this.#connection.call(rpcs.MaintenanceAlarm, request, options);
   }
 
   /** Deletes the history before this revision. */
   async compact(revision: number, options?: CallOptions): Promise<void> {
+    warnOfUnknown("compact()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.KVCompact, { revision }, options);
   }
 
   /** Reclaims the disk space of deleted data, at one member after the other. */
   async defragment(options?: CallOptions): Promise<void> {
+    warnOfUnknown("defragment()", options, CALL_OPTIONS);
     for (const endpoint of this.#connection.endpoints) {
       await this.#connection.callAt(endpoint, rpcs.MaintenanceDefragment, {}, options);
     }
@@ -139,6 +154,7 @@ export class Cluster {
 
   /** Makes another member the leader. Needs the address of the present one. */
   async moveLeader(to: bigint | string, options?: CallOptions): Promise<void> {
+    warnOfUnknown("moveLeader()", options, CALL_OPTIONS);
     const targetID = await this.#idOf(to, options);
     const states = await this.status(options);
     const at = states.findIndex((state) => "id" in state && state.id === state.leader);
@@ -148,7 +164,9 @@ export class Cluster {
   }
 
   /** All data of a member, as a file that `restore` accepts. */
-  async *snapshot({ signal }: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void, undefined> {
+  async *snapshot(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void, undefined> {
+    warnOfUnknown("snapshot()", options, { signal: true });
+    const { signal } = options;
     for (let attempt = 0, hasBegun = false; ; attempt++) {
       const { call, credentials } = await this.#connection.read(rpcs.MaintenanceSnapshot, {}, signal);
       const removeListener = onAbort(signal, () => call.cancel());

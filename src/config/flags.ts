@@ -248,7 +248,12 @@ export const flags: readonly Flag[] = [
   flag("enable-pprof", "bool", "false", "serve profiles of CPU and memory at /debug/pprof/ on client addresses"),
   flag("metrics", "text", "basic", "'basic', or 'extensive' for /metrics with the durations of gRPC calls"),
   flag("unsafe-no-fsync", "bool", "false", "do not sync writes: a crash of the machine loses data (for tests only)"),
-  flag("socket-reuse-address", "bool", "false", "listen on a port right after its last listener ended; always on"),
+  flag(
+    "socket-reuse-address",
+    "bool",
+    "false",
+    "has no effect, because a member can always listen on a port that was just closed",
+  ),
   flag(
     "socket-reuse-port",
     "bool",

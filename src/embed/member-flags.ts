@@ -218,7 +218,7 @@ export interface MemberFlags {
   readonly metrics?: string | undefined;
   /** Do not sync writes: a crash of the machine loses data (for tests only). Default: `false` */
   readonly unsafeNoFsync?: boolean | undefined;
-  /** Listen on a port right after its last listener ended; always on. Default: `false` */
+  /** Has no effect, because a member can always listen on a port that was just closed. Default: `false` */
   readonly socketReuseAddress?: boolean | undefined;
   /** Let other processes listen on the same ports, if they allow it, too; needs Node 22.12 or newer. Default: `false` */
   readonly socketReusePort?: boolean | undefined;
