@@ -37,6 +37,7 @@ export async function subcommandOf(program: string, words: readonly string[]): P
   const [topic = ""] = rest;
   // `etcd --help`, and --help among the flags of a member, print those flags.
   const isTopic = rest.length === 0 || subcommands.has(topic) || takesMemberFlags(topic) || CLIENT_COMMANDS.has(topic);
+  if (isHelpFlag(first) && program !== "etcd" && rest.length === 0 && !process.stdout.isTTY) return helpWithFlags;
   if (first === "help" || (isHelpFlag(first) && program !== "etcd" && isTopic)) return await helpFor(rest);
   if (takesMemberFlags(first) && rest.some(isHelpFlag)) return await helpFor([first]);
   const run = await subcommands.get(first)?.();
@@ -54,6 +55,13 @@ const withWords =
   (run: Run<ClientDeps>, words: readonly string[]): Subcommand =>
   (deps) =>
     run(words, deps);
+
+/** Scripts search the output of `quorate --help` for a flag of a member. On a terminal, the flags would push the commands out of sight. */
+const helpWithFlags: Subcommand = async (deps) => {
+  await (await helpFor([]))(deps);
+  deps.out("\n");
+  return await (await helpFor(["flags"]))(deps);
+};
 
 /** `words` follow `quorate help`. */
 async function helpFor(words: readonly string[]): Promise<Subcommand> {

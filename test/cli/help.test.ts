@@ -33,8 +33,16 @@ test("one list has each command once", async () => {
     expect.arrayContaining([...subcommands.keys(), ...OF_MEMBERS]),
   );
   expect(help.out.split("\n").filter(({ length }) => length > 80)).toEqual([]);
-  for (const words of [["--help"], ["-h"], ["help", "help"], ["--hex", "help"]])
+  for (const words of [
+    ["help", "help"],
+    ["--hex", "help"],
+  ])
     expect(await typed(words)).toEqual(help);
+});
+
+test("in a pipe, --help also has the flags of a member, which scripts search for", async () => {
+  const out = `${(await typed(["help"])).out}\n${(await typed(["help", "flags"])).out}`;
+  for (const flag of ["--help", "-h"]) expect(await typed([flag])).toEqual({ code: 0, err: "", out });
 });
 
 test("etcdctl lists only its own commands", async () => {
