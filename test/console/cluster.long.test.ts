@@ -207,8 +207,8 @@ describeConsole("the page Cluster", (stage) => {
   });
 
   stage.testOnce("adds a member to a cluster with --join, where it promotes itself", async () => {
-    const { cluster, startThree, voters } = await joinCluster();
-    const [first] = await startThree();
+    const { cluster, start, startThree, voters } = await joinCluster();
+    const [first, second] = await startThree();
     await writeFile(join(cluster.directory, "join-token"), TOKEN);
     const page = await stage.open("cluster", { at: await stage.console([], cluster.endpoints) });
     const dialog = await begin(page, "Add a member…");
@@ -220,6 +220,20 @@ describeConsole("the page Cluster", (stage) => {
     await startFrom(dialog, cluster, "m4", ports);
     expect(await finish(dialog)).toContain("m4 has a vote.");
     expect(await voters(first)).toBe("m1,m2,m3,m4");
+
+    // When the members differ, the command has --initial-cluster.
+    await second.kill();
+    cluster.exclude(second);
+    await start(2, [`--join=http://127.0.0.1:${first.peerPort}`]).ready();
+    await shows(page, "4 of 4 voters work");
+    await begin(page, "Add a member…");
+    const further = await describeMember(dialog, "m5");
+    await click(dialog, "Add as a learner");
+    await shows(dialog, "cannot tell whether");
+    await startFrom(dialog, cluster, "m5", further);
+    await finish(dialog, "Promote…");
+    await carryOut(dialog, "Promote");
+    expect(await voters(first)).toBe("m1,m2,m3,m4,m5");
   });
 
   test("replaces a running member by adding first, and a lost one by removing first", async () => {
