@@ -43,8 +43,8 @@ function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array
 }
 
 /**
- * The codec cannot read a value that another program has written. A watch that ends with this error can be opened again after
- * its `position`, which is past that value.
+ * The codec cannot read a value that another program has written. If a watch ends with this error, open a new watch with
+ * `after: watch.position` to skip that value and continue.
  */
 export class ValueError extends Error {
   override readonly name = "ValueError";

@@ -95,7 +95,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   }
 
   /**
-   * The last revision of which the watch has returned all changes. A change counts as soon as the loop receives it. If the
+   * The watch has returned all changes up to this revision. A change counts as soon as the loop receives it. If the
    * loop ends in the middle of a revision, a new watch with `after: watch.revision` repeats the changes already received
    * from that revision. Use `position` to continue exactly.
    */
