@@ -31,11 +31,11 @@ export const storeMutants: readonly Mutant[] = [
     file: "storage/store/segment-set.ts",
     from: `    await this.#writeAndSync(states);\n    await this.#commitLengths(states, changes);`,
     to: `    await this.#removeUnlisted();
-    const written = states.filter(({ segment, rows }) => rows > segment.committed.rows);
-    for (const { segment, rows } of written) await segment.write(rows);
+    const grown = states.filter(({ segment, rows }) => rows > segment.committed.rows);
+    for (const { segment, rows } of grown) await segment.write(rows);
     await this.#settings.disk.syncDirectory(this.#settings.directory);
     await this.#commitLengths(states, changes);
-    for (const { segment } of written) await segment.file.sync();`,
+    for (const { segment } of grown) await segment.file.sync();`,
     why: "After a power failure between the two, the table lists rows that the segment does not have.",
     seenBy: ["member"],
     direct: rewriting("storeTrap", "powerLoss"),
