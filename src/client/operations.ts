@@ -5,7 +5,7 @@ import { type Pair, pairOf } from "./pair.ts";
 import type { Scope } from "./scope.ts";
 
 export interface PutOptions {
-  /** The key expires with this lease. Default: none, also if the key had one. */
+  /** The key expires with this lease. By default, a put detaches the key from its previous lease. */
   readonly lease?: bigint;
   /** The key keeps its lease. The put fails if the key does not exist. */
   readonly keepLease?: boolean;
