@@ -163,11 +163,7 @@ test.each([
 });
 
 test("a rotation refuses a skipped step, allows a repeated one, and keeps old keys and other CAs", async () => {
-  const refused = async (step: string, message: string): Promise<void> => {
-    const before = contents();
-    expect(await attempt(`--rotate-ca ${step}`)).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
-    expect(contents()).toEqual(before);
-  };
+  const refused = (step: string, message: string) => expectRefusal(`--rotate-ca ${step}`, message);
   await certs("m1=db1 --client app");
   const old = contents();
   fs.appendFileSync(at("app/ca.crt"), read("client-ca.crt"));
@@ -196,4 +192,61 @@ test("a rotation replaces a CA that has expired and has lost its key", async () 
   fs.rmSync(at("ca.key"));
   for (const step of ["trust", "sign", "retire"]) await certs(`--rotate-ca ${step}`, "2041-01-01");
   expect(await certs("--renew", "2041-01-01")).toContain("valid until 2042-01-01");
+});
+
+const edit = (file: string, from: string, to: string): void => fs.writeFileSync(at(file), read(file).replace(from, to));
+
+async function expectRefusal(line: string, message: string): Promise<void> {
+  const before = contents();
+  expect(await attempt(line)).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
+  expect(contents()).toEqual(before);
+}
+
+test("a rotation never presents a used key as new", async () => {
+  expect(await certs("m1=db1")).toContain("These files create a new cluster");
+  const retired = read("ca.key");
+  expect(await certs("--rotate-ca trust")).not.toContain("No CA");
+  await certs("--rotate-ca sign");
+  expect(await certs("--rotate-ca trust")).toMatch(/^No CA was created.*finish it.*rotate again/s);
+  await certs("--rotate-ca retire");
+  for (const key of [retired, read("ca.key"), read("client-ca.key")]) {
+    fs.writeFileSync(at("new-ca.key"), key);
+    await expectRefusal("--rotate-ca trust", "new-ca.key is the key of a current or retired CA");
+  }
+});
+
+test.each(["m1/ca.crt", "m1/trusted-ca.crt"])("no certificate is issued beside a stale %s", async (file) => {
+  await certs("m1=db1");
+  const stale = read(file);
+  for (const step of ["trust", "sign"]) await certs(`--rotate-ca ${step}`);
+  fs.writeFileSync(at(file), stale);
+  for (const line of ["--renew", "m1=db1"]) await expectRefusal(line, `${file} lacks the new CA: first run`);
+  for (const line of ["--rotate-ca trust", "--renew", "--rotate-ca retire"]) await certs(line);
+  fs.writeFileSync(at(file), stale);
+  await expectRefusal("--renew", `${file} lacks the new CA: first replace`);
+});
+
+test.each(["m1", "renamed"])(
+  "a further member gets no path or key of the member %s in a renamed folder",
+  async (name) => {
+    await certs("m1=db1");
+    edit("m1/quorate.yaml", "name: m1", `name: ${name}\njoin-token-file: ${at("m1/join-token")}`);
+    edit("m1/quorate.yaml", "tls.key", "public.key");
+    fs.writeFileSync(at("m1/public.key"), "secret");
+    fs.renameSync(at("m1"), at("m1.old"));
+    const out = await certs("m3=db3");
+    expect(read("m3/quorate.yaml")).not.toMatch(/\bm1\b/);
+    expect(fs.existsSync(at("m3/public.key"))).toBe(false);
+    expect(out).toContain(`give m3 its own ${at("m3/public.key")}`);
+    expect(out).toContain(`copy the join-token of another member to ${at("m3/join-token")}`);
+  },
+);
+
+test.each([1, 2])("a further member on the host of m%i does not share its data directory", async (n) => {
+  await certs("m1=db1 m2=db2");
+  for (const name of ["m1", "m2"]) edit(`${name}/quorate.yaml`, `${name}.etcd`, "/data");
+  const out = await certs(`m3=db${n}:4000`);
+  expect(out).toContain(`data-dir was left out, because m${n} uses it`);
+  expect(out).not.toContain("differs");
+  expect(read("m3/quorate.yaml")).not.toContain("data-dir");
 });

@@ -17,6 +17,21 @@ export function keyIn(folder: Folder, file: string): KeyObject {
   return privateKey;
 }
 
+export const retiredKeyFile = (stem: string, publicKey: KeyObject): string =>
+  `old-${stem}-${keyIdOf(publicKey).slice(0, 8)}.key`;
+
+/** An interrupted rotation may leave a fresh key behind. A copy of a used key would defeat the next rotation. */
+function refuseUsedKey(folder: Folder, file: string): void {
+  if (!folder.has(file)) return;
+  const key = folder.key(file);
+  const isUsed = Object.values(FILES).some(
+    (stem) =>
+      folder.certificate(`${stem}.crt`).checkPrivateKey(key) || folder.has(retiredKeyFile(stem, createPublicKey(key))),
+  );
+  if (isUsed)
+    throw new Error(`${folder.path(file)} is the key of a current or retired CA: move it away, and repeat this step`);
+}
+
 export type Authorities = Record<Holder["kind"], Authority>;
 
 /** The CA of members, or that of clients. Peers trust only the first, so a client's certificate cannot pass as a member's. */
@@ -62,7 +77,13 @@ export class Authority {
   /** Returns the new CA of the rotation. Creates it if no rotation is under way. */
   successor(): Authority {
     if (this.isSwitched) return this;
+    if (this.rotation === undefined) refuseUsedKey(this.#folder, `new-${this.stem}.key`);
     return new Authority(this.#folder, this.#kind, this.#now, this.rotation !== undefined, `new-${this.stem}`);
+  }
+
+  /** The names of all CAs of this kind begin with this text. */
+  get title(): string {
+    return `Quorate ${this.#kind} CA`;
   }
 
   get trusted(): X509Certificate[] {
@@ -140,7 +161,7 @@ export class Authority {
 
   /** During a rotation, a bundle has the old and the new CA. Some programs try only one CA of each name. */
   #nameFor(publicKey: KeyObject): Name {
-    return ["CN", `Quorate ${this.#kind} CA ${keyIdOf(publicKey).slice(0, 8)}`];
+    return ["CN", `${this.title} ${keyIdOf(publicKey).slice(0, 8)}`];
   }
 
   #validity(days: number, latest = Number.POSITIVE_INFINITY) {

@@ -5,7 +5,7 @@ import { Authority } from "./authority.ts";
 import { Folder } from "./folder.ts";
 import { addSettings } from "./member-settings.ts";
 import { parseRequest, type Request } from "./request.ts";
-import { rotate } from "./rotation.ts";
+import { refuseStaleBundles, rotate } from "./rotation.ts";
 import { addHolder, issueAll, storedSubjects } from "./subjects.ts";
 
 const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client USER]... [flags]
@@ -40,7 +40,7 @@ const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client US
   ca.crt             verifies members: for --cacert and --peer-trusted-ca-file
   trusted-ca.crt     verifies clients: for a member's --trusted-ca-file
   quorate.yaml       for --config-file, unless the first HOST is a wildcard;
-                     the members of the first run found the cluster
+                     the members of the first run create the cluster
   root-password      for --root-password-file, with quorate.yaml
 `;
 
@@ -64,5 +64,6 @@ function prepare(folder: Folder, { holders, renews, step, days }: Request, now: 
   const subjects = renews
     ? storedSubjects(folder, authorities)
     : holders.map((holder) => addHolder(folder, holder, authorities));
+  refuseStaleBundles(folder, authorities, subjects);
   return [...issueAll(folder, subjects, authorities, days), ...addSettings(folder, holders)];
 }

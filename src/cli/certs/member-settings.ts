@@ -59,7 +59,7 @@ export function addSettings(folder: Folder, holders: readonly Holder[]): string[
   });
   if (!hasFounders) {
     notes.push(
-      "These files found a new cluster. To add a member to an existing cluster, use the --dir of its certificates.",
+      "These files create a new cluster. To add a member to an existing cluster, use the --dir of its certificates.",
       `The password of root is in ${folder.path(PASSWORD)}`,
     );
   } else if (models.length === 0) notes.push(`The founders are still ${founders}`);

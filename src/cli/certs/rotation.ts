@@ -9,8 +9,8 @@
  * interruption.
  */
 import type { X509Certificate } from "node:crypto";
-import { keyIdOf } from "../../platform/tls/certificate-writer.ts";
-import type { Authorities, Authority } from "./authority.ts";
+import { dirname } from "node:path";
+import { type Authorities, type Authority, retiredKeyFile } from "./authority.ts";
 import { type Folder, PUBLIC } from "./folder.ts";
 import type { RotationStep } from "./request.ts";
 import { issueAll, type Subject, storedSubjects } from "./subjects.ts";
@@ -18,6 +18,10 @@ import { issueAll, type Subject, storedSubjects } from "./subjects.ts";
 const PEM = /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----\r?\n?/g;
 const COPY =
   "Copy the *.crt files of each folder to its member or client. Members need no restart, but most clients do.";
+const UNFINISHED = [
+  "No CA was created, because a rotation is already under way. This step continues that rotation.",
+  "To replace its keys too, finish it with --rotate-ca sign and retire, and then rotate again.",
+];
 
 /** Other CAs and comments stay in the bundle. */
 const without = (bundle: string, { raw }: X509Certificate): string =>
@@ -40,6 +44,25 @@ export function rotate(step: RotationStep, folder: Folder, authorities: Authorit
   return step === "sign" ? sign(folder, authorities, subjects, days) : retire(folder, authorities, subjects);
 }
 
+/** A new certificate is of no use to a holder that has missed a rotation. Bundles with only foreign CAs are the user's choice. */
+export function refuseStaleBundles(folder: Folder, authorities: Authorities, subjects: readonly Subject[]): void {
+  for (const subject of subjects) {
+    for (const [file, trusted] of bundlesIn(folder, dirname(subject.file), authorities)) {
+      const bundle = folder.text(file);
+      const listed = Array.from(bundle.matchAll(PEM), ([, body = ""]) => Buffer.from(body, "base64"));
+      const missed = trusted.find(
+        ({ certificate, title }) => !contains(bundle, certificate) && listed.some((der) => der.includes(title)),
+      );
+      if (missed === undefined) continue;
+      const remedy =
+        missed.isSwitched && folder.has(subject.file)
+          ? "run --rotate-ca trust"
+          : `replace the old CA in it with the content of ${folder.path(`${missed.stem}.crt`)}`;
+      throw new Error(`${folder.path(file)} lacks the new CA: first ${remedy}, and copy the files`);
+    }
+  }
+}
+
 /** If true, a CA without a rotation has already finished its last step. */
 const hasSwitched = ({ member, client }: Authorities): boolean => member.isSwitched || client.isSwitched;
 
@@ -49,12 +72,17 @@ function successorsOf(authorities: Authorities): Authorities {
 }
 
 /** Returns each file of trusted CAs, with the CAs that belong into it. */
-function bundlesOf(folder: Folder, { member, client }: Authorities): [string, Authority[]][] {
-  const all = folder.foldersWith("tls.crt").flatMap((name): [string, Authority[]][] => [
+function bundlesOf(folder: Folder, authorities: Authorities): [string, Authority[]][] {
+  const all = folder.foldersWith("tls.crt").flatMap((name) => bundlesIn(folder, name, authorities));
+  return [...all, ["ca.crt", [authorities.member]], ["client-ca.crt", [authorities.client]]];
+}
+
+function bundlesIn(folder: Folder, name: string, { member, client }: Authorities): [string, Authority[]][] {
+  const all: [string, Authority[]][] = [
     [`${name}/ca.crt`, [member]],
     [`${name}/trusted-ca.crt`, [client, member]],
-  ]);
-  return [...all.filter(([file]) => folder.has(file)), ["ca.crt", [member]], ["client-ca.crt", [client]]];
+  ];
+  return all.filter(([file]) => folder.has(file));
 }
 
 function editBundles(folder: Folder, authorities: Authorities, edit: (bundle: string, ca: Authority) => string): void {
@@ -73,7 +101,9 @@ function trust(folder: Folder, authorities: Authorities): string[] {
   editBundles(folder, successorsOf(authorities), (bundle, { certificate }) =>
     contains(bundle, certificate) ? bundle : `${bundle.trimEnd()}\n${certificate}`,
   );
+  const isRepeated = hasSwitched(authorities) || Object.values(authorities).every(({ rotation }) => rotation);
   return [
+    ...(isRepeated ? UNFINISHED : []),
     `Step 1 of 3: the files of ${folder.foldersWith("tls.crt").join(", ")} trust the old and the new CAs.`,
     `If a member or client is missing in this list, put its folder back into ${folder.dir}, and repeat this step.`,
     COPY,
@@ -118,7 +148,7 @@ function finish(folder: Folder, authority: Authority): string[] {
   if (rotation === undefined) return [];
   // The old CA must stay unless the new CA can sign.
   authority.signingKey();
-  const [key, kept] = [`${stem}.key`, `old-${stem}-${keyIdOf(rotation.old.publicKey).slice(0, 8)}.key`];
+  const [key, kept] = [`${stem}.key`, retiredKeyFile(stem, rotation.old.publicKey)];
   const hasOldKey = folder.has(`new-${key}`) && folder.has(key);
   if (hasOldKey && folder.has(kept)) throw new Error(`${folder.path(kept)} already exists: move it away`);
   if (hasOldKey) folder.rename(key, kept);
