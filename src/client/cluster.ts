@@ -62,7 +62,7 @@ export class Cluster {
     if (typeof member !== "string") return member;
     // Programs in plain JavaScript also pass ids as strings, because JSON has no bigint.
     if (/^(\d{15,20}|0x[\da-f]{13,16})$/i.test(member)) return BigInt(member);
-    return idOfName(await this.#list(options), member);
+    return idOfName(await this.#list(options), member, "0x");
   }
 
   /** The new member must then be started with these URLs. */

@@ -20,7 +20,7 @@ export const addManual = ({ answering }: Evidence): string =>
 export function replaceAdvice(evidence: Evidence): string {
   const { join, heals } = commonSetup(evidence.answering);
   if (join === false && heals)
-    return "The other members have --heal. With that flag, a member that has lost its disk gets the data again at its start.";
+    return "The other members have --heal. With that flag, a member that has lost its disk gets the data again at its start. If its machine is lost for good, replace the member with `member remove` and `member add`.";
   return byJoin(
     evidence,
     "replace a member that is lost for good by starting it with its old name on an empty disk.",

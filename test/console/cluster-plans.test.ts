@@ -159,6 +159,13 @@ test("the start command and the plan follow the setup, and admit an unknown one"
   expect(start({ join: undefined }).notes.join()).toContain("cannot tell");
   expect(start({}, added).command).not.toMatch(/--join|--heal|--cluster-size/);
   expect(planOf(add(own), { ...three, setup }).warnings.join()).toContain("raise cluster-size to 4");
+  expect(start({ size: 2 }).notes.join()).toContain("After this change, set cluster-size");
+  expect(start({}).notes.join()).not.toContain("cluster-size");
+  const warnings = (state: ClusterState, size: number) =>
+    planOf({ kind: "replace", member: "3", added: own }, { ...state, setup: { ...setup, size } }).warnings.join();
+  for (const size of [3, 4])
+    expect(warnings(three, size)).toContain("set cluster-size to 3 on all members, including new");
+  expect(warnings(oneDown, 3)).not.toContain("cluster-size");
 });
 
 test("a message asks for no flag that the page lacks", () => {

@@ -48,3 +48,9 @@ test("the troubleshooting page has each kind of finding", () => {
   const page = read("docs/troubleshooting.md");
   expect(kinds.filter((kind) => !page.includes(`\`${kind}\``))).toEqual([]);
 });
+
+test("with --heal and no --join, the advice covers a lost disk and a lost machine", () => {
+  const told = (id: string) => ({ metrics: new Metrics(`${joining(id, "none")}\nquorate_heal_enabled 1`) });
+  const { problems } = diagnose({ changed: { a: told("a"), b: told("b"), c: SILENT }, history: [sample(0)] });
+  expect(problems[0]?.nextStep).toMatch(/lost its disk.*lost for good.*`member remove` and `member add`/);
+});

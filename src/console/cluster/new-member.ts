@@ -102,6 +102,10 @@ export function startCommandOf(
   ];
   const notes = [
     `The data directory ${dataDir || `${name}.etcd`} must be empty or missing.`,
+    join !== undefined &&
+      setup?.size !== undefined &&
+      size === undefined &&
+      `The command has no --cluster-size, because a member beyond the declared ${setup.size} would remove itself. After this change, set cluster-size to the number of members on all of them, including ${name}.`,
     needsToken && "First copy the join token of the other members into the file join-token.",
     join !== undefined && !needsToken && "If the other members have a --join-token-file, add it to the command.",
     isQuorate &&

@@ -140,7 +140,8 @@ function otherLearners(others: readonly MemberState[], added: NewMember): string
   return [`By default a cluster takes only one learner. Promote or remove ${namesOf(learners)} first.`];
 }
 
-function setupWarnings({ members, setup }: ClusterState, added: NewMember, leavingFirst?: MemberState): string[] {
+function setupWarnings({ members, setup }: ClusterState, added: NewMember, replaced?: MemberState): string[] {
+  const leavingFirst = replaced?.isReachable ? undefined : replaced;
   const count = members.filter((member) => member !== leavingFirst && !uses(member, added.peerUrl)).length + 1;
   const lacksTls = (url: string, key: "peerUrls" | "clientUrls"): boolean =>
     !url.startsWith("https") && members.flatMap((member) => member[key]).every((own) => own.startsWith("https"));
@@ -148,6 +149,9 @@ function setupWarnings({ members, setup }: ClusterState, added: NewMember, leavi
     setup?.size !== undefined &&
       count > setup.size &&
       `The members declare a cluster size of ${setup.size}, and may remove a member beyond it. First raise cluster-size to ${count} in their settings.`,
+    setup?.size !== undefined &&
+      replaced?.isReachable &&
+      `After ${nameOf(replaced)} is removed, stop it, and set cluster-size to ${count - 1} on all members, including ${added.name}.`,
     lacksTls(added.peerUrl, "peerUrls") && "The members use TLS between them. Begin the peer URL with https://.",
     lacksTls(added.clientUrl, "clientUrls") && "The members use TLS for clients. Begin the client URL with https://.",
   );
@@ -256,7 +260,7 @@ function replace(state: ClusterState, old: MemberState, added: NewMember): Plan 
       ...meanwhile.warnings,
       clientsWarning(old),
       ...otherLearners(others, added),
-      ...setupWarnings(state, added, old.isReachable ? undefined : old),
+      ...setupWarnings(state, added, old),
     ),
   };
 }

@@ -61,7 +61,8 @@ const WORDS = new Map<string, Words>(
 const OTHER: Words = {
   title: "The archive has a problem",
   ifIgnored: "A restore may fail.",
-  nextStep: "Run the doctor of the members' release, which knows this problem.",
+  nextStep:
+    "Your `quorate` command is too old to explain this problem. Run `quorate doctor` from the same release as the members.",
   manual: UNUSABLE,
 };
 
