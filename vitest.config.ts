@@ -22,7 +22,9 @@ const sharing = projectFiles(
 );
 
 const LONG = "test/**/*.long.test.ts";
-const patient = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
+// With THOROUGH, seeded tests are many times larger.
+const testTimeout = process.env.THOROUGH === "1" ? 600_000 : 120_000;
+const patient = { testTimeout, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } };
 
 export default defineConfig({
   test: {

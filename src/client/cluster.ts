@@ -80,7 +80,7 @@ export class Cluster {
     return memberOf(member);
   }
 
-  /** `member` is an id or a name, as in `update`, `promote` and `moveLeader`. Exactly one member must have the name. */
+  /** `member` is an id or a unique name. The same holds for `update`, `promote` and `moveLeader`. */
   async remove(member: bigint | string, options?: CallOptions): Promise<void> {
     warnOfUnknown("remove()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.ClusterMemberRemove, { ID: await this.#idOf(member, options) }, options);

@@ -4,7 +4,7 @@ import { Election } from "./election.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
+import { warnOfUnknown, warnOnce } from "./option-warnings.ts";
 import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { bytes, text, type ValueCodec } from "./value-codec.ts";
@@ -58,6 +58,8 @@ export class Namespace extends Keys<string> {
   election(name: string): Election<string>;
   election<Value>(name: string, codec: ValueCodec<Value>): Election<Value>;
   election(name: string, codec: ValueCodec<unknown> = text as ValueCodec<unknown>): Election<unknown> {
+    if (typeof codec?.encode !== "function")
+      warnOnce("election() takes a codec, and no options", "Pass options to campaign().");
     return new Election({ ...this.#scope, codec }, name);
   }
 }

@@ -69,6 +69,10 @@ test.each<[string, () => unknown]>([
     () => Reflect.apply(connect, undefined, [cluster.endpoints, { namespace: "a/" }]).close(),
   ],
   ['users() ignores the option "timeout". Write { timeoutMs }.', () => db.access.users(untyped({ timeout: 5 }))],
+  [
+    "election() takes a codec, and no options. Pass options to campaign().",
+    () => db.election("e", untyped({ ttl: 3 })),
+  ],
 ])("%s", async (text, call) => {
   await call();
   expect(warnings()).toEqual([text]);

@@ -317,6 +317,13 @@ test("a joining learner is a notice, unless it is stuck", () => {
   );
 });
 
+test("a founder that has yet to enable authentication lacks no protection", () => {
+  const kindsIn = (state: "starting" | "serving") =>
+    kindsOf(diagnose({ all: { state, quorate: { missingProtections: ["authentication is off"] } } }));
+  expect(kindsIn("starting")).not.toContain("missing-protection");
+  expect(kindsIn("serving")).toContain("missing-protection");
+});
+
 test("a state in the status is no error of the member", () => {
   const read = (errors: string[], page = "") => readVitals(StatusResponse.create({ errors }), new Metrics(page));
   const starting = ["etcdserver: the member is starting"];

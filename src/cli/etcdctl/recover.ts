@@ -37,7 +37,8 @@ export const recover: Action = async (call) => {
   try {
     say(`Source: ${past.description}\n`);
     const doubt = doubtAbout(past, atStart);
-    if (doubt !== undefined) throw new CommandFailure(Exit.failed, doubt);
+    if (doubt !== undefined)
+      throw new CommandFailure(Exit.failed, `${doubt}. The newest one is --to-revision=${past.revision}`);
     // Without the question, the user sees no change that is made during the replay.
     const seen = flags.bool("yes") ? atStart : await latestRevision(connection, [range], { signal });
     const revisions = [past.revision, seen] as const;

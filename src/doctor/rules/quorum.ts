@@ -62,7 +62,7 @@ export const noLeader: Rule = (evidence) => {
   } as const;
   const healing =
     commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
-  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. If the others are lost for good, see the next section of the manual.`;
+  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.`;
   if (!hasMajority) {
     return {
       ...common,

@@ -165,7 +165,9 @@ export const damagedBackup: Rule = (evidence) => {
 };
 
 export const missingProtection: Rule = ({ answering }) => {
-  const reasonsOf = ({ vitals }: Answering): readonly string[] => vitals.measured?.quorate?.missingProtections ?? [];
+  // Such a member serves no client yet, and may be about to enable authentication or to receive it from the leader.
+  const reasonsOf = ({ vitals, state }: Answering): readonly string[] =>
+    state?.name === "starting" || state?.name === "joining" ? [] : (vitals.measured?.quorate?.missingProtections ?? []);
   return [...new Set(answering.flatMap(reasonsOf))].map((reason) => {
     const members = namesOf(answering.filter((member) => reasonsOf(member).includes(reason)));
     return {
