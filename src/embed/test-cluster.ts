@@ -50,8 +50,9 @@ const CLUSTER_OPTIONS: OptionNames<TestClusterOptions> = { size: true, dataDir: 
 export interface AdvanceOptions {
   /**
    * With `true`, running clients keep their leases, locks and leaderships, as they would if the time really passed. This
-   * covers the open clients of this library in the current thread. A client must have the address of a member that is part
-   * of the majority. To keep the leases of other clients too, pass their lease ids instead of `true`. Default: false.
+   * covers the open clients of this library in the current thread. A client's leases are not renewed if all its endpoints
+   * are killed or isolated members. To keep the leases of other clients too, pass their lease ids instead of `true`.
+   * Default: false.
    */
   readonly keepAlive?: boolean | readonly bigint[];
 }
