@@ -319,7 +319,11 @@ test("a joining learner is a notice, unless it is stuck", () => {
 
 test("a founder that has yet to enable authentication lacks no protection", () => {
   const kindsIn = (state: "starting" | "serving") =>
-    kindsOf(diagnose({ all: { state, quorate: { missingProtections: ["authentication is off"] } } }));
+    kindsOf(
+      diagnose({
+        all: { state, measured: { quorate: { ...QUORATE, missingProtections: ["authentication is off"] } } },
+      }),
+    );
   expect(kindsIn("starting")).not.toContain("missing-protection");
   expect(kindsIn("serving")).toContain("missing-protection");
 });
