@@ -26,7 +26,7 @@ import { isRemovedBy, isSameHistory } from "./same-history.ts";
 const NAMING_POLL_MS = 2_000;
 
 /**
- * Gives the cluster its history id, and learns it from the log or from a peer. docs/architecture.md explains why one history
+ * Gives the cluster its history id, and learns it from the log or from a peer. README.md in this folder explains why one history
  * never gets two ids.
  */
 export class HistoryKeeper implements Part {
