@@ -4,7 +4,9 @@ import { closing } from "../../storage/disk/files.ts";
 import { ignoring } from "../../storage/is-error.ts";
 import { segmentsIn } from "../../storage/wal/wal-segment.ts";
 import { applyWhole, finishCompaction } from "../datadir/apply-whole.ts";
+import { descentText, parseDescent } from "../datadir/descent.ts";
 import { describeEntry } from "../datadir/entry-report.ts";
+import { type History, readHistoryFile } from "../datadir/history-file.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
@@ -57,8 +59,17 @@ export async function restoreBefore(
           `which stay in ${place.walDir}, and later ones that only other members have:`,
       );
       for (const line of linesOf(entries.filter(({ index }) => index >= before))) progress.say(`  ${line}`);
+      const { history } = await readHistoryFile(disk, `${source}/member`);
+      return history && descentOf(history, before - 1);
     }),
   );
+}
+
+/** In an archive, the new history replaces the former one, unless that has entries after `index`. */
+function descentOf({ id, descent }: History, index: number): string {
+  const parent = { history: id, index };
+  // The former history may not have reached the archive yet.
+  return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });
 }
 
 function linesOf(lost: readonly Entry[]): string[] {

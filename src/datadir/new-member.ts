@@ -78,7 +78,7 @@ async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
 }
 
 /** Puts the rows into an empty store. They may include those of the old cluster. Returns their descent if it is known. */
-type Fill = (backend: Backend) => Promise<string> | Promise<void>;
+type Fill = (backend: Backend) => Promise<string | undefined> | Promise<void>;
 
 /** The amount by which the latest revision is raised, or a function of that revision. 0 leaves it unchanged. */
 type Bump = number | ((latest: number) => number);
