@@ -76,12 +76,19 @@ test.each([true, false])(
     expect([await keysAt(cluster, healed), await claimsOf(cluster.members)]).toEqual([["new"], newId]);
     await stop(cluster.members);
 
-    // The forced member has removed the others, and must not stop them.
     const forced = cluster.replace(healed, old.variant([`--data-dir=${aside}`, "--force-new-cluster"]));
     await cluster.start([forced]);
+    // Members that it has removed elect no leader if they start beside it.
+    for (const member of emptied) member.start();
+    for (const member of emptied) await member.logged("this member starts no election");
+    await stop(cluster.members);
+
+    // It does not stop them if they already run.
     await cluster.start(emptied);
-    await forced.logged(OTHER);
-    expect([await keysAt(cluster, forced), await keysAt(cluster, fresh)]).toEqual([["old"], ["new"]]);
+    const returned = cluster.replace(forced, old.variant([`--data-dir=${aside}`]));
+    await cluster.start([returned]);
+    await returned.logged(OTHER);
+    expect([await keysAt(cluster, returned), await keysAt(cluster, fresh)]).toEqual([["old"], ["new"]]);
   },
 );
 

@@ -143,6 +143,11 @@ export class Incarnation {
   async #prepare(opened: MemberData, { continuesAlone, isBehind = false }: RunOptions): Promise<MemberData> {
     const { config, disk, log, onOpened, openEntryDeaths, dataWatch } = this.#deps;
     let data: MemberData = { ...opened, isBehind };
+    if (isBehind) {
+      const advice =
+        "if no leader appears, run `quorate doctor`. After you have chosen this history, restart this member";
+      log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
+    }
     try {
       if (continuesAlone) data = await forceNewCluster(config, this.#deps, data);
     } catch (error) {
