@@ -88,7 +88,9 @@ export class BranchCheck implements Part {
     );
     const rival = peers.find(({ id }) => verdicts.get(id) === false)?.id;
     for (const [id, isSame] of verdicts) {
-      if (rival && isSame === undefined && (await this.#continues(id, rival, timeoutMs))) verdicts.set(id, false);
+      if (!rival || isSame !== undefined || !(await this.#continues(id, rival, timeoutMs))) continue;
+      // The rival may have healed since its first answer. Then both peers have the log of this member.
+      if ((await this.#compare(rival, timeoutMs)) === false) verdicts.set(id, false);
     }
     const others = confState.voters.filter((id) => verdicts.get(id) === false).map(hexId);
     if (isMajority(others.length, confState.voters.length) && !replica.isStopping) {
