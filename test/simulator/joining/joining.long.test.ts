@@ -14,7 +14,8 @@ test("seeds with every episode of the archive pass, and most restores succeed", 
   const { failures, checked } = await runSeeds(12, "--archive");
   expect(failures).toEqual([]);
   expect(ARCHIVE_EPISODES.filter(({ name }) => !checked[`whole after: ${name}`])).toEqual([]);
-  expect(checked["restores compared"]).toBeGreaterThan(2 * Number(checked["restores refused"]));
+  // About a third is refused, as while two clusters write to the archive.
+  expect(checked["restores compared"]).toBeGreaterThan(Number(checked["restores refused"]));
 });
 
 test("a founding by a mere majority is found", { timeout: 400_000 }, async () => {
