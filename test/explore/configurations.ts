@@ -112,6 +112,12 @@ export const configurations: readonly Configuration[] = [
     isQuick: true,
   },
   {
+    name: "reads-with-learners",
+    setup: `cluster 3 learners=2 ${EAGER}; elect n1; ${BUSY}`,
+    events: { "read n1 r | read n4 r | forward n4 r": 1, "campaign n3": 1 },
+    inFlight: 2,
+  },
+  {
     name: "repeated-read",
     setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; read n2 r`,
     events: { "read n1 s": 1, "campaign n3": 1 },
