@@ -7,8 +7,11 @@ import { collectGarbage } from "../../support/garbage.ts";
 import { unsliced } from "../../support/slices.ts";
 import { leaseClock } from "./fake-leases.ts";
 
-/** A Map doubles its room at each power of two. This is in the middle between two. */
-const LEASES = 48_000;
+/**
+ * A Map doubles its room at each power of two, and this is in the middle between two. It is large because the rest of the heap
+ * can change by a megabyte during the test.
+ */
+const LEASES = 192_000;
 
 async function heapBytes(): Promise<number> {
   await collectGarbage();
