@@ -44,6 +44,7 @@ export function wireRange(range: Key | KeyRange): WireRange {
     const prefix = wireKey(range.prefix);
     return { key: prefix === "" ? OPEN : prefix, rangeEnd: afterPrefix(prefix) };
   }
+  if (range.from === undefined) throw new TypeError("a range of keys needs { prefix } or { from }");
   const from = wireKey(range.from);
   const to = range.to === undefined ? OPEN : wireKey(range.to);
   if (to === "") throw new RangeError("`to` is empty, and no key is before that");

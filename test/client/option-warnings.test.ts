@@ -28,6 +28,10 @@ test("a put with a ttl is written without one, and warns once", async () => {
   ]);
 });
 
+test.each([{}, { prefx: "a" }, { prefix: undefined }, { to: "b" }])("the range %j is refused", async (range) => {
+  await expect(db.count(untyped(range))).rejects.toThrow("a range of keys needs { prefix } or { from }");
+});
+
 test("lease(5) keeps the default time, and warns", async () => {
   expect((await db.lease(untyped(5))).ttlSeconds).toBe(30);
   expect(warnings()).toEqual(["lease() ignores a number in place of its options. Write { ttlSeconds }."]);
