@@ -26,7 +26,7 @@ export class Site {
   }
 
   async cluster(): Promise<Cluster> {
-    this.#cluster ??= startCluster(3, [], this.#binary);
+    this.#cluster ??= startCluster(3, ["--bcrypt-cost=4"], this.#binary);
     return await this.#cluster;
   }
 

@@ -250,7 +250,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
   });
 
   test("frequent elections, and users", async (context) => {
-    const cluster = await start(context, await createCluster(3, [], binary));
+    const cluster = await start(context, await createCluster(3, ["--bcrypt-cost=4"], binary));
     const { endpoints } = cluster;
     await ctl(endpoints, "user", "add", "root:secret");
     await ctl(endpoints, "user", "grant-role", "root", "root");
@@ -258,7 +258,9 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
       await ctl(endpoints, "move-leader", await idOf(cluster, (await cluster.followers())[0] as MemberProcess));
     }
     await ctl(endpoints, "auth", "enable");
-    expect((await finds("frequent-elections", endpoints, "--user=root:secret")).unchecked).toHaveLength(1);
+    expect((await finds("frequent-elections", endpoints, "--user=root:secret")).unchecked).toEqual([
+      expect.stringMatching(/^Backups/),
+    ]);
     expect((await finds("frequent-elections", endpoints)).unchecked[0]).toContain("Use --user");
     expect(kindsOf(await doctor(endpoints, "--user=root:wrong"))).toContain("login-refused");
 
@@ -282,13 +284,14 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
       expect(unchecked.filter((text) => text.includes("The other members reach it"))).toHaveLength(2);
     }
     // A doctor that stays, like that of the console, knows when it has lost a member.
-    const words = [`--endpoints=${(await cluster.leader()).endpoint}`];
+    const asked = await cluster.leader();
+    const words = [`--endpoints=${asked.endpoint}`];
     const { flags } = parseFlags([...globalFlags, ...doctorFlags], words) as ParsedWords;
     const session = new Session(flags, { input: new Input(() => process.stdin, String), log: silent });
     const staying = new Doctor(session, doctorOptions(flags, "quorate"));
     context.onTestFinished(() => staying.close());
     await staying.examine();
-    const [lost] = (await cluster.followers()) as [MemberProcess];
+    const lost = (await cluster.followers()).find((member) => member !== asked) as MemberProcess;
     await lost.kill();
     await until("the loss", async () => (await staying.examine()).problems.some(({ kind }) => kind === "member-down"));
     expect((await staying.examine()).summary).toMatch(
