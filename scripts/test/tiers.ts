@@ -14,6 +14,8 @@ export const SUITES = {
   floods: /^test\/timing\//,
   // Browsers take most of two cores, so they do not run next to the other long tests.
   "long-browser": /^test\/(console|report)\/.*\.long\.test\.ts$/,
+  // Each of these files keeps the cores busy by itself, and runs into its timeouts next to other tests.
+  "long-alone": /^test\/(e2e\/(install|client-load)|tls\/decisions)\.long\.test\.ts$/,
   long: /\.long\.test\.ts$/,
   browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
   clusters: /\.ci\.test\.ts$/,
@@ -89,6 +91,7 @@ export const TIERS = {
     script("patroni", "test:patroni --minutes 1"),
     script("conformance", "test:conformance"),
     suite("long"),
+    suite("long-alone", "--no-file-parallelism"),
     suite("long-browser"),
     {
       ...vitest(
