@@ -11,7 +11,12 @@ vi.setConfig({ testTimeout: 240_000 });
 /** Runs `quorate adopt --back` on a stopped member, and starts etcd on its directory with the same flags. */
 async function returnMember(from: Cluster, member: MemberProcess): Promise<MemberProcess> {
   const result = await run(quorate, ["adopt", "--back", member.dataDir]);
-  expect(result).toEqual({ code: 0, stdout: expect.stringContaining("is a data directory of etcd"), stderr: "" });
+  expect(result).toEqual({
+    code: 0,
+    stdout: expect.stringContaining("is a data directory of etcd"),
+    // A slow run prints its progress.
+    stderr: expect.stringMatching(/^(.+: \d+ of \d+ MiB\n)*$/),
+  });
   const etcd = from.replace(member, member.variant([], etcdBinary));
   etcd.start();
   return etcd;
