@@ -1,4 +1,5 @@
 import { majority } from "../../raft/quorum.ts";
+import { calls } from "./calls.ts";
 import type { Machine } from "./machine.ts";
 import type { Life } from "./member-life.ts";
 import { Random } from "./random.ts";
@@ -81,6 +82,8 @@ type SlowLeaderDeps = Simulation & { readonly client: ScriptedClient };
  */
 export class SlowLeaders {
   readonly #deps: SlowLeaderDeps;
+  /** In the order of their renewals. */
+  readonly #leases: bigint[] = [];
   #episode: Episode | undefined;
   /** Counts up when the faults end, which stops those that repeat themselves. */
   #healings = 0;
@@ -136,6 +139,7 @@ export class SlowLeaders {
         await this.#fillStage(cluster.machines, leader);
         // The stage of the leader may be full first. The others are really better until theirs are full, too.
         await this.#until("full stages", () => cluster.machines.every(({ life }) => hasFullStage(life)));
+        this.#holdRenewals(machine.number);
         await this.#sleep(3);
         return await this.#stays(lasts);
       case "too few are well":
@@ -242,10 +246,19 @@ export class SlowLeaders {
   /** Resolves with their time-to-live. */
   async #keepLeases(): Promise<number> {
     const first = await this.#grant(1);
-    const ids = [first.id];
+    const ids = this.#leases;
+    ids.push(first.id);
     this.#repeat(first.ttl / 4, (member) => void this.#renew(member, [...ids]));
     while (ids.length < LEASES) ids.push((await this.#grant(1)).id);
     return first.ttl;
+  }
+
+  /**
+   * Grants the first lease again. Until that entry is applied and fails, the renewal of this lease waits, and so do the later
+   * renewals on its stream.
+   */
+  #holdRenewals(member: number): void {
+    void this.#deps.client.send(member, calls.grant({ ID: this.#leases[0] as bigint, TTL: 600 }));
   }
 
   /** The time-to-live is the shortest that members allow. */
