@@ -1,5 +1,5 @@
 import type { Mutant } from "./mutant.ts";
-import { restartsWithLeases } from "./plans.ts";
+import { only, restartsWithLeases } from "./plans.ts";
 
 /** The replicated state machine: keys, transactions, leases, and its state after a restart. */
 export const stateMutants: readonly Mutant[] = [
@@ -34,6 +34,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "Users can access every key with a nested transaction.",
     seenBy: ["permissions", "answers-permitted"],
+    direct: only([], { members: 1, users: { everyMs: 200 }, mix: { txn: 60 }, workload: { thinkMs: 60 } }),
   },
   {
     name: "permission-of-the-time-of-the-request",

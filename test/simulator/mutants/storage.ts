@@ -62,6 +62,7 @@ export const storageMutants: readonly Mutant[] = [
       "After a failed fsync, the kernel may have dropped unwritten data. A second fsync that succeeds proves " +
       "nothing.",
     seenBy: ["durability", "member", "log-matching"],
+    direct: only(["failingSync", "powerLoss"]),
   },
   {
     name: "segment-cut-without-sync",
@@ -119,6 +120,7 @@ export const storageMutants: readonly Mutant[] = [
       "The rest of an incomplete write stays after the end of the log. The next start finds it after newer " +
       "records.",
     seenBy: ["member"],
+    direct: tornWrites,
   },
   {
     name: "damage-taken-for-a-torn-write",

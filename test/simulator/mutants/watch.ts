@@ -1,5 +1,5 @@
 import type { Mutant } from "./mutant.ts";
-import { compacting, manyWatches } from "./plans.ts";
+import { compacting, manyWatches, only } from "./plans.ts";
 
 /** Watches: live events, history, progress, compaction. */
 export const watchMutants: readonly Mutant[] = [
@@ -126,6 +126,8 @@ export const watchMutants: readonly Mutant[] = [
     to: `else if (watcher.next <= this.#current) this.#fallBehind(watcher, watcher.next);`,
     why: "A lost wake-up: a watch of old revisions gets nothing before the next write.",
     seenBy: ["watch", "liveness"],
+    // Writes, progress notifications and other streams would wake the watch.
+    direct: only([], { members: 1, progressNotifyMs: 600_000, workload: { clients: 2, thinkMs: 2_000, watchers: 1 } }),
   },
   {
     name: "progress-request-never-answered",
