@@ -29,7 +29,17 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A delayed proposal reaches a member that leads again. Its proposer has repeated it, so it is executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
-    direct: only(["transfer", "delay", "reorder"], { faultEveryMs: 100, mix: { put: 30 }, workload: { thinkMs: 60 } }),
+    direct: only(["transfer", "delay", "reorder"], {
+      faultEveryMs: 30,
+      faultLastsMs: 100,
+      meanLatencyMs: 0.3,
+      syncMs: 0.3,
+      turnMs: 0.02,
+      tinyLimits: false,
+      archive: undefined,
+      mix: { put: 100 },
+      workload: { clients: 16, thinkMs: 120, maxValueBytes: 8 },
+    }),
   },
   {
     name: "read-joins-a-round-under-way",
