@@ -6,7 +6,7 @@
  * 2. The state store, by that of any member, if the log is intact (kept-log.ts).
  * 3. Store and log, by a state with an entry that a majority has committed during the repair (damaged-data.ts).
  *
- * Only the last needs a leader. docs/architecture.md explains why it keeps the promises that the member may have forgotten.
+ * Only the last needs a leader. docs/design.md explains why it keeps the promises that the member may have forgotten.
  */
 
 import { DecodeError } from "../../proto/codec.ts";

@@ -1,4 +1,4 @@
-/** How members state their history to each other. docs/architecture.md explains histories. */
+/** How members state their history to each other. docs/design.md explains histories. */
 import type { NodeId } from "../../raft/types.ts";
 import type { HttpHeaders, PeerIdentity } from "./transport.ts";
 

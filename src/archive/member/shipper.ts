@@ -1,4 +1,4 @@
-/** Copies the committed log and bases to the archive. docs/architecture.md explains why a restore is exact. */
+/** Copies the committed log and bases to the archive. docs/design.md explains why a restore is exact. */
 
 import type { Entry } from "../../../raft/types.ts";
 import { crc32c } from "../../../storage/crc32c.ts";

@@ -21,7 +21,7 @@ const OBJECTION_ELECTIONS = 30;
 const ADVICE =
   "a member was set back to an older copy of its data. Start all members: a member withdraws when a majority differs from it";
 
-/** Withdraws this member if its cluster is on another branch. docs/architecture.md explains branches. */
+/** Withdraws this member if its cluster is on another branch. docs/design.md explains branches. */
 export class BranchCheck implements Part {
   readonly #replica: Replica;
   readonly #wal: Wal;
