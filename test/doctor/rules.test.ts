@@ -289,6 +289,13 @@ test("a member that says that it waits is not called silent", () => {
   );
 });
 
+test("members that answer but wait are not called unreachable when the majority is lost", () => {
+  const waiting = { ...SILENT, ...refusing({ name: "waiting", reason: "the cluster has no leader" }) };
+  const all = { hasLeader: false, measured: { peers: new Map() } };
+  const [problem] = diagnose({ all, changed: { b: waiting, c: waiting } }).problems;
+  expect(problem?.title).toBe("2 of 3 members unavailable, so the cluster has no majority");
+});
+
 test("a process of another history that has an old id is named once", () => {
   const lines = Object.entries({ a: "1", c: "2", f: "2" }).map(
     ([id, digit]) => `quorate_history_revision{member="${id}",history="${digit.repeat(16)}"} 1`,

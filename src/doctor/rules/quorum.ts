@@ -64,10 +64,11 @@ export const noLeader: Rule = (evidence) => {
     commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
   const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.`;
   if (!hasMajority) {
+    const absent = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
     return {
       ...common,
       kind: "no-majority",
-      title: `${missing.length} of ${voters.length} members unreachable${sinceText(evidence, missing)}, so the cluster has no majority`,
+      title: `${missing.length} of ${voters.length} members ${absent}${sinceText(evidence, missing)}, so the cluster has no majority`,
       meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
       nextStep: start,
       members: namesOf(missing),
