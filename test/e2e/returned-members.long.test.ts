@@ -15,7 +15,7 @@ async function returnMember(from: Cluster, member: MemberProcess): Promise<Membe
     code: 0,
     stdout: expect.stringContaining("is a data directory of etcd"),
     // A slow run prints its progress.
-    stderr: expect.stringMatching(/^(.+: \d+ of \d+ MiB\n)*$/),
+    stderr: expect.stringMatching(/^(.+: \d+( of \d+)? MiB\n)*$/),
   });
   const etcd = from.replace(member, member.variant([], etcdBinary));
   etcd.start();

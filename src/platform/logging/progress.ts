@@ -20,7 +20,7 @@ export function createProgress(write: (text: string) => void, now: () => number)
     next = now() + QUIET_MS;
     say(text());
   };
-  const mib = (bytes: number): string => String(Math.round(bytes / MIB));
+  const mib = (bytes: number): string => String(Math.ceil(bytes / MIB));
   return {
     say,
     at(what, done, total = 0) {
