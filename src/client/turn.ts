@@ -31,7 +31,8 @@ export class Turn implements AsyncDisposable {
   readonly key: string;
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
-   * late writes of a former holder.
+   * late writes of a former holder. Tokens can repeat after `force-new-cluster`, or after the restore of a snapshot file without
+   * `--bump-revision`.
    */
   readonly token: number;
   readonly #lease: Lease;
