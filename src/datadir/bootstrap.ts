@@ -16,7 +16,7 @@ import { refuseLowerVersion, refuseNewerCluster } from "./etcd/etcd-version.ts";
 import { ensurePlaceholder, hasPlaceholder } from "./etcd/placeholder.ts";
 import { forceNewCluster, mustForce } from "./force-new-cluster.ts";
 import type { FirstStart } from "./founding.ts";
-import { isUndecided, settleState } from "./install.ts";
+import { isUndecided, mayBeUnfinishedRestore, settleState } from "./install.ts";
 import type { JoinDeps } from "./join.ts";
 import { hasMark, MARKS, openNospaceNote } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
@@ -145,12 +145,16 @@ function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
   };
 }
 
-/** A new member creates its log before its state. So a state without a log is left from an interrupted restore. */
+/** Only the log says whether a staged store counts. A start without the log would remove that store. */
 async function refuseUnfinished(disk: Disk, config: Config): Promise<void> {
-  if (!isUndecided(await disk.list(memberDirOf(config)))) return;
+  const names = await disk.list(memberDirOf(config));
+  if (!isUndecided(names)) return;
+  const [content, otherwise] = mayBeUnfinishedRestore(names)
+    ? ["the remains of an interrupted restore", "move the directory away and restore it again"]
+    : ["the data of a member", "move the directory away and heal the member if its log is lost"];
   throw new ConfigError(
-    `${config.dataDir} contains the remains of an interrupted restore, and there is no log in ${config.walDir}: remove ` +
-      "the directory and restore it again, or set the --wal-dir of this member; nothing was changed",
+    `${config.dataDir} contains ${content}, and there is no log in ${config.walDir}: set the --wal-dir of this member, or ` +
+      `${otherwise}; nothing was changed`,
   );
 }
 

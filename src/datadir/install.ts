@@ -44,6 +44,11 @@ export function isUndecided(names: readonly string[]): boolean {
   return names.some((name) => name === "state.new" || NAMED_STATE.test(name));
 }
 
+/** A restore stages its store in an empty directory. Beside a former store, of Quorate or of etcd, a staged one has another source. */
+export function mayBeUnfinishedRestore(names: readonly string[]): boolean {
+  return isUndecided(names) && !["state", OLD, "snap"].some((name) => names.includes(name));
+}
+
 /** Step 1. Removes what `build` leaves if it fails. With `log`, a failure of that removal is only a warning. */
 export async function stage<T>(disk: Disk, directory: string, build: () => Promise<T>, log?: Logger): Promise<T> {
   await removeStaged(disk, directory);

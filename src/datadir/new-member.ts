@@ -32,7 +32,7 @@ import type { Progress } from "../platform/logging/progress.ts";
 import { ensurePlaceholder } from "./etcd/placeholder.ts";
 import { foundingOf } from "./founding.ts";
 import { writeHistoryFile } from "./history-file.ts";
-import { install, isUndecided, nameState, removeStaged, restartAfter } from "./install.ts";
+import { install, isUndecided, mayBeUnfinishedRestore, nameState, removeStaged, restartAfter } from "./install.ts";
 import { markRestoredNospace } from "./markers.ts";
 import { restoreMachine } from "./restored-machine.ts";
 import { hasLog, hasStore, memberDirOf, stateFiles } from "./state-files.ts";
@@ -64,8 +64,8 @@ export class RestoreError extends Error {
 export async function refuseNonEmpty(config: Config, disk: Disk): Promise<void> {
   const { dataDir, walDir } = config;
   if ((await disk.list(dataDir)).length > 0) {
-    const why = isUndecided(await disk.list(memberDirOf(config)))
-      ? "contains the remains of an interrupted restore, or one is still running: remove it first"
+    const why = mayBeUnfinishedRestore(await disk.list(memberDirOf(config)))
+      ? "contains the remains of an interrupted restore or repair, or one is still running: choose another one"
       : "not empty or could not be read: choose another one";
     throw new RestoreError(`data-dir "${dataDir}" ${why}`);
   }

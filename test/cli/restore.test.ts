@@ -186,6 +186,15 @@ describe("quorate restore", () => {
     await expect(started(dir)).rejects.toThrow("give this member its log back (--wal-dir)");
   });
 
+  test("a member that was killed while it staged a store is not taken for the remains of a restore", async () => {
+    const dir = join(root, "a");
+    expect((await typed(restore(dir, file, `--wal-dir=${join(root, "wal")}`))).code).toBe(0);
+    await mkdir(join(dir, "member/state.new"));
+    const message = `data-dir "${dir}" not empty or could not be read: choose another one`;
+    expect(await typed(restore(dir))).toEqual(failed(message));
+    await expect(started(dir)).rejects.toThrow(/contains the data of a member.*: set the --wal-dir of this member/);
+  });
+
   test("an interrupted restore removes its files", async () => {
     const interrupt = new AbortController();
     const openBackend = (path: string): Promise<Backend> => {
@@ -241,7 +250,7 @@ describe("quorate restore", () => {
         expect(data.machine.mvcc.currentRevision, shape).toBe(501);
         await release(data);
       } else if (isUndecided) {
-        await expect(started(copy)).rejects.toThrow("remove the directory and restore it again");
+        await expect(started(copy)).rejects.toThrow("move the directory away and restore it again");
         expect((await readdir(join(copy, "member"))).some((name) => /^state[.-]/.test(name))).toBe(true);
       }
     }
