@@ -117,12 +117,16 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
   return namesake && `has the same --name as ${namesake}, ${other.name}`;
 }
 
+/** A member whose files were deleted has its data only as long as it runs. */
+export function withdrawnAdvice(answers: Answers): string[] {
+  return [...answers].flatMap(([url, answer]) =>
+    answer === "has withdrawn" ? `${url} has withdrawn: save its data first, as its log says.` : [],
+  );
+}
+
 export function leaderlessText(url: string, view: View, answers: Answers): string {
   const { running, lost, silent } = attendanceOf(view, answers);
   const names = (records: readonly MemberRecord[]): string => records.map(labelOf).sort().join(", ") || "none";
-  const withdrawn = [...answers].map(([at, answer]) =>
-    answer === "has withdrawn" ? `${at} has withdrawn: save its data first, as its log says. ` : "",
-  );
   const advice =
     running.length >= majority(running.length + lost.length + silent.length)
       ? "Those with data must reach each other"
@@ -130,7 +134,7 @@ export function leaderlessText(url: string, view: View, answers: Answers): strin
         "`quorate force-new-cluster` with the settings of this member";
   return (
     `the cluster at ${url} has no leader. Voters with data: ${names(running)}; without: ${names(lost)}; ` +
-    `no answer: ${names(silent)}. ${withdrawn.join("")}${advice}`
+    `no answer: ${names(silent)}. ${[...withdrawnAdvice(answers), advice].join(" ")}`
   );
 }
 

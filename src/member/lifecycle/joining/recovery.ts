@@ -10,7 +10,7 @@ import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
 import type { Answers, View } from "./messages.ts";
-import { attendanceOf, isSameCluster, labelOf, runningMembers } from "./presences.ts";
+import { attendanceOf, isSameCluster, labelOf, runningMembers, withdrawnAdvice } from "./presences.ts";
 
 const POLL_MS = 250;
 /** The member reads its data again. */
@@ -28,7 +28,10 @@ export interface Recovery {
 
 /** Throws ConfigError. */
 export async function recover({ env, channel, urls, isLossConfirmed, archive, say }: Recovery): Promise<void> {
-  const { chosen, others } = chooseSurvivor(await channel.surveyAll(urls), isLossConfirmed);
+  const answers = await channel.surveyAll(urls);
+  // Each outcome below may lead the operator to stop such a member.
+  for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
+  const { chosen, others } = chooseSurvivor(answers, isLossConfirmed);
   const { url, name, processId, view } = chosen;
   if (archive !== undefined) {
     const loss = await archivedBeyond(archive, view);

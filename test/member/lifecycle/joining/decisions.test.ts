@@ -15,7 +15,7 @@ import {
   type View,
 } from "../../../../src/member/lifecycle/joining/messages.ts";
 import { hasMemberData, hasReplaced, isNameInUse } from "../../../../src/member/lifecycle/joining/presences.ts";
-import { chooseSurvivor } from "../../../../src/member/lifecycle/joining/recovery.ts";
+import { chooseSurvivor, recover } from "../../../../src/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../src/member/lifecycle/joining/shrinking.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
@@ -189,6 +189,17 @@ test("a recovery prefers the later term to the longer log, and refuses while a m
     "--confirm-lost",
   );
 });
+
+test.for([member(1), empty(1)])(
+  "force-new-cluster names a withdrawn member beside one that is $phase",
+  async (first) => {
+    const lines: string[] = [];
+    const channel = { surveyAll: async () => answersOf(first, "has withdrawn", empty(3)) };
+    const recovery = { channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
+    await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
+    expect(lines).toEqual([`Warning: ${url(2)} has withdrawn: save its data first, as its log says.`]);
+  },
+);
 
 test("a member yields only to a running copy of itself whose address the member list has", () => {
   const own = member(1).view as View;
