@@ -31,8 +31,8 @@ export class Turn implements AsyncDisposable {
   readonly key: string;
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
-   * late writes of a former holder. Tokens can repeat after `force-new-cluster`, or after the restore of a snapshot file without
-   * `--bump-revision`.
+   * late writes of a former holder. Tokens can repeat if an operator sets the cluster back, for example with
+   * `force-new-cluster`, or by restoring a snapshot file without `--bump-revision`.
    */
   readonly token: number;
   readonly #lease: Lease;

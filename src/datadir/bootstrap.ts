@@ -150,7 +150,7 @@ async function refuseUnfinished(disk: Disk, config: Config): Promise<void> {
   const names = await disk.list(memberDirOf(config));
   if (!isUndecided(names)) return;
   const [content, otherwise] = mayBeUnfinishedRestore(names)
-    ? ["the remains of an interrupted restore", "move the directory away and restore it again"]
+    ? ["the remains of an interrupted restore or repair", "move the directory away and restore or heal it again"]
     : ["the data of a member", "move the directory away and heal the member if its log is lost"];
   throw new ConfigError(
     `${config.dataDir} contains ${content}, and there is no log in ${config.walDir}: set the --wal-dir of this member, or ` +
