@@ -17,6 +17,11 @@ const MIN_CHECK_MS = 5;
 const MAX_CHECK_MS = 1_000;
 /** A collection that has not helped is repeated after this growth, as a share of the limit, or after a pause. */
 const REGROWTH = 0.04;
+/**
+ * The same for a full collection, which counts only the growth that remains after a young collection. It blocks the member for
+ * tenths of a second, so a leader that repeats it too often has to resign.
+ */
+const FULL_REGROWTH = 0.08;
 /** The pause is this many times as long as the collection. */
 const PAUSE_FACTOR = 20;
 const SLOW_SHARE = 1 / 4;
@@ -64,18 +69,27 @@ export class MemoryPressure {
     const { limitBytes } = this;
     const tightBytes = STEPS[0].from * limitBytes;
     let again = { atBytes: 0, atMs: 0 };
+    let fullAgain = again;
+    const isReached = ({ atBytes, atMs }: typeof again, bytes: number) => bytes >= atBytes || env.now() >= atMs;
+    const needsFull = (bytes: number): boolean => {
+      const isNear = ({ from }: { from: number }) => bytes > (from - REGROWTH) * limitBytes;
+      return isNear(STEPS[2]) || (isNear(STEPS[0]) && isReached(fullAgain, bytes));
+    };
     const reclaim = (): number => {
       const startedAt = env.now();
       this.collections++;
       memory.collect("young");
-      if (memory.residentBytes() > tightBytes - REGROWTH * limitBytes) memory.collect("all");
+      const isFull = needsFull(memory.residentBytes());
+      if (isFull) memory.collect("all");
       const bytes = memory.residentBytes();
-      again = { atBytes: bytes + REGROWTH * limitBytes, atMs: env.now() + PAUSE_FACTOR * (env.now() - startedAt) };
+      const atMs = env.now() + PAUSE_FACTOR * (env.now() - startedAt);
+      if (isFull) fullAgain = { atBytes: bytes + FULL_REGROWTH * limitBytes, atMs };
+      again = { atBytes: bytes + REGROWTH * limitBytes, atMs: Math.max(atMs, fullAgain.atMs) };
       return bytes;
     };
     const check = (): void => {
       let bytes = memory.residentBytes();
-      const isDue = bytes >= tightBytes && (bytes >= again.atBytes || env.now() >= again.atMs);
+      const isDue = bytes >= tightBytes && isReached(again, bytes);
       if (isDue) bytes = reclaim();
       const steps = STEPS.filter(({ from }, i) => bytes >= (i < this.level ? from - RELIEF : from) * limitBytes);
       if (isDue && steps.length > this.level) {

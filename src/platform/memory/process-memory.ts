@@ -4,6 +4,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Logger } from "../logging/log.ts";
 import { loadKoffi } from "../process/koffi.ts";
+import { isTested } from "../process/tested-engines.ts";
 import { idleReturn } from "./idle-return.ts";
 import type { ProcessMemory } from "./pressure.ts";
 
@@ -13,7 +14,7 @@ interface OwnMemory extends ProcessMemory {
   returnIfIdle(residentBytes: number): void;
 }
 
-type Collect = (options?: { type: "minor" }) => void;
+type Collect = ProcessMemory["collect"];
 
 /** Undefined in a chroot without /proc. The tools for a collection are loaded when the first one is needed. */
 export function processMemory(log: Logger): OwnMemory | undefined {
@@ -22,12 +23,9 @@ export function processMemory(log: Logger): OwnMemory | undefined {
   let tools: { collect: Collect; trim: (() => void) | undefined } | undefined;
   /** It is logged only when memory is short. */
   let trimError: string | undefined;
-  const collect: ProcessMemory["collect"] = (objects) => {
+  const collect: Collect = (objects) => {
     tools ??= { collect: loadCollector(), trim: isLinux ? loadTrim((error) => (trimError = error)) : undefined };
-    if (objects === "all") tools.collect();
-    // Another thread frees the dead buffers. The next collection waits for it.
-    else tools.collect({ type: "minor" });
-    tools.collect({ type: "minor" });
+    tools.collect(objects);
     tools.trim?.();
   };
   return {
@@ -54,9 +52,21 @@ function statusReader(): () => number {
   };
 }
 
+/**
+ * Dead buffers must be freed when a collection returns, but V8 leaves that to another thread. A second collection waits for that
+ * thread. However, it also makes all buffers in use long-lived, so that only a full collection can free them later.
+ */
 function loadCollector(): Collect {
   setFlagsFromString("--expose-gc");
-  return runInNewContext("gc");
+  const gc: (options?: { type: "minor" }) => void = runInNewContext("gc");
+  const hasFlag = isTested(process);
+  return (objects) => {
+    if (hasFlag) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    if (objects === "all") gc();
+    else gc({ type: "minor" });
+    if (hasFlag) setFlagsFromString("--concurrent-array-buffer-sweeping");
+    else gc({ type: "minor" });
+  };
 }
 
 /** glibc keeps freed memory in its arenas, unless it is at their end. */

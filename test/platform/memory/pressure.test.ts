@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryPressure, type ProcessMemory } from "../../../src/platform/memory/pressure.ts";
 import { processMemory } from "../../../src/platform/memory/process-memory.ts";
+import { isTested } from "../../../src/platform/process/tested-engines.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 
@@ -9,13 +10,15 @@ const MIB = 2 ** 20;
 /** A process with a limit of 100 MiB, whose collections take 10 ms. */
 function watched() {
   const env = new FakeEnv();
-  const state = { live: 10, young: 0, old: 0, hasCaches: true };
+  const state = { live: 10, young: 0, old: 0, hasCaches: true, fullCollections: 0 };
   const memory: ProcessMemory = {
     residentBytes: () => (state.live + state.young + state.old) * MIB,
     collect(objects) {
       env.jump(10);
       state.young = 0;
-      if (objects === "all") state.old = 0;
+      if (objects === "young") return;
+      state.old = 0;
+      state.fullCollections++;
     },
   };
   const pressure = new MemoryPressure(100 * MIB);
@@ -65,6 +68,37 @@ test("a collection that frees nothing is repeated only after a pause", async () 
   expect(pressure.collections).toBe(1);
   for (let i = 0; i < 2; i++) await after({});
   expect(pressure.collections).toBe(2);
+});
+
+test("garbage that passes through a nearly full member rarely causes a full collection", () => {
+  const { state, pressure } = watched();
+  state.live = 74;
+  for (let i = 0; i < 20; i++) {
+    Object.assign(state, { young: 5, old: state.old + 1 });
+    pressure.checkNow();
+  }
+  expect([pressure.collections, state.fullCollections]).toEqual([20, 3]);
+});
+
+test("old garbage never makes a member refuse requests, even directly after a full collection", () => {
+  const { state, pressure } = watched();
+  for (const old of [0, 6]) {
+    Object.assign(state, { live: 85, old });
+    pressure.checkNow();
+  }
+  expect([state.old, pressure.isRefusing]).toEqual([0, false]);
+});
+
+test.runIf(isTested(process))("a buffer that is in use during one young collection is freed by a later one", () => {
+  const memory = processMemory(silent) as ProcessMemory;
+  memory.collect("all");
+  const before = process.memoryUsage().arrayBuffers;
+  const inUse: Buffer[] = [];
+  for (let i = 0; i < 16; i++) {
+    inUse[0] = Buffer.alloc(MIB);
+    memory.collect("young");
+  }
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * MIB);
 });
 
 test.runIf(process.platform === "linux")("dead buffers between live ones return to the system", () => {
