@@ -89,7 +89,7 @@ export class MemoryPressure {
     };
     const check = (): void => {
       let bytes = memory.residentBytes();
-      const isDue = bytes >= tightBytes && isReached(again, bytes);
+      const isDue = (bytes >= tightBytes || this.level > 0) && isReached(again, bytes);
       if (isDue) bytes = reclaim();
       const steps = STEPS.filter(({ from }, i) => bytes >= (i < this.level ? from - RELIEF : from) * limitBytes);
       if (isDue && steps.length > this.level) {

@@ -80,6 +80,20 @@ test("garbage that passes through a nearly full member rarely causes a full coll
   expect([pressure.collections, state.fullCollections]).toEqual([20, 3]);
 });
 
+test("a step that was caused by garbage ends after the pause", async () => {
+  const { state, pressure, after } = watched();
+  for (const change of [
+    { live: 69, old: 10 },
+    { live: 72, old: 4 },
+  ]) {
+    Object.assign(state, change);
+    pressure.checkNow();
+  }
+  expect(pressure.level).toBe(1);
+  for (let i = 0; i < 6; i++) await after({ live: 69 });
+  expect(pressure.level).toBe(0);
+});
+
 test("old garbage never makes a member refuse requests, even directly after a full collection", () => {
   const { state, pressure } = watched();
   for (const old of [0, 6]) {
