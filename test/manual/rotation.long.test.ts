@@ -43,10 +43,11 @@ test("a cluster serves new connections at each moment of a CA rotation", { timeo
   await terminal.type(block("--rotate-ca retire"));
   await copy(...NAMES, "root");
   await vi.waitFor(doctor, 90_000);
+  // With TLS 1.3, the refusal comes after curl's handshake. With HTTP/2, curl's error then depends on how far the request has come.
   const ask = (dir: string) =>
-    terminal.type(`curl -sS --cacert certs/ca.crt ${rootIn(dir)} https://127.0.0.1:2379/health`);
+    terminal.type(`curl -sS --http1.1 --cacert certs/ca.crt ${rootIn(dir)} https://127.0.0.1:2379/health`);
   expect(await ask("certs")).toContain('"health":"true"');
-  await expect(ask("former")).rejects.toThrow(/curl: \((16|35|5\d)\)/);
+  await expect(ask("former")).rejects.toThrow(/curl: \((35|5\d)\)/);
 
   // A further member knows only the new CAs, and the others have never restarted.
   await terminal.type(`${block("certs m4=")}\ncp -r certs/m4 live`);
