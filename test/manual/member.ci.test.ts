@@ -65,8 +65,8 @@ describe.concurrent("one member", { timeout: 300_000 }, () => {
     const [start = "", health = ""] = commandsOf(block("--cert-file certs/m1"));
     let member = await terminal.serve(start);
     expect(await terminal.type(health)).toMatch(/^\{"health":"true"/);
-    await expect(terminal.type("curl --cacert certs/ca.crt https://127.0.0.1:2379/health")).rejects.toThrow(
-      /curl: \((35|5\d|16)\)/,
+    await expect(terminal.type("curl --http1.1 --cacert certs/ca.crt https://127.0.0.1:2379/health")).rejects.toThrow(
+      /curl: \((35|5\d)\)/,
     );
     await member.kill("SIGTERM");
 
