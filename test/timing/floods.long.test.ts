@@ -62,7 +62,7 @@ describe("the p99 latency of puts at most doubles", () => {
     };
     await load.atFullSpeed(pause(SETTLE_MS));
     const ratios: number[] = [];
-    for (let round = 0; round < ROUNDS; round++) {
+    for (let round = 0; ratios.length < ROUNDS && round < 2 * ROUNDS; round++) {
       const calm = await p99();
       const hasItsSize = async () => flood.kind === "logins" || (await flooder.ask("state")).opened >= flood.count;
       await flooder.ask("start", flood);
@@ -73,18 +73,18 @@ describe("the p99 latency of puts at most doubles", () => {
       await flooder.ask("stop");
       const perSecond = (opened - before.opened) / (MEASURED_MS / 1_000);
       await load.atFullSpeed(pause(SETTLE_MS));
-      ratios.push(flooded / calm);
       const size =
         flood.kind === "logins"
           ? `${flood.count} logins`
           : `${open} connections and ${perSecond.toFixed(0)} new ones per second`;
       console.log(`${flood.kind}: p99 ${calm.toFixed(1)} ms, with ${size} ${flooded.toFixed(1)} ms`);
-      if (flood.kind !== "logins" && open < MOSTLY_OPEN * flood.count) {
-        expect(perSecond).toBeGreaterThan(LEAST_PER_SECOND);
-      }
+      // The flooder has the lowest priority, so it can fall behind when many connections time out. Such a round proves nothing.
+      const isFull = flood.kind === "logins" || open >= MOSTLY_OPEN * flood.count || perSecond > LEAST_PER_SECOND;
+      if (isFull) ratios.push(flooded / calm);
     }
     await load.stop();
     console.log(`${flood.kind}: the p99 rises by a factor of ${median(ratios)?.toFixed(2)}`);
+    expect(ratios, "rounds in which the flood had its full size").toHaveLength(ROUNDS);
     expect(load.failures).toBe(0);
     expect(median(ratios)).toBeLessThanOrEqual(2);
   }
