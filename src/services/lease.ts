@@ -1,25 +1,15 @@
-import type {
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  ResponseHeader,
-} from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../api/errors.ts";
-import { type AnyHandler, type CallContext, type RequestReceiver, replying, unary } from "../api/rpc.ts";
-import type { Waiter } from "../api/waiter.ts";
+import { type AnyHandler, replying, unary } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import { type Access, AS_ANY_USER, leaseAccess } from "../state/auth/access.ts";
 import { seekerOf } from "../state/sorted-keys.ts";
+import { keepAliveHandler } from "./keep-alive.ts";
+import { checkKeys, checkLease, currentHeader } from "./lease-checks.ts";
 import { LongLists, withItems } from "./long-lists.ts";
 import type { ServiceOptions } from "./options.ts";
-import { type StreamCall, stoppableStream } from "./stream-call.ts";
 
 /** The longest time-to-live that a client may request (L-1), about 285 years. */
 const MAX_TTL_SECONDS = 9_000_000_000;
-/** Unanswered requests of one keep-alive stream. A client with ten thousand leases can renew all of them at once. */
-const MAX_UNANSWERED = 16_384;
-/** Concurrent renewals of one stream. On a follower, each is a round trip to the leader. */
-const RENEWALS_IN_FLIGHT = 16;
 
 export function leaseService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { leases } = server.state;
@@ -34,7 +24,7 @@ export function leaseService(server: Server, options: ServiceOptions): AnyHandle
 
     replying(rpcs.LeaseLeaseRevoke, ({ ID }, context, reply) => server.submit({ leaseRevoke: { ID } }, context, reply)),
 
-    stoppableStream(rpcs.LeaseLeaseKeepAlive, options.stopping, (call) => new KeepAlive(server, call)),
+    keepAliveHandler(server, options),
 
     unary(rpcs.LeaseLeaseTimeToLive, async ({ ID, keys: withKeys }, context) => {
       if (withKeys) checkLease(server, context, "readAttached", ID);
@@ -62,126 +52,4 @@ export function leaseService(server: Server, options: ServiceOptions): AnyHandle
       }),
     ),
   ];
-}
-
-/**
- * Answers the requests of one keep-alive stream in order (L-4). Requests wait while the client does not read its
- * responses, or while RENEWALS_IN_FLIGHT renewals are in flight. If a renewal fails, the stream ends after the
- * responses to all earlier requests, as if the renewals ran one by one.
- */
-class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
-  readonly #server: Server;
-  readonly #call: StreamCall<LeaseKeepAliveResponse>;
-  readonly #waiting: bigint[] = [];
-  readonly #renewals: Renewal[] = [];
-  #isHalfClosed = false;
-  #isOver = false;
-
-  constructor(server: Server, call: StreamCall<LeaseKeepAliveResponse>) {
-    this.#server = server;
-    this.#call = call;
-  }
-
-  request({ ID }: LeaseKeepAliveRequest): void {
-    if (this.#waiting.length + this.#renewals.length >= MAX_UNANSWERED) {
-      this.#call.end(errors.tooManyRequests);
-      return;
-    }
-    if (this.#waiting.length === 0 && this.#mayStart) this.#renew(ID);
-    else {
-      this.#waiting.push(ID);
-      this.#start();
-    }
-  }
-
-  halfClosed(): void {
-    this.#isHalfClosed = true;
-    this.#endIfDone();
-  }
-
-  drained(): void {
-    this.#start();
-  }
-
-  closed(): void {
-    this.#isOver = true;
-    this.#waiting.length = 0;
-    this.#renewals.length = 0;
-  }
-
-  /** Called when a renewal has an outcome. Sends the outcomes that are next in order. */
-  settled(): void {
-    for (;;) {
-      const first = this.#renewals[0];
-      if (this.#isOver || first?.outcome === undefined) break;
-      this.#renewals.shift();
-      if (typeof first.outcome === "number") {
-        this.#call.responses.send({ header: first.header, ID: first.id, TTL: first.outcome });
-      } else this.#call.end(first.outcome);
-    }
-    this.#start();
-    this.#endIfDone();
-  }
-
-  get #mayStart(): boolean {
-    return !this.#isOver && this.#call.responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT;
-  }
-
-  #start(): void {
-    while (this.#waiting.length > 0 && this.#mayStart) this.#renew(this.#waiting.shift() as bigint);
-  }
-
-  #renew(id: bigint): void {
-    // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
-    const renewal = new Renewal(this, id, currentHeader(this.#server));
-    this.#renewals.push(renewal);
-    try {
-      checkLease(this.#server, this.#call.context, "writeAttached", id);
-      this.#server.leaseKeepAlive(id, this.#call.context, renewal);
-    } catch (error) {
-      renewal.fail(error);
-    }
-  }
-
-  #endIfDone(): void {
-    if (this.#isHalfClosed && this.#waiting.length === 0 && this.#renewals.length === 0) this.#call.end();
-  }
-}
-
-class Renewal implements Waiter<number> {
-  readonly id: bigint;
-  readonly header: ResponseHeader;
-  /** The time-to-live in seconds, or the error. Undefined while the renewal is in flight. */
-  outcome: number | Error | undefined;
-  readonly #stream: KeepAlive;
-
-  constructor(stream: KeepAlive, id: bigint, header: ResponseHeader) {
-    this.#stream = stream;
-    this.id = id;
-    this.header = header;
-  }
-
-  succeed(ttlSeconds: number): void {
-    this.outcome = ttlSeconds;
-    this.#stream.settled();
-  }
-
-  fail(error: unknown): void {
-    this.outcome = error instanceof Error ? error : new Error(String(error));
-    this.#stream.settled();
-  }
-}
-
-/** Throws an ApiError unless the caller may do this with every key of the lease. */
-function checkLease(server: Server, context: CallContext, kind: "readAttached" | "writeAttached", id: bigint): void {
-  checkKeys(server, context, leaseAccess(server.state.leases, kind, id));
-}
-
-function checkKeys(server: Server, context: CallContext, access: Access): void {
-  server.access.check(context, AS_ANY_USER);
-  server.access.check(context, access);
-}
-
-function currentHeader(server: Server): ResponseHeader {
-  return server.header(server.state.mvcc.currentRevision);
 }
