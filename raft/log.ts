@@ -28,7 +28,7 @@
  */
 
 import { assert, fail } from "./assert.ts";
-import type { Digest, Entry, NodeId, Restored } from "./types.ts";
+import { type Digest, type Entry, entryBytes, type NodeId, type Restored } from "./types.ts";
 
 /** A Persist that is in progress: the driver has not reported it as done yet. */
 export interface Write {
@@ -68,15 +68,6 @@ export interface Log {
   unappliedBytes: number;
   /** Oldest first. */
   readonly writes: Write[];
-}
-
-/**
- * Counted for each entry in addition to its data, so that every limit in bytes also limits the number of empty entries.
- */
-const ENTRY_OVERHEAD_BYTES = 16;
-
-export function entryBytes(entry: { readonly data: Uint8Array }): number {
-  return entry.data.byteLength + ENTRY_OVERHEAD_BYTES;
 }
 
 /**

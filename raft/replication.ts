@@ -12,7 +12,6 @@ import {
   commitTo,
   digestAt,
   entriesBetween,
-  entryBytes,
   lastIndex,
   lastWithTermUpTo,
   merge,
@@ -33,6 +32,7 @@ import { sendSnapshot } from "./snapshot.ts";
 import type { Leadership, Raft } from "./state.ts";
 import { acknowledge, progressOf } from "./state.ts";
 import type { Digest, Entry, Input, Message, NodeId } from "./types.ts";
+import { entryBytes } from "./types.ts";
 
 const NO_CONTEXT = new Uint8Array(0);
 

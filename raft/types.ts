@@ -22,6 +22,14 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
+/** The memory of an entry besides its data. The object and the view of its data take 160 bytes of heap, or 248 with their own buffer. */
+export const ENTRY_OVERHEAD_BYTES = 256;
+
+/** The size of an entry for every limit in bytes, so that many small entries take no more memory than a few large ones. */
+export function entryBytes(entry: { readonly data: Uint8Array }): number {
+  return entry.data.byteLength + ENTRY_OVERHEAD_BYTES;
+}
+
 /** A proposed entry. The leader sets its term and index. */
 export interface Proposal {
   readonly type: EntryType;

@@ -1,3 +1,5 @@
+import { ENTRY_OVERHEAD_BYTES } from "../../raft/types.ts";
+
 /** Entries are counted in groups, so that one trim drops many of them. */
 const GROUP_ENTRIES = 256;
 const GROUP_BYTES = 256 << 10;
@@ -9,7 +11,7 @@ const SPARE_BYTES = 1 << 20;
 
 /**
  * Decides which applied entries stay in memory, where followers can get them without a read of the disk. These are the
- * newest entries, at most `maxEntries` with at most `maxBytes` of data.
+ * newest entries, at most `maxEntries` in at most `maxBytes` of memory.
  */
 export function createWindow(maxEntries: number, maxBytes: number) {
   /** Oldest first. The newest group still grows. */
@@ -38,7 +40,8 @@ export function createWindow(maxEntries: number, maxBytes: number) {
       let trim: number | undefined;
       for (let oldest = groups[0]; oldest !== undefined && groups.length > 1; oldest = groups[0]) {
         const isSpare = totalBytes > SPARE_BYTES && oldest.last <= replicated;
-        if (!isSpare && totalEntries <= maxEntries && totalBytes <= maxBytes) break;
+        const memoryBytes = totalBytes + totalEntries * ENTRY_OVERHEAD_BYTES;
+        if (!isSpare && totalEntries <= maxEntries && memoryBytes <= maxBytes) break;
         groups.shift();
         totalBytes -= oldest.bytes;
         totalEntries -= oldest.count;

@@ -1,7 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
-import type { Entry, EntryType } from "../../raft/types.ts";
+import { type Entry, type EntryType, entryBytes } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import type { WalEntries } from "./wal.ts";
 import type { WalIndex } from "./wal-index.ts";
@@ -96,8 +96,8 @@ export class WalReader {
         }
         index++;
         if (entry.index < next) continue;
-        if (entries.length > 0 && entry.data.length > room) return entries;
-        room -= entry.data.length;
+        if (entries.length > 0 && entryBytes(entry) > room) return entries;
+        room -= entryBytes(entry);
         entries.push({ type: entry.type as EntryType, term: entry.term, index: entry.index, data: entry.data });
       }
     }

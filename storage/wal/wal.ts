@@ -56,7 +56,7 @@ export interface Wal {
   append(batch: WalBatch): Promise<void>;
   /**
    * Reads committed entries from `from` to `through`, which must be between `firstIndex` and `lastIndex`. Returns as many
-   * as fit into `maxBytes`, but at least one, and the term of the entry before them. Returns undefined if `from` or the
+   * as fit into `maxBytes` of memory, but at least one, and the term of the entry before them. Returns undefined if `from` or the
    * entry before it was removed by a cut.
    */
   read(from: number, through: number, maxBytes: number): Promise<WalEntries | undefined>;

@@ -7,8 +7,9 @@
  */
 
 import { must } from "../../raft/assert.ts";
-import { entryBytes, isInstalling, type Log, lastIndex, termAt } from "../../raft/log.ts";
+import { isInstalling, type Log, lastIndex, termAt } from "../../raft/log.ts";
 import type { Entry } from "../../raft/types.ts";
+import { entryBytes } from "../../raft/types.ts";
 import { check, type Fact } from "./checker.ts";
 import { type Cluster, decodeText, type Event, type Member, memberOf } from "./cluster.ts";
 import { nameOf, showEntry } from "./notation.ts";

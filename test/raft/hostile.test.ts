@@ -34,8 +34,8 @@ class Member {
   installed = 0;
 
   constructor(id: NodeId, random: Random) {
-    const limits = { maxMessageBytes: 200, maxInflight: 4, maxInflightBytes: 400, maxCommittedBytes: 200 };
-    this.raft = newRaft({}, { id, random, electionTicks: 5, maxUncommittedBytes: 2_000, ...limits });
+    const limits = { maxMessageBytes: 3_000, maxInflight: 4, maxInflightBytes: 6_000, maxCommittedBytes: 3_000 };
+    this.raft = newRaft({}, { id, random, electionTicks: 5, maxUncommittedBytes: 30_000, ...limits });
   }
 }
 

@@ -66,12 +66,12 @@ function createWorld(seed: number, size: number): World {
     heartbeatTicks: 1 + random(2),
     preVote: random(4) > 0,
     checkQuorum,
-    maxMessageBytes: 20 + random(100),
+    maxMessageBytes: 300 + random(1_400),
     maxInflight: 1 + random(4),
-    maxInflightBytes: 50 + random(200),
-    maxCommittedBytes: 20 + random(200),
+    maxInflightBytes: 700 + random(2_800),
+    maxCommittedBytes: 300 + random(2_800),
     // Now and then so little that followers, too, are over it much of the time.
-    maxUncommittedBytes: random(2) === 0 ? 1 + random(80) : 200 + random(1_000),
+    maxUncommittedBytes: random(2) === 0 ? 1 + random(1_100) : 2_800 + random(14_000),
     random,
   };
   const voters = Array.from({ length: size }, (_, at) => BigInt(at + 1));

@@ -7,11 +7,11 @@ export const DEFAULTS: RaftConfig = {
   heartbeatTicks: 1,
   preVote: true,
   checkQuorum: true,
-  maxMessageBytes: 1_000,
+  maxMessageBytes: 15_000,
   maxInflight: 8,
-  maxInflightBytes: 10_000,
-  maxCommittedBytes: 10_000,
-  maxUncommittedBytes: 10_000,
+  maxInflightBytes: 150_000,
+  maxCommittedBytes: 150_000,
+  maxUncommittedBytes: 150_000,
   random: () => 0,
 };
 

@@ -24,8 +24,14 @@ describe("the applied entries in memory", () => {
   });
 
   it("stay within both limits when a follower is down", () => {
-    expect(kept(MIB / 4, 5_000, () => 0)).toBe(256);
+    expect(kept(MIB / 4, 5_000, () => 0)).toBe(255);
     expect(kept(100, 1_000, () => 0)).toBe(976);
+  });
+
+  it("stay within the limit in bytes if they have no data", () => {
+    const window = createWindow(10_000_000, MIB);
+    for (let index = 1; index <= 102_400; index++) window.applied(index, 0);
+    expect(window.trimTo(0)).toBe(102_400 - 4_096);
   });
 
   it("include small entries that all followers have", () => {

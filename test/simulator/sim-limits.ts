@@ -17,7 +17,7 @@ const TINY = {
   raftInflight: 1,
   raftInflightBytes: 400,
   // Has room for the proposals of all members. Above it, forwarded proposals are dropped and their callers time out.
-  raftUncommittedBytes: 12_000,
+  raftUncommittedBytes: 24_000,
   windowBytes: 1_000,
   pendingProposals: 10,
   submittedProposalBytes: 1_000,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Entry } from "../../raft/types.ts";
+import { type Entry, entryBytes } from "../../raft/types.ts";
 import { type DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { createWal } from "../../storage/wal/wal-log.ts";
 import { addStartSegment } from "../../storage/wal/wal-start-segment.ts";
@@ -378,7 +378,7 @@ function fitting(list: readonly Entry[], maxBytes: number): Entry[] {
   const result: Entry[] = [];
   let bytes = 0;
   for (const each of list) {
-    bytes += each.data.length;
+    bytes += entryBytes(each);
     if (result.length > 0 && bytes > maxBytes) break;
     result.push(each);
   }
