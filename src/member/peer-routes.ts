@@ -24,6 +24,7 @@ import { STALLS_PATH } from "./cluster/resignation.ts";
 import { SETTINGS_PATH, type SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
+import { decodeBatch, encodeBatch, RENEWALS_PATH } from "./leases/renewal-batch.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
@@ -67,6 +68,8 @@ export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
         return method === "GET" ? json(JSON.stringify(versionsJson(deps.versions()))) : wrongMethod("GET");
       case "/leases":
         return method === "POST" ? leaseAnswer(keepAliveAnswer(deps, body, headers)) : wrongMethod("POST");
+      case RENEWALS_PATH:
+        return method === "POST" ? leaseAnswer(renewalsAnswer(deps, body, headers)) : wrongMethod("POST");
       case "/leases/internal":
         return method === "POST" ? leaseAnswer(timeToLiveAnswer(deps, body, headers)) : wrongMethod("POST");
       case "/members/hashkv":
@@ -156,6 +159,11 @@ async function keepAliveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpH
   if (TTL === 0) return text(404, "lease not found");
   const response = LeaseKeepAliveResponse.create({ ID, TTL });
   return { status: 200, contentType: PROTOBUF, body: encode(LeaseKeepAliveResponse, response) };
+}
+
+async function renewalsAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
+  const outcomes = await deps.leases.renewAllHere(decodeBatch(body), headers);
+  return { status: 200, contentType: "application/octet-stream", body: encodeBatch(outcomes) };
 }
 
 async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {

@@ -2,14 +2,14 @@ import { errors } from "../api/errors.ts";
 import type { Env } from "../platform/env.ts";
 import { sleep } from "./timers.ts";
 
-const WAIT_MS = 1_000;
-const POLL_MS = 10;
+export const APPLY_WAIT_MS = 1_000;
+export const APPLY_POLL_MS = 10;
 
 /** Resolves when the state machine has applied `index`. Rejects after a second (L-13). */
 export async function waitUntilApplied(env: Env, index: number, appliedIndex: () => number): Promise<void> {
-  const end = env.now() + WAIT_MS;
+  const end = env.now() + APPLY_WAIT_MS;
   while (appliedIndex() < index) {
     if (env.now() >= end) throw errors.timeoutWaitApplied;
-    await sleep(env, POLL_MS);
+    await sleep(env, APPLY_POLL_MS);
   }
 }

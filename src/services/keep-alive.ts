@@ -8,123 +8,148 @@ import { errors } from "../api/errors.ts";
 import type { AnyHandler, RequestReceiver } from "../api/rpc.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Server } from "../member/server.ts";
+import { LARGEST_SHARES } from "../platform/memory/shares.ts";
 import { checkLease, currentHeader } from "./lease-checks.ts";
 import type { ServiceOptions } from "./options.ts";
+import { type RenewalHolder, RenewalShare } from "./renewal-share.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 
-/** Unanswered requests of one keep-alive stream. A client with ten thousand leases can renew all of them at once. */
-const MAX_UNANSWERED = 16_384;
-/** Concurrent renewals of one stream. On a follower, each is a round trip to the leader. */
-const RENEWALS_IN_FLIGHT = 16;
-
 export function keepAliveHandler(server: Server, options: ServiceOptions): AnyHandler {
-  return stoppableStream(rpcs.LeaseLeaseKeepAlive, options.stopping, (call) => new KeepAlive(server, call));
+  const share = new RenewalShare(options.shares ?? LARGEST_SHARES);
+  return stoppableStream(rpcs.LeaseLeaseKeepAlive, options.stopping, (call) => new KeepAlive(server, call, share));
 }
 
 /**
- * Answers the requests of one keep-alive stream in order (L-4). Requests wait while the client does not read its
- * responses, or while RENEWALS_IN_FLIGHT renewals are in flight. If a renewal fails, the stream ends after the
- * responses to all earlier requests, as if the renewals ran one by one.
+ * Answers the requests of one keep-alive stream in order (L-4). A renewal starts as soon as its request is read, because only
+ * then does it protect its lease. Requests wait, and protect nothing, while the client does not read its responses or has used
+ * up its share. If a renewal fails, the stream ends after the responses to all earlier requests.
  */
-class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest> {
+class KeepAlive implements RequestReceiver<LeaseKeepAliveRequest>, RenewalHolder {
+  unanswered = 0;
   readonly #server: Server;
   readonly #call: StreamCall<LeaseKeepAliveResponse>;
-  readonly #waiting: bigint[] = [];
-  readonly #renewals: Renewal[] = [];
+  readonly #share: RenewalShare;
+  /** The list of the unanswered requests. The renewals before `#firstWaiting` have started. */
+  #first: Request | undefined;
+  #firstWaiting: Request | undefined;
+  #last: Request | undefined;
+  #inFlight = 0;
   #isHalfClosed = false;
-  #isOver = false;
+  #hasFailed = false;
 
-  constructor(server: Server, call: StreamCall<LeaseKeepAliveResponse>) {
+  constructor(server: Server, call: StreamCall<LeaseKeepAliveResponse>, share: RenewalShare) {
     this.#server = server;
     this.#call = call;
+    this.#share = share;
   }
 
   request({ ID }: LeaseKeepAliveRequest): void {
-    if (this.#waiting.length + this.#renewals.length >= MAX_UNANSWERED) {
-      this.#call.end(errors.tooManyRequests);
-      return;
-    }
-    if (this.#waiting.length === 0 && this.#mayStart) this.#renew(ID);
-    else {
-      this.#waiting.push(ID);
-      this.#start();
-    }
+    const request = new Request(this, ID);
+    if (this.#last === undefined) this.#first = request;
+    else this.#last.next = request;
+    this.#last = request;
+    this.#firstWaiting ??= request;
+    this.unanswered++;
+    this.#share.add(this);
+    this.#startWaiting();
   }
 
   halfClosed(): void {
     this.#isHalfClosed = true;
-    this.#endIfDone();
+    this.#proceed();
   }
 
   drained(): void {
-    this.#start();
+    this.#proceed();
   }
 
   closed(): void {
-    this.#isOver = true;
-    this.#waiting.length = 0;
-    this.#renewals.length = 0;
+    this.#firstWaiting = undefined;
+    while (this.#first !== undefined) this.#removeFirst(this.#first);
   }
 
-  /** Called when a renewal has an outcome. Sends the outcomes that are next in order. */
-  settled(): void {
-    for (;;) {
-      const first = this.#renewals[0];
-      if (this.#isOver || first?.outcome === undefined) break;
-      this.#renewals.shift();
-      if (typeof first.outcome === "number") {
-        this.#call.responses.send({ header: first.header, ID: first.id, TTL: first.outcome });
-      } else this.#call.end(first.outcome);
+  refuse(): void {
+    this.#call.end(errors.tooManyRequests);
+  }
+
+  /** Called when a renewal has an outcome, also after the stream has ended. */
+  settled(hasFailed: boolean): void {
+    this.#hasFailed ||= hasFailed;
+    this.#inFlight--;
+    this.#share.inFlight--;
+    this.#proceed();
+  }
+
+  #proceed(): void {
+    this.#sendOutcomes();
+    this.#startWaiting();
+    if (this.#isHalfClosed && this.unanswered === 0) this.#call.end();
+  }
+
+  #sendOutcomes(): void {
+    const { responses, end } = this.#call;
+    for (let first = this.#first; first?.outcome !== undefined && responses.writable; first = this.#first) {
+      this.#removeFirst(first);
+      if (typeof first.outcome === "number") responses.send({ header: first.header, ID: first.id, TTL: first.outcome });
+      else end(first.outcome);
     }
-    this.#start();
-    this.#endIfDone();
+  }
+
+  #removeFirst(first: Request): void {
+    this.#first = first.next;
+    if (this.#first === undefined) this.#last = undefined;
+    // A renewal in flight must not keep the rest of the list in memory.
+    first.next = undefined;
+    this.unanswered--;
+    this.#share.remove(this);
   }
 
   get #mayStart(): boolean {
-    return !this.#isOver && this.#call.responses.writable && this.#renewals.length < RENEWALS_IN_FLIGHT;
+    return !this.#hasFailed && this.#call.responses.writable && this.#share.mayStart(this.#inFlight);
   }
 
-  #start(): void {
-    while (this.#waiting.length > 0 && this.#mayStart) this.#renew(this.#waiting.shift() as bigint);
-  }
-
-  #renew(id: bigint): void {
-    // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
-    const renewal = new Renewal(this, id, currentHeader(this.#server));
-    this.#renewals.push(renewal);
-    try {
-      checkLease(this.#server, this.#call.context, "writeAttached", id);
-      this.#server.leaseKeepAlive(id, this.#call.context, renewal);
-    } catch (error) {
-      renewal.fail(error);
+  #startWaiting(): void {
+    for (let request = this.#firstWaiting; request !== undefined && this.#mayStart; request = this.#firstWaiting) {
+      this.#firstWaiting = request.next;
+      this.#renew(request);
     }
   }
 
-  #endIfDone(): void {
-    if (this.#isHalfClosed && this.#waiting.length === 0 && this.#renewals.length === 0) this.#call.end();
+  #renew(request: Request): void {
+    // The header is created before the renewal. So the lease still exists at the revision in the header (H-5).
+    request.header = currentHeader(this.#server);
+    this.#inFlight++;
+    this.#share.inFlight++;
+    try {
+      if (this.#share.isExhausted) throw errors.tooManyRequests;
+      checkLease(this.#server, this.#call.context, "writeAttached", request.id);
+      this.#server.leaseKeepAlive(request.id, this.#call.context, request);
+    } catch (error) {
+      request.fail(error);
+    }
   }
 }
 
-class Renewal implements Waiter<number> {
+class Request implements Waiter<number> {
   readonly id: bigint;
-  readonly header: ResponseHeader;
-  /** The time-to-live in seconds, or the error. Undefined while the renewal is in flight. */
+  header: ResponseHeader | undefined;
+  /** The time-to-live in seconds, or the error. Undefined until the renewal has ended. */
   outcome: number | Error | undefined;
+  next: Request | undefined;
   readonly #stream: KeepAlive;
 
-  constructor(stream: KeepAlive, id: bigint, header: ResponseHeader) {
+  constructor(stream: KeepAlive, id: bigint) {
     this.#stream = stream;
     this.id = id;
-    this.header = header;
   }
 
   succeed(ttlSeconds: number): void {
     this.outcome = ttlSeconds;
-    this.#stream.settled();
+    this.#stream.settled(false);
   }
 
   fail(error: unknown): void {
     this.outcome = error instanceof Error ? error : new Error(String(error));
-    this.#stream.settled();
+    this.#stream.settled(true);
   }
 }

@@ -164,10 +164,8 @@ describe("W-15 hasleader: streams opened without a leader", () => {
 
   test("waiting requests are limited like those of a client that does not read", () => {
     const [watch, keepAlive] = [openWatch(), openKeepAlive()];
-    for (let i = 0; i < 16_384; i++) {
-      watch.send(createWatch("a"));
-      keepAlive.send({ ID: 1n });
-    }
+    for (let i = 0; i < 16_384; i++) watch.send(createWatch("a"));
+    for (let i = 0; i < 200_000; i++) keepAlive.send({ ID: 1n });
     expect([watch.ended, keepAlive.ended]).toEqual([undefined, undefined]);
     watch.send(createWatch("a"));
     keepAlive.send({ ID: 1n });

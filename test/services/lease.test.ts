@@ -1,8 +1,9 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
-import type { Rpc } from "../../src/api/rpc.ts";
+import type { AnyHandler, Rpc } from "../../src/api/rpc.ts";
+import { LARGEST_SHARES } from "../../src/platform/memory/shares.ts";
 import { leaseService } from "../../src/services/lease.ts";
 import type { Command } from "../../src/state/command.ts";
 import { invoke } from "./fake-server.ts";
@@ -142,22 +143,76 @@ test("a failed renewal ends the stream after the responses before it; later ones
   expect(renewals.length).toBe(3);
 });
 
-test("L-4 renewals wait while the client does not read, up to a limit", async () => {
+test("L-4 renewals wait while the client does not read", async () => {
   const stream = keepAlive();
   stream.writable = false;
   for (let i = 0; i < 50; i++) stream.send({ ID: BigInt(i) });
   expect([renewals.length, stream.ended]).toEqual([0, undefined]);
   stream.writable = true;
-  expect(renewals.length).toBe(16);
+  expect(renewals.length).toBe(50);
   for (let i = 0; i < 50; i++) {
     renewals[i]?.renew(60);
     await member.env.settle();
   }
   expect(stream.take().map((r) => r.ID)).toEqual(Array.from({ length: 50 }, (_, i) => BigInt(i)));
-  for (let i = 0; i < 16_384; i++) stream.send({ ID: 1n });
-  expect(stream.ended).toBeUndefined();
-  stream.send({ ID: 1n });
-  expect(stream.ended).toBe(errors.tooManyRequests);
+});
+
+test("all renewals of a stream start when they are read", () => {
+  const stream = keepAlive();
+  for (let ID = 0n; ID < 20_000n; ID++) stream.send({ ID });
+  expect([renewals.length, stream.ended]).toEqual([20_000, undefined]);
+});
+
+describe("streams that share room for 20 renewals in flight and 40 unanswered requests", () => {
+  let handlers: AnyHandler[];
+
+  beforeEach(() => {
+    handlers = leaseService(member.server, { ...member.options, shares: { ...LARGEST_SHARES, pendingReads: 10 } });
+  });
+
+  function sending(requests: number, room = Number.POSITIVE_INFINITY) {
+    const stream = new FakeCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(handlers, rpcs.LeaseLeaseKeepAlive.path);
+    stream.room = room;
+    for (let ID = 0n; ID < requests; ID++) stream.send({ ID });
+    return stream;
+  }
+
+  async function answerRound(): Promise<void> {
+    for (const { renew } of renewals.splice(0)) renew(60);
+    await member.env.settle();
+  }
+
+  test("a flood leaves room for other streams, and is answered in several rounds", async () => {
+    const [flood, modest] = [sending(30), sending(5)];
+    await answerRound();
+    expect([flood.take().length, modest.take().length]).toEqual([10, 5]);
+    for (let round = 0; round < 3; round++) await answerRound();
+    expect(flood.take().map(({ ID }) => Number(ID))).toEqual(Array.from({ length: 20 }, (_, i) => 10 + i));
+  });
+
+  test("a client that stops reading gets no more responses, and renews nothing more", async () => {
+    const stream = sending(10, 3);
+    await answerRound();
+    stream.send({ ID: 1n });
+    expect([stream.take().length, renewals.length]).toEqual([3, 0]);
+    stream.writable = false;
+    stream.room = 100;
+    stream.writable = true;
+    expect([stream.take().length, renewals.length]).toEqual([7, 1]);
+  });
+
+  test("the stream with the most requests ends, whichever stream exceeds the limit", () => {
+    const streams = [sending(10, 0), sending(28, 0), sending(5)];
+    expect(streams.map(({ ended }) => ended)).toEqual([undefined, errors.tooManyRequests, undefined]);
+    expect([sending(25, 0).ended, streams[0]?.ended]).toEqual([undefined, undefined]);
+  });
+
+  test("the renewals of canceled streams count until they have ended", async () => {
+    for (let i = 0; i < 100; i++) sending(10).cancel();
+    expect([renewals.length, sending(1).ended]).toEqual([40, errors.tooManyRequests]);
+    await answerRound();
+    expect([sending(40).ended, renewals.length]).toEqual([undefined, 10]);
+  });
 });
 
 test('a stop ends keep-alive streams with "server stopped"; late renewals are ignored', async () => {

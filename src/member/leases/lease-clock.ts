@@ -2,12 +2,13 @@ import type { LeaseCheckpoint } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Limits } from "../../config/limits.ts";
-import { DueQueue, type Queued } from "../../platform/due-queue.ts";
+import { DueQueue } from "../../platform/due-queue.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { nextTurn } from "../../replica/timers.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { type Meter, type Sliced, sortInSlices } from "../../state/slices.ts";
+import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
@@ -29,20 +30,6 @@ export interface LeaseClockDeps {
   readonly onRevokeFailed: (id: bigint, error: unknown) => void;
   readonly observer: Pick<Observer, "leasesRenewed" | "leasesExpired">;
   readonly limits: Limits;
-}
-
-interface Deadline extends Queued {
-  readonly id: bigint;
-  /** The time-to-live after a renewal. */
-  readonly ttlMs: number;
-  /** env.now() milliseconds. */
-  expiresAt: number;
-  /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (env.now()). */
-  retryAt: number;
-  /** Renewals that have arrived in time and wait for this member. Meanwhile the lease does not expire. */
-  renewals: number;
-  /** The number of the last checkpoint that the log may still get. 0 if a later entry has certainly removed it. */
-  checkpoint: number;
 }
 
 /** The start of all deadlines after the election of this leader. */
@@ -102,6 +89,8 @@ export class LeaseClock {
   #start: Start | undefined;
   /** Renewals that wait for the revoke of their lease. */
   readonly #waiters = new Map<bigint, (() => void)[]>();
+  /** The removals of checkpoints that are in flight. */
+  readonly #removals = new Map<Deadline, Promise<void>>();
   #term = 0;
   /** Renewals that wait for the latest confirmation of the leadership. */
   #group: Group | undefined;
@@ -226,13 +215,31 @@ export class LeaseClock {
     this.#answer(id, waiter);
   }
 
-  /** Keeps the lease from expiring while a renewal waits for `work`. */
-  async keptDuring(id: bigint, work: Promise<void>): Promise<void> {
-    const held = this.#hold(id);
+  /**
+   * The answer to a renewal for which this leader is confirmed and has extended the lease. Undefined if the caller must ask
+   * again, because the revoke of the lease or the removal of its checkpoint comes first.
+   */
+  answerNow(id: bigint): number | undefined {
+    const { env, leases, observer } = this.#deps;
+    const deadline = this.#deadlineOf(id);
+    const lease = leases.get(id);
+    if (lease === undefined || deadline === undefined) return 0;
+    if (hasExpired(deadline, env.now())) return undefined;
+    if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {
+      if (!this.#removals.has(deadline)) this.#startRemoval(deadline);
+      return undefined;
+    }
+    observer.leasesRenewed++;
+    return this.ttlSeconds(lease);
+  }
+
+  /** Keeps the leases from expiring while their renewals wait for `work`. */
+  async keptDuring(ids: readonly bigint[], work: Promise<void>): Promise<void> {
+    const held = ids.map((id) => this.#hold(id));
     try {
       await work;
     } finally {
-      this.#release(held);
+      for (const deadline of held) this.#release(deadline);
     }
   }
 
@@ -247,7 +254,7 @@ export class LeaseClock {
   /** A client sends its next renewal after the answer, even if that is an error. So the time-to-live counts from now. */
   #release(held: Deadline | undefined): void {
     if (held === undefined) return;
-    this.#restart(held, this.#deps.env.now());
+    restart(held, this.#deps.env.now());
     held.renewals--;
   }
 
@@ -256,12 +263,8 @@ export class LeaseClock {
     const now = this.#deps.env.now();
     const deadline = this.#deadlineOf(id);
     if (deadline === undefined || hasExpired(deadline, now)) return false;
-    this.#restart(deadline, now);
+    restart(deadline, now);
     return true;
-  }
-
-  #restart(deadline: Deadline, now: number): void {
-    deadline.expiresAt = Math.max(deadline.expiresAt, now + deadline.ttlMs);
   }
 
   /** Subscribes only once to the promise that many renewals share. */
@@ -296,7 +299,7 @@ export class LeaseClock {
       obstacle = this.#tryAnswer(id, waiter, lease)
     ) {
       await obstacle;
-      await this.keptDuring(id, this.#deps.confirmLeadership());
+      await this.keptDuring([id], this.#deps.confirmLeadership());
     }
   }
 
@@ -305,24 +308,29 @@ export class LeaseClock {
    * wait, the renewal is still for the lease `before`, not for a new one with its id.
    */
   #tryAnswer(id: bigint, waiter: Waiter<number>, before?: Lease): Promise<void> | undefined {
-    const { env, leases, observer } = this.#deps;
-    const deadline = this.#deadlineOf(id);
-    const lease = leases.get(id);
-    if (this.#deadlines === undefined) waiter.fail(errors.notLeader);
-    else if (lease === undefined || deadline === undefined || lease !== (before ?? lease)) waiter.succeed(0);
-    else if (hasExpired(deadline, env.now())) return this.#revoked(id);
-    else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) return this.#dropCheckpoint(deadline);
-    else {
-      observer.leasesRenewed++;
-      waiter.succeed(this.ttlSeconds(lease));
+    if (this.#deadlines === undefined) {
+      waiter.fail(errors.notLeader);
+      return undefined;
     }
+    const isReplaced = before !== undefined && before !== this.#deps.leases.get(id);
+    const ttlSeconds = isReplaced ? 0 : this.answerNow(id);
+    if (ttlSeconds === undefined) return this.#removals.get(this.#deadlines.get(id) as Deadline) ?? this.#revoked(id);
+    waiter.succeed(ttlSeconds);
     return undefined;
+  }
+
+  /** If the removal fails, the renewals that wait for it get its error, and the next renewal starts another. */
+  #startRemoval(deadline: Deadline): void {
+    const removal = this.#dropCheckpoint(deadline);
+    const forget = (): boolean => this.#removals.delete(deadline);
+    this.#removals.set(deadline, removal);
+    removal.then(forget, forget);
   }
 
   /** The next leader would otherwise use the remaining time from before the renewal. */
   async #dropCheckpoint(deadline: Deadline): Promise<void> {
     const { id, checkpoint } = deadline;
-    await this.keptDuring(id, this.#deps.dropCheckpoint(id, this.#term));
+    await this.keptDuring([id], this.#deps.dropCheckpoint(id, this.#term));
     // A newer checkpoint may follow the entry that removed this one.
     if (deadline.checkpoint === checkpoint) deadline.checkpoint = 0;
   }
@@ -478,8 +486,4 @@ export class LeaseClock {
         this.#slotWaiters.shift()?.();
       });
   }
-}
-
-function hasExpired({ expiresAt, renewals }: Deadline, now: number): boolean {
-  return now >= expiresAt && renewals === 0;
 }

@@ -8,6 +8,7 @@ import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Applied } from "../../state/machine.ts";
 import { type Meter, type Sliced, sortInSlices } from "../../state/slices.ts";
+import { CheckpointRemovals } from "./checkpoint-removals.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
@@ -37,6 +38,10 @@ export class LeaseKeeper implements Part {
     const { config, env, log, machine, raft, transport } = replica;
     this.#replica = replica;
     this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
+    const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
+      const checkpoints = ids.map((ID) => ({ ID, remainingTTL: 0 }));
+      return replica.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replica, term, []));
+    });
     this.clock = new LeaseClock({
       env: this.#workingTime,
       leases: machine.leases,
@@ -44,8 +49,7 @@ export class LeaseKeeper implements Part {
       minTtlSeconds: minLeaseTtlSeconds(config),
       confirmLeadership: () => replica.confirmLeadership(),
       revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, leaseGuard(replica, term, [ID])),
-      dropCheckpoint: (ID, term) =>
-        replica.propose({ leaseCheckpoint: { checkpoints: [{ ID, remainingTTL: 0 }] } }, leaseGuard(replica, term, [])),
+      dropCheckpoint: (id, term) => removals.remove(id, term),
       onRevokeFailed: (id, error) =>
         log.warn(
           { "lease-id": hexId(BigInt.asUintN(64, id)), error: String(error) },

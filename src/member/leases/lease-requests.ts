@@ -1,37 +1,28 @@
-import { DecodeError, decode, encode } from "../../../proto/codec.ts";
-import {
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LeaseTimeToLiveRequest,
-} from "../../../proto/generated/etcdserverpb.ts";
+import { decode, encode } from "../../../proto/codec.ts";
+import { LeaseTimeToLiveRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { LeaseInternalRequest, LeaseInternalResponse } from "../../../proto/generated/leasepb.ts";
-import type { SoftState } from "../../../raft/types.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
-import { ApiError, errors } from "../../api/errors.ts";
-import { hexId } from "../../api/ids.ts";
+import { errors } from "../../api/errors.ts";
 import { promised, type Waiter } from "../../api/waiter.ts";
-import { type HttpHeaders, PeerCallError, type PeerResponse, type PeerTransport } from "../../peer/transport.ts";
-import type { Env } from "../../platform/env.ts";
+import type { HttpHeaders } from "../../peer/transport.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import { Timers } from "../../replica/timers.ts";
 import type { Leases } from "../../state/machine.ts";
-import type { LeaseClock } from "./lease-clock.ts";
+import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
+import {
+  FIRST_RETRY_MS,
+  isFinal,
+  isLeaseUnknown,
+  LeaderCalls,
+  type LeaderCallsDeps,
+  RETRY_MS,
+} from "./leader-calls.ts";
+import { ASK_AGAIN } from "./renewal-batch.ts";
 
-export interface LeaseRequestsDeps {
-  readonly env: Env;
-  readonly clock: LeaseClock;
+export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
-  readonly transport: Pick<PeerTransport, "request" | "roundTripMs">;
-  readonly softState: () => SoftState;
   readonly confirmLeadership: () => Promise<void>;
-  readonly memberId: bigint;
-  /** See raft/read-index.ts. */
-  readonly isConfirmedBy: (follower: bigint, term: number) => boolean;
   readonly commitIndex: () => number;
-  /** See unapplied-changes.ts. */
-  readonly changeIndex: (id: bigint) => number;
-  readonly appliedIndex: () => number;
-  readonly requestTimeoutMs: number;
 }
 
 export interface LeaseTime {
@@ -41,54 +32,31 @@ export interface LeaseTime {
   readonly keys: readonly string[];
 }
 
-const RETRY_MS = 50;
-/** A new leader answers when it has applied its first entry, so the pauses after a change begin with this and double. */
-const FIRST_RETRY_MS = 5;
-/** The timeout of one request to a leader. If that leader hangs, there is time left to ask its successor. */
-const ATTEMPT_MS = 3_000;
-/** The round trips that it may take with a distant leader: up to three for a new connection, one for the request, and two for the confirmation. */
-const ATTEMPT_ROUND_TRIPS = 7;
-/** Has the id and the term of the member that forwards a request. A leader of etcd ignores it. */
-const FOLLOWER_HEADER = "x-quorate-follower";
+/** Renewals in batches of followers that wait for a confirmation. Each takes about 50 bytes. */
+const MAX_UNCONFIRMED = 200_000;
 
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
 export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
-  /** Fails the requests to the present leader. */
-  readonly #waits = new Set<(error: unknown) => void>();
+  readonly #calls: LeaderCalls;
+  readonly #renewals: ClientRenewals;
   readonly #pauses: Timers;
+  #unconfirmed = 0;
 
   constructor(deps: LeaseRequestsDeps) {
     this.#deps = deps;
+    this.#calls = new LeaderCalls(deps);
+    this.#renewals = new ClientRenewals(deps, this.#calls);
     this.#pauses = new Timers(deps.env);
   }
 
   /** `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has expired. */
   keepAlive(id: bigint, limits: CallLimits, waiter: Waiter<number>): void {
-    const { softState, clock, changeIndex, appliedIndex } = this.#deps;
-    const end = this.#endOf(limits);
-    if (softState().role === "leader" && clock.leading && changeIndex(id) <= appliedIndex()) {
-      clock.renew(id, new FirstAttempt(waiter, () => this.#keepAlive(id, limits, end)));
-    } else tell(waiter, this.#keepAlive(id, limits, end));
-  }
-
-  #keepAlive(id: bigint, limits: CallLimits, end: number): Promise<number> {
-    return this.#ask(
-      limits,
-      end,
-      () => this.renewHere(id),
-      async () => {
-        const body = encode(LeaseKeepAliveRequest, LeaseKeepAliveRequest.create({ ID: id }));
-        const answer = await this.#forward("/leases", body, end);
-        if (answer.status === 404) return 0;
-        if (answer.status !== 200) throw errors.notLeader;
-        return decode(LeaseKeepAliveResponse, answer.body).TTL;
-      },
-    );
+    this.#renewals.add(id, limits, waiter);
   }
 
   timeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined> {
-    const end = this.#endOf(limits);
+    const end = this.#calls.endOf(limits);
     return this.#ask(
       limits,
       end,
@@ -96,8 +64,8 @@ export class LeaseRequests {
       async () => {
         const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID: id, keys: withKeys });
         const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
-        const answer = await this.#forward("/leases/internal", body, end);
-        if (answer.status === 404) return undefined;
+        const answer = await this.#calls.post("/leases/internal", body, end);
+        if (isLeaseUnknown(answer)) return undefined;
         if (answer.status !== 200) throw errors.notLeader;
         const found = decode(LeaseInternalResponse, answer.body).leaseTimeToLiveResponse;
         if (found === undefined) throw errors.notLeader;
@@ -109,44 +77,44 @@ export class LeaseRequests {
 
   /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
   leaderChanged(): void {
-    for (const fail of this.#waits) fail(errors.notLeader);
-    this.#waits.clear();
+    this.#calls.leaderChanged();
+    this.#renewals.leaderChanged();
     this.#pauses.cancel();
   }
 
-  #forward(path: string, body: Buffer, end: number): Promise<PeerResponse> {
-    const { env, transport, memberId, softState } = this.#deps;
-    const { leader, term } = softState();
-    const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
-    const timeoutMs = Math.max(1, Math.min(end - env.now(), attemptMs));
-    const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
-    return new Promise((resolve, reject) => {
-      this.#waits.add(reject);
-      void transport
-        .request(leader, { method: "POST", path, headers, body, timeoutMs })
-        .then(resolve, reject)
-        .finally(() => this.#waits.delete(reject));
+  /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
+  async renewAllHere(ids: readonly bigint[], headers: HttpHeaders): Promise<number[]> {
+    const { clock, changeIndex, appliedIndex } = this.#deps;
+    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);
+    if (!clock.leading) throw errors.notLeader;
+    return ids.map((id) => {
+      clock.extend(id);
+      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (clock.answerNow(id) ?? ASK_AGAIN);
     });
   }
 
-  /** Whether a forwarded request with these headers confirms by itself that this member leads. That saves a round trip. */
-  #confirms(headers: HttpHeaders): boolean {
-    const [, id, term] = /^([0-9a-f]{1,16}) (\d{1,15})$/.exec(String(headers[FOLLOWER_HEADER])) ?? [];
-    return id !== undefined && this.#deps.isConfirmedBy(BigInt(`0x${id}`), Number(term));
+  async #confirmFor(ids: readonly bigint[]): Promise<void> {
+    if (this.#unconfirmed + ids.length > MAX_UNCONFIRMED) throw errors.tooManyRequests;
+    this.#unconfirmed += ids.length;
+    try {
+      await this.#deps.clock.keptDuring(ids, this.#deps.confirmLeadership());
+    } finally {
+      this.#unconfirmed -= ids.length;
+    }
   }
 
-  /** Renews a lease if this member leads. Rejects with errors.notLeader otherwise. `headers`: of a forwarded request. */
-  async renewHere(id: bigint, headers: HttpHeaders = {}): Promise<number> {
+  /** Serves a renewal that a follower forwards by itself. Rejects with errors.notLeader if this member does not lead. */
+  async renewHere(id: bigint, headers: HttpHeaders): Promise<number> {
     const { clock, changeIndex } = this.#deps;
-    const isConfirmed = this.#confirms(headers);
-    await clock.keptDuring(id, this.#ready(changeIndex(id)));
+    const isConfirmed = this.#calls.confirms(headers);
+    await clock.keptDuring([id], this.#ready(changeIndex(id)));
     return await promised((waiter) => (isConfirmed ? clock.renewConfirmed(id, waiter) : clock.renew(id, waiter)));
   }
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
   async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
     const { clock, leases, commitIndex, changeIndex } = this.#deps;
-    const isConfirmed = this.#confirms(headers);
+    const isConfirmed = this.#calls.confirms(headers);
     await this.#ready(withKeys ? commitIndex() : changeIndex(id));
     if (!isConfirmed) await this.#deps.confirmLeadership();
     const lease = leases.get(id);
@@ -164,13 +132,8 @@ export class LeaseRequests {
     await waitUntilApplied(env, index, appliedIndex);
   }
 
-  #endOf(limits: CallLimits): number {
-    return Math.min(this.#deps.env.now() + this.#deps.requestTimeoutMs, limits.deadline ?? Number.POSITIVE_INFINITY);
-  }
-
-  /** Asks the current leader until one answers or the time is over. Both requests can be repeated without harm. */
+  /** Asks the current leader until one answers or the time is over. */
   async #ask<T>(limits: CallLimits, end: number, here: () => Promise<T>, there: () => Promise<T>): Promise<T> {
-    const { env } = this.#deps;
     let [asked, pauseMs] = [0n, RETRY_MS];
     for (;;) {
       if (limits.aborted) throw errors.canceled;
@@ -183,48 +146,9 @@ export class LeaseRequests {
       } catch (error) {
         if (isFinal(error)) throw error;
       }
-      if (limits.aborted) throw errors.canceled;
-      if (env.now() + RETRY_MS >= end) {
-        if (end === limits.deadline) throw errors.deadlineExceeded;
-        throw this.#deps.softState().leader === 0n ? errors.noLeader : errors.timeout;
-      }
+      const reason = this.#calls.reasonToGiveUp(limits, end);
+      if (reason !== undefined) throw reason;
       await this.#pauses.sleep(pauseMs);
     }
   }
-}
-
-/** A renewal on the leader, which needs no promise. If it fails with an error that is not final, `again` repeats it. */
-class FirstAttempt implements Waiter<number> {
-  readonly #waiter: Waiter<number>;
-  readonly #again: () => Promise<number>;
-
-  constructor(waiter: Waiter<number>, again: () => Promise<number>) {
-    this.#waiter = waiter;
-    this.#again = again;
-  }
-
-  succeed(ttlSeconds: number): void {
-    this.#waiter.succeed(ttlSeconds);
-  }
-
-  fail(error: unknown): void {
-    if (isFinal(error)) this.#waiter.fail(error);
-    else tell(this.#waiter, this.#again());
-  }
-}
-
-function tell<T>(waiter: Waiter<T>, outcome: Promise<T>): void {
-  outcome.then(
-    (value) => waiter.succeed(value),
-    (error: unknown) => waiter.fail(error),
-  );
-}
-
-/**
- * Whether a request must not be repeated: this member stops, the leader has too many entries to apply (L-13), or the
- * error is a bug. It is repeated if the leader cannot be reached, sends an invalid response or no longer leads.
- */
-function isFinal(error: unknown): boolean {
-  const isAnswer = error instanceof ApiError || error instanceof PeerCallError || error instanceof DecodeError;
-  return !isAnswer || error === errors.stopped || error === errors.timeoutWaitApplied;
 }

@@ -3,6 +3,7 @@ import type { SoftState } from "../../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
+import { RETRY_MS } from "../../../src/member/leases/leader-calls.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
@@ -89,12 +90,18 @@ function keepAlive(requests: LeaseRequests, id = 7n, limits: CallLimits = PATIEN
   return promised((waiter) => requests.keepAlive(id, limits, waiter));
 }
 
+async function renewed(...args: Parameters<typeof keepAlive>): Promise<unknown> {
+  const renewal = track(keepAlive(...args));
+  await env.settle();
+  return renewal.state;
+}
+
 describe("G-13: a follower asks the leader", () => {
   test("L-2: a renewal is an HTTP request to the leader, which extends the lease; nothing goes through the log", async () => {
     grant(7n, 5);
     await env.advance(4_000);
-    expect(await keepAlive(follower)).toBe(5);
-    expect(asked).toEqual(["POST /leases of 1"]);
+    expect(await renewed(follower)).toBe(5);
+    expect(asked).toEqual(["POST /quorate/renewals of 1"]);
     await env.advance(4_900);
     expect(revoked).toEqual([]);
     await env.advance(600);
@@ -109,15 +116,15 @@ describe("G-13: a follower asks the leader", () => {
     expect(await follower.timeToLive(-7n, true, PATIENT)).toEqual({ ...found, keys: ["a", "b"] });
     expect(await follower.timeToLive(-7n, false, PATIENT)).toEqual({ ...found, keys: [] });
     expect(await follower.timeToLive(8n, true, PATIENT)).toBeUndefined();
-    expect(await keepAlive(follower, 8n, PATIENT)).toBe(0);
-    expect(asked).toEqual([...Array(3).fill("POST /leases/internal of 1"), "POST /leases of 1"]);
+    expect(await renewed(follower, 8n, PATIENT)).toBe(0);
+    expect(asked).toEqual([...Array(3).fill("POST /leases/internal of 1"), "POST /quorate/renewals of 1"]);
   });
 
   test("a follower that is a majority with the leader confirms it by its request, but only in the leader's term", async () => {
     grant(7n, 5);
     confirm = () => new Promise(() => undefined);
     confirmingTerm = 2;
-    expect(await keepAlive(follower)).toBe(5);
+    expect(await renewed(follower)).toBe(5);
     expect((await follower.timeToLive(7n, false, PATIENT))?.grantedSeconds).toBe(5);
     confirmingTerm = 3;
     const calls = [track(keepAlive(follower)), track(follower.timeToLive(7n, false, PATIENT))];
@@ -129,9 +136,9 @@ describe("G-13: a follower asks the leader", () => {
     const timeouts: number[] = [];
     answer = async ({ timeoutMs }) => {
       timeouts.push(timeoutMs);
-      return { status: 404, headers: {}, body: Buffer.alloc(0) };
+      return { status: 200, headers: {}, body: Buffer.alloc(8) };
     };
-    for (roundTripMs of [1, 800]) await keepAlive(follower);
+    for (roundTripMs of [1, 800]) await renewed(follower);
     expect(timeouts).toEqual([3_000, 5_600]);
   });
 
@@ -229,7 +236,7 @@ describe("L-13: a leader that is behind with applying", () => {
     const found = track(keepAlive(follower));
     await env.advance(2_500);
     appliedIndex = 10;
-    await env.advance(20);
+    await env.advance(RETRY_MS);
     expect(found.state).toBe(60);
   });
 });

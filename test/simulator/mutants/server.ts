@@ -159,8 +159,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "renewal-beside-a-checkpoint",
     file: "src/member/leases/lease-clock.ts",
-    from: `else if (lease.remainingSeconds > 0 || deadline.checkpoint > 0)`,
-    to: `else if (lease.remainingSeconds > 0)`,
+    from: `if (lease.remainingSeconds > 0 || deadline.checkpoint > 0)`,
+    to: `if (lease.remainingSeconds > 0)`,
     why:
       "A renewal is acknowledged while the remaining time from before it is on its way into the log. The next leader " +
       "counts only that.",
@@ -186,8 +186,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "due-lease-renewed",
     file: "src/member/leases/lease-clock.ts",
-    from: `    else if (hasExpired(deadline, env.now())) return`,
-    to: `    else if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) return`,
+    from: `    if (hasExpired(deadline, env.now())) return`,
+    to: `    if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) return`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
     direct: only(["slowDisk"], {
@@ -209,9 +209,9 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "trouble-answered-as-lease-gone",
-    file: "src/member/leases/lease-requests.ts",
-    from: `if (answer.status === 404) return 0;`,
-    to: `if (answer.status !== 200) return 0;`,
+    file: "src/member/leases/renewal-forwarder.ts",
+    from: `if (answer.status !== 200) throw errors.notLeader;`,
+    to: `if (answer.status !== 200) return renewals.forEach((renewal) => renewal.succeed(0));`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
     direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
