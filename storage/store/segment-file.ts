@@ -21,6 +21,7 @@ import { checksumError, invalidError, missingError, SCAN_BYTES, scanBlocks, unre
 import { DamageError } from "./errors.ts";
 import { IndexFile } from "./index-file.ts";
 import { KeyFile } from "./key-file.ts";
+import { type RecentBlock, RecentBlocks } from "./recent-blocks.ts";
 import type { RowIndex } from "./row-index.ts";
 
 export interface FileSettings {
@@ -57,8 +58,8 @@ const UNCOMPRESSED_RUN = 16;
 /** A key file ends at this share of its segment. With such long keys, it would save little. */
 const KEY_FILE_SHARE = 1 / 4;
 
-/** Holds the last block that was read synchronously, because the next row is often in it too. */
-const last = { bytes: Buffer.allocUnsafeSlow(64 << 10), file: 0, block: -1, values: Buffer.alloc(0) as Buffer };
+/** For the synchronous reads of all files. */
+const recentBlocks = new RecentBlocks();
 let files = 0;
 
 /** The file of a segment, and where its blocks are. It has the values of the first `rows` rows of the index. */
@@ -286,21 +287,27 @@ export class SegmentFile {
 
   /** Blocks the event loop. The result is only valid until the next call for any file. Throws DamageError. */
   valueNow(row: number): Buffer {
-    const blocks = this.#blocks;
-    if (last.file !== this.#id || row < blocks.firstRow(last.block) || row >= blocks.firstRow(last.block + 1)) {
+    let recent = recentBlocks.find(this.#id, row);
+    if (recent === undefined) {
       const copy = this.#copies.get(row);
       if (copy !== undefined) return copy;
-      const block = blocks.withRow(row);
-      const offset = this.#blocks.offset(block);
-      const length = this.#blocks.offset(block + 1) - offset;
-      const bytes = length > last.bytes.length ? Buffer.allocUnsafeSlow(length) : last.bytes.subarray(0, length);
-      last.file = 0;
-      if (!this.#check(block, bytes, readNowFrom(this.#file, bytes, offset))) throw this.#damageOf(block);
-      last.values = this.#valuesOf(block, bytes);
-      last.file = this.#id;
-      last.block = block;
+      recent = this.#readNow(this.#blocks.withRow(row));
     }
-    return this.#valueIn(last.values, last.block, row);
+    return this.#valueIn(recent.values, recent.block, row);
+  }
+
+  #readNow(block: number): RecentBlock {
+    const blocks = this.#blocks;
+    const offset = blocks.offset(block);
+    const recent = recentBlocks.vacate();
+    const bytes = recent.room(blocks.offset(block + 1) - offset);
+    if (!this.#check(block, bytes, readNowFrom(this.#file, bytes, offset))) throw this.#damageOf(block);
+    recent.values = this.#valuesOf(block, bytes);
+    recent.file = this.#id;
+    recent.block = block;
+    recent.firstRow = blocks.firstRow(block);
+    recent.endRow = blocks.firstRow(block + 1);
+    return recent;
   }
 
   /** Returns the values of these rows, which must ascend. Also reads the rows between them. Rejects with DamageError. */
