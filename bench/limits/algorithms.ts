@@ -6,12 +6,14 @@ import { checkLinearizability } from "../../test/simulator/checkers/linearizabil
 import { get, put } from "../../test/simulator/plain-requests.ts";
 import { op, Session } from "../../test/state/harness.ts";
 import { durationMs, type Figures, inMs } from "./figure.ts";
+import { histories } from "./histories.ts";
 
 /** Inputs so large that a quadratic algorithm misses the limit. */
 export async function* algorithms(): Figures {
   yield inMs("validate transactions of 100,000 operations", await validation(), 15_000);
   yield inMs("apply a transaction of 40,000 operations", await transaction(), 5_000);
   yield inMs("check a history of 10,000 operations", await history(), 3_000);
+  yield* histories();
 }
 
 function scattered(count: number): string[] {

@@ -1,7 +1,10 @@
 import type { Backend } from "../backend.ts";
 import { revisionKey, tombstoneKey } from "../schema.ts";
-import { compactKey, heapBytes, isCompactable, loneTombstone } from "./key-index.ts";
+import { baseHeapBytes, compactKey, isCompactable, loneTombstone, REVISION_BYTES } from "./key-index.ts";
 import type { KeyTree } from "./key-tree.ts";
+
+/** A key with revisions to drop is copied and compared. So a long key counts once more for each part of this size. */
+const BYTES_PER_KEY = 1 << 10;
 
 /**
  * The rows of tombstones whose keys are no longer in the index. A compaction to the revision of a delete keeps its
@@ -82,13 +85,17 @@ export class Compaction {
     let seen = 0;
     let next: string | undefined;
     this.#tree.visit(from, undefined, (entry) => {
-      if (seen === maxKeys) {
+      if (seen >= maxKeys) {
         next = entry.key;
         return false;
       }
       seen++;
       const { index } = entry;
-      if (isCompactable(index, this.target) || loneTombstone(index, this.target) !== undefined) found.push(entry.key);
+      if (isCompactable(index, this.target) || loneTombstone(index, this.target) !== undefined) {
+        const { key } = entry;
+        found.push(key);
+        seen += Math.floor(key.length / BYTES_PER_KEY);
+      }
       return true;
     });
     this.#from = next;
@@ -100,7 +107,7 @@ export class Compaction {
     let rows = 0;
     const before = this.#tree.get(key);
     if (before === undefined) return rows;
-    const bytesBefore = heapBytes(key, before);
+    const bytesBefore = baseHeapBytes(key, before);
     const left = compactKey(before, this.target, limit, (main, sub, isTombstone) => {
       this.#backend.delete("key", isTombstone ? tombstoneKey(main, sub) : revisionKey(main, sub));
       if (main === this.target) this.highestSubAtTarget = Math.max(this.highestSubAtTarget, sub);
@@ -110,7 +117,8 @@ export class Compaction {
     const tombstone = left && loneTombstone(left, this.target);
     if (tombstone !== undefined) this.#noteTombstone(tombstone);
     const after = tombstone === undefined ? left : undefined;
-    this.freedHeapBytes += bytesBefore - heapBytes(key, after);
+    const revisions = tombstone === undefined ? rows : rows + 1;
+    this.freedHeapBytes += bytesBefore - baseHeapBytes(key, after) + revisions * REVISION_BYTES;
     if (after === undefined) this.#tree.delete(key);
     else if (after !== before) this.#tree.update(key, () => after);
     return rows;

@@ -17,6 +17,20 @@ export interface Gap {
   readonly before: number;
 }
 
+/** Returns the gap that contains the revision. The gaps must ascend. */
+export function gapAt(gaps: readonly Gap[], revision: number): Gap | undefined {
+  let low = 0;
+  let high = gaps.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const gap = gaps[middle] as Gap;
+    if (revision <= gap.after) high = middle;
+    else if (revision >= gap.before) low = middle + 1;
+    else return gap;
+  }
+  return undefined;
+}
+
 /** Appends the events of one revision and returns their size. If it exceeds the limits, appends nothing and returns undefined. */
 export function readRevision(
   backend: Backend,

@@ -1,5 +1,6 @@
-import { assert } from "../../raft/assert.ts";
+import { assert, must } from "../../raft/assert.ts";
 import type { KeyVersion } from "./mvcc.ts";
+import { type Linked, link, nextOf, oldestAbove, oldestOf, unlink } from "./skip-list.ts";
 
 /**
  * The revisions of one key.
@@ -23,6 +24,7 @@ import type { KeyVersion } from "./mvcc.ts";
  *
  * A long generation is stored in parts of up to PART_REVISIONS revisions, each of type Generation. Only the newest part
  * can be closed. This keeps the arrays small, so that neither a put nor a slice of a compaction copies a long history.
+ * The parts of all generations form one skip list, in which a revision is found in logarithmic time.
  *
  * Functions that take an index may change it. The caller must use the index that they return instead.
  */
@@ -45,7 +47,7 @@ interface EndedVersion extends Omit<OnlyVersion, "endMain"> {
   readonly endSub: number;
 }
 
-interface Generation {
+interface Generation extends Linked<Generation> {
   readonly createRevision: number;
   /** The version of revisions[0]. */
   firstVersion: number;
@@ -59,7 +61,6 @@ interface Generation {
    */
   revisions: number[];
   closed: boolean;
-  older: Generation | undefined;
 }
 
 /**
@@ -70,21 +71,19 @@ interface Generation {
 const KEY_BYTES = 104;
 const END_BYTES = 16;
 const PART_BYTES = 56;
-const REVISION_BYTES = 24;
+export const REVISION_BYTES = 24;
 
-export function heapBytes(key: string, index: KeyIndex | undefined): number {
+/** The heap size of an index is this, plus REVISION_BYTES for each revision. Counting the revisions would need a walk. */
+export function baseHeapBytes(key: string, index: KeyIndex | undefined): number {
   if (index === undefined) return 0;
-  let bytes = KEY_BYTES + key.length;
-  if (index.revisions === undefined) return index.endMain === undefined ? bytes : bytes + END_BYTES;
-  for (let part: Generation | undefined = index; part !== undefined; part = part.older) {
-    bytes += PART_BYTES + (part.revisions.length / 2) * REVISION_BYTES;
-  }
-  return bytes;
+  const bytes = KEY_BYTES + key.length;
+  if (index.revisions !== undefined) return bytes + PART_BYTES * (index.position - oldestOf(index).position + 1);
+  return index.endMain === undefined ? bytes - REVISION_BYTES : bytes + END_BYTES - 2 * REVISION_BYTES;
 }
 
-/** The growth of `heapBytes` when one revision changes `before` to `after`. Does not walk through a long history. */
+/** The growth of the heap size when one revision changes `before` to `after`. */
 export function addedHeapBytes(key: string, before: KeyIndex | undefined, after: KeyIndex): number {
-  if (before?.revisions === undefined) return heapBytes(key, after) - heapBytes(key, before);
+  if (before?.revisions === undefined) return REVISION_BYTES + baseHeapBytes(key, after) - baseHeapBytes(key, before);
   return REVISION_BYTES + (after === before ? 0 : PART_BYTES);
 }
 
@@ -166,26 +165,23 @@ export function isVisible(index: KeyIndex, revision: number): boolean {
   return visibleGeneration(index, revision) !== undefined;
 }
 
+/** Returns the newest part that starts at or below `revision`. */
+function partAt(newest: Generation, revision: number): Generation | undefined {
+  return firstMain(newest) <= revision ? newest : oldestAbove(newest, firstMain, revision).older;
+}
+
 function visibleGeneration(newest: Generation, revision: number): Generation | undefined {
-  let generation: Generation | undefined = newest;
-  while (generation !== undefined && firstMain(generation) > revision) generation = generation.older;
+  const generation = partAt(newest, revision);
   if (generation === undefined || (generation.closed && lastMain(generation) <= revision)) return undefined;
   return generation;
 }
 
-/**
- * Visits the revisions of a key from revision `from` on, in ascending order, until the visitor returns false. Only looks
- * at the parts of the history that have such revisions.
- */
+/** Visits the revisions of a key from revision `from` on, in ascending order, until the visitor returns false. */
 export function visitRevisions(index: KeyIndex, from: number, visitor: OnRevision<boolean>): void {
-  const reached: Generation[] = [];
-  let generation: Generation | undefined = asGeneration(index);
-  while (generation !== undefined && lastMain(generation) >= from) {
-    reached.push(generation);
-    generation = generation.older;
-  }
-  for (let i = reached.length - 1; i >= 0; i--) {
-    const { revisions, closed } = reached[i] as Generation;
+  const newest = asGeneration(index);
+  let part: Generation | undefined = oldestAbove(newest, lastMain, from - 1);
+  for (; part !== undefined; part = nextOf(newest, part)) {
+    const { revisions, closed } = part;
     const count = revisions.length / 2;
     const first = (revisions[0] as number) >= from ? 0 : newestUpTo(revisions, from - 1) + 1;
     for (let at = first; at < count; at++) {
@@ -198,11 +194,11 @@ export function visitRevisions(index: KeyIndex, from: number, visitor: OnRevisio
 /** Whether a compaction to `target` would drop revisions of this key. */
 export function isCompactable(index: KeyIndex, target: number): boolean {
   if (index.revisions === undefined) return index.endMain !== undefined && index.endMain <= target;
-  let superseded = false;
-  for (let generation: Generation | undefined = index; generation !== undefined; generation = generation.older) {
-    if (firstMain(generation) > target) continue;
-    if (keptFrom(generation, target, superseded) > 0) return true;
-    superseded = true;
+  const last = partAt(index, target);
+  if (last === undefined) return false;
+  // Besides the last part, this loop only passes tombstones of the revision `target`.
+  for (let part: Generation | undefined = oldestOf(last); part !== undefined; part = nextOf(last, part)) {
+    if (keptFrom(part, target, part !== last) > 0) return true;
   }
   return false;
 }
@@ -225,24 +221,19 @@ export function compactKey(
 ): KeyIndex | undefined {
   if (!isCompactable(index, target)) return index;
   const head = asGeneration(index);
-  let newer: Generation | undefined;
-  let newest: Generation | undefined = head;
-  while (newest !== undefined && firstMain(newest) > target) {
-    newer = newest;
-    newest = newest.older;
-  }
-  const reached: Generation[] = [];
-  for (let generation = newest; generation !== undefined; generation = generation.older) reached.push(generation);
+  const last = must(partAt(head, target), "a compactable key has no revision up to the target");
   let left = limit;
-  for (let at = reached.length - 1; at >= 0; at--) {
-    const oldest = reached[at] as Generation;
-    const dropped = Math.min(left, keptFrom(oldest, target, at > 0));
+  let part: Generation | undefined = oldestOf(last);
+  while (part !== undefined && left > 0) {
+    const next: Generation | undefined = nextOf(head, part);
+    const dropped = Math.min(left, keptFrom(part, target, part !== last));
     left -= dropped;
     // A tombstone at `target` stays, and later generations of that revision can still have rows to drop.
-    if (!dropOldest(oldest, dropped, removed)) continue;
-    const next = reached[at - 1] ?? newer;
-    if (next === undefined) return undefined;
-    next.older = undefined;
+    if (dropOldest(part, dropped, removed)) {
+      if (next === undefined) return undefined;
+      unlink(part, next);
+    }
+    part = part === last ? undefined : next;
   }
   return smallest(head);
 }
@@ -254,6 +245,8 @@ export function compactKey(
 function keptFrom(generation: Generation, target: number, superseded: boolean): number {
   const count = generation.revisions.length / 2;
   if (generation.closed && lastMain(generation) === target) return count - 1;
+  // Only the oldest part can leave the list. Behind a tombstone that stays, the next compaction drops the last revision.
+  if (superseded && generation.older !== undefined) return count - 1;
   if (superseded || (generation.closed && lastMain(generation) < target)) return count;
   return newestUpTo(generation.revisions, target);
 }
@@ -265,12 +258,11 @@ function dropOldest(generation: Generation, dropped: number, removed: OnRevision
   for (let i = 0; i < dropped; i++) {
     removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === count - 1);
   }
-  if (dropped === count) return true;
   if (dropped > 0) {
     generation.revisions = revisions.slice(dropped * 2);
     generation.firstVersion += dropped;
   }
-  return false;
+  return dropped === count;
 }
 
 /** Returns the compact form of the index, if there is one. */
@@ -306,7 +298,17 @@ function newGeneration(
   const revisions = new Array<number>(2);
   revisions[0] = main;
   revisions[1] = sub;
-  return { createRevision, firstVersion, revisions, closed: false, older };
+  const generation: Generation = {
+    createRevision,
+    firstVersion,
+    revisions,
+    closed: false,
+    position: 0,
+    older: undefined,
+    skip: undefined,
+  };
+  if (older !== undefined) link(generation, older);
+  return generation;
 }
 
 const PART_REVISIONS = 1_024;

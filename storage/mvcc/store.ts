@@ -10,7 +10,7 @@ import {
   tombstoneKey,
 } from "../schema.ts";
 import { Compaction, type LoneTombstones } from "./compaction.ts";
-import { eventAt, type Gap, readPut, readRevision } from "./history.ts";
+import { eventAt, type Gap, gapAt, readPut, readRevision } from "./history.ts";
 import {
   addedHeapBytes,
   isLive,
@@ -32,6 +32,7 @@ import type {
   Operations,
   RevisionLimits,
 } from "./mvcc.ts";
+import { Pins } from "./pins.ts";
 import { DeleteEvent, decodeRow, missingRow } from "./stored-pair.ts";
 
 /** The state that a restore has read. */
@@ -110,7 +111,7 @@ export class Store implements Mvcc {
   readonly #pairSlabs = new Slabs();
   readonly #putStep = new PutStep();
   readonly operations: Operations = { ranges: 0, puts: 0, putBytes: 0, deletes: 0, txns: 0, compactedRows: 0 };
-  readonly #pins = new Set<{ readonly revision: number }>();
+  readonly #pins = new Pins();
 
   constructor(backend: Backend, restored: StoreContent) {
     this.#backend = backend;
@@ -303,7 +304,7 @@ export class Store implements Mvcc {
     let bytes = 0;
     for (let revisions = 0; next <= through; revisions++) {
       if (revisions > 0 && (revisions >= maxRevisions || bytes >= maxBytes || isLate?.())) break;
-      const gap = this.#gaps.find(({ after, before }) => after < next && next < before);
+      const gap = gapAt(this.#gaps, next);
       if (gap !== undefined) {
         next = Math.min(gap.before, through + 1);
         continue;
@@ -420,19 +421,11 @@ export class Store implements Mvcc {
   }
 
   pin(revision: number): { release(): void } {
-    const pin = { revision };
-    this.#pins.add(pin);
-    return {
-      release: () => {
-        assert(this.#pins.delete(pin), "a pin was released twice");
-      },
-    };
+    return this.#pins.add(revision);
   }
 
   get oldestPin(): number | undefined {
-    let oldest: number | undefined;
-    for (const { revision } of this.#pins) oldest = Math.min(oldest ?? revision, revision);
-    return oldest;
+    return this.#pins.oldest;
   }
 }
 

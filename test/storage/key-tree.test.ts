@@ -83,7 +83,7 @@ function indexOf(n: number): KeyIndex {
   if (n % 200 >= main) return { ...version, createRevision: main };
   if (n % 5 === 1) return { ...version, endMain: main + n, endSub: 1 };
   const history = { createRevision: main, firstVersion: n, revisions: [main, 0, main + 1, 0], closed: false };
-  return n % 5 === 2 ? { ...history, older: undefined } : version;
+  return n % 5 === 2 ? { ...history, position: 0, older: undefined, skip: undefined } : version;
 }
 
 const PROPERTIES = ["main", "sub", "createRevision", "version", "endMain", "endSub", "firstVersion", "closed"] as const;
