@@ -6,6 +6,7 @@ import { nodeDisk } from "../storage/disk/node-disk.ts";
 import { hasOpenFilesIn, lockHolder } from "../storage/disk/node-lock.ts";
 import { withoutSync } from "../storage/disk/unsynced-disk.ts";
 import { openLevelBackend } from "../storage/store/level-backend.ts";
+import type { NextSlice } from "../storage/store/table.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { MemberPorts } from "./client-port/member-ports.ts";
 import { withCertificateMetrics } from "./client-port/metrics/certificate-metrics.ts";
@@ -42,6 +43,7 @@ import { createNodeEnv } from "./platform/node-env.ts";
 import { heapLimitBytes } from "./platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
 import { tuneEngine } from "./platform/process/tune-engine.ts";
+import { claimSlice } from "./platform/scheduling/job.ts";
 import { warnOfExpiries } from "./platform/tls/expiry.ts";
 import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import type { TlsConfig } from "./platform/tls/tls-config.ts";
@@ -131,6 +133,7 @@ export async function createNodeHost(
   const checkAddresses = config.sharesPorts ? async () => undefined : openPorts;
   const dataWatch = new DataWatch(config, env);
   const disk = dataWatch.guard(nodeDisk);
+  const nextSlice: NextSlice = (kind) => claimSlice(env.scheduler.lanes[kind]);
   return {
     env,
     log,
@@ -167,7 +170,12 @@ export async function createNodeHost(
     archive,
     replayRoom: {
       openBackend: (path) =>
-        openLevelBackend(path, { disk: nodeDisk, cacheBytes: limits.cacheBytes, loadBytes: limits.flushAtBytes }),
+        openLevelBackend(path, {
+          disk: nodeDisk,
+          nextSlice,
+          cacheBytes: limits.cacheBytes,
+          loadBytes: limits.flushAtBytes,
+        }),
       freeBytes: nodeDiskUsage.freeBytes,
       hasMemory: () => pressure.level === 0,
     },
@@ -176,6 +184,7 @@ export async function createNodeHost(
       const { cacheBytes, listCacheBytes, flushAtBytes: loadBytes } = limits;
       const opened = await openLevelBackend(path, {
         disk,
+        nextSlice,
         onCopied,
         onFailure,
         isForRepair,

@@ -90,7 +90,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^src\/state\//,
-        /^src\/(state|api)\/|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
+        /^src\/(state|api)\/|\/scheduling\/meter\.ts$|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
       ),
     ).toEqual([]);
   });
@@ -147,10 +147,10 @@ describe("import rules (docs/architecture.md)", () => {
   });
 
   test("7: pure zones hold no async, timer, chance, clock, logger or node: import", () => {
-    const zone = /^(raft|storage\/mvcc|src\/state|src\/watch)\//;
+    const zone = /^(raft|storage\/mvcc|src\/state|src\/watch)\/|^src\/platform\/scheduling\/meter\.ts$/;
     const pure = files.filter((file) => zone.test(file));
     expect(pure.length).toBeGreaterThan(20);
-    expect(violations(zone, /^(?!node:)(?!src\/platform\/)[a-z]+\/.*\.ts$/)).toEqual([]);
+    expect(violations(zone, /^(?!node:)(?!src\/platform\/(?!scheduling\/meter\.ts))[a-z]+\/.*\.ts$/)).toEqual([]);
     const banned =
       /\basync\b|\bawait\b|\bPromise\b|\bDate\b|Math\.random|\bset(Timeout|Interval|Immediate)\b|\bprocess\.|performance\.|localeCompare/;
     const found = pure.flatMap((file) =>

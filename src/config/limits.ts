@@ -1,5 +1,5 @@
 import { LARGEST_SHARES, type Shares } from "../platform/memory/shares.ts";
-import { SLICE_WORK } from "../state/slices.ts";
+import { SLICE_WORK } from "../platform/scheduling/meter.ts";
 
 /**
  * The limits of a member that no flag sets, each with its reason. `Config` carries them, so that members in one process
@@ -21,9 +21,7 @@ const defaults = {
   gatherMs: 5,
   /** Committed entries that Raft returns at a time. */
   raftCommittedBytes: 1 << 20,
-  /** Longest time that a member applies entries in one turn of the event loop. Heartbeats and reads wait meanwhile. */
-  applyTurnMs: 10,
-  /** The work after which a large entry can be interrupted (src/state/slices.ts). */
+  /** The work after which a large entry can be interrupted. */
   applySliceWork: SLICE_WORK,
   /** A member may clear its own NOSPACE alarm when it uses less than this share of its quota. */
   disarmShare: 0.9,
@@ -106,8 +104,12 @@ const defaults = {
   watchSliceWatchers: 512,
   /** The same for watchers of single keys. To read a revision far from the last one takes 10 to 20 us. */
   watchSliceKeyRevisions: 64,
+  /** The work after which the delivery of a revision can be interrupted. */
+  watchSliceWork: SLICE_WORK,
+  /** An event with more watchers is queued for them in slices. */
+  watchEventWatchers: 4_096,
   /** Events times watchers that are matched at once, in a few ms. A revision with more is sent in parts (src/watch/large-revisions.ts). */
-  watchSliceWork: 32_768,
+  watchRevisionMatches: 32_768,
   /** A revision is also sent in parts if it has more events than this in the history, or more bytes with its previous pairs. */
   watchRevisionEvents: 1_024,
   watchRevisionBytes: 2 << 20,

@@ -8,6 +8,7 @@ interface Waiting {
 
 /** A clock that goes on by itself, and can also be moved forward. */
 export class MovableClock implements Env {
+  readonly scheduler: Env["scheduler"];
   readonly #env: Env;
   readonly #waiting = new Set<Waiting>();
   /** By how much this clock is ahead of the real one. */
@@ -17,6 +18,7 @@ export class MovableClock implements Env {
 
   constructor(env: Env) {
     this.#env = env;
+    this.scheduler = env.scheduler;
   }
 
   now(): number {

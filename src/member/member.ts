@@ -154,7 +154,7 @@ function createParts(
     caughtUp: () => replica.reads.sharedBarrier(),
     requestTimeoutMs: requestTimeoutMs(config),
   });
-  const watches = new Watches({ env, backend: data.backend, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
+  const watches = new Watches({ env, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const leases = new LeaseKeeper(replica, clock);
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);

@@ -16,6 +16,8 @@ export function watchLimits(limits: Limits, maxRequestBytes: number): WatchLimit
     sliceWatchers: limits.watchSliceWatchers,
     sliceKeyRevisions: limits.watchSliceKeyRevisions,
     sliceWork: limits.watchSliceWork,
+    eventWatchers: limits.watchEventWatchers,
+    revisionMatches: limits.watchRevisionMatches,
     revisionEvents: limits.watchRevisionEvents,
     revisionBytes: limits.watchRevisionBytes,
     partBytes: limits.watchPartBytes,

@@ -1,12 +1,11 @@
-import type { Backend } from "../../storage/backend.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import { Job } from "../platform/scheduling/job.ts";
+import type { Sliced } from "../platform/scheduling/meter.ts";
 import type { Part } from "../replica/part.ts";
 import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
-/** The time of a turn for history, while reads wait for the disk. What is in the page cache is then still read faster than clients write. */
-const SLOW_TURN_MS = 20;
 /**
  * Large values for many watchers can cause one full collection after another, for which a leader would resign. So the history
  * rests after a turn of this length, for a multiple of that turn.
@@ -20,17 +19,15 @@ const TOO_SLOW = `quorate: this stream has not read a large revision within ${CO
 
 export interface WatchesDeps {
   readonly env: Env;
-  readonly backend: Pick<Backend, "slowReads">;
   readonly mvcc: Mvcc;
   readonly limits: WatchLimits;
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Publishes applied events. Watchers that are behind read the history, a part in each turn of the event loop. */
+/** Publishes applied events. Watchers that are behind read the history in slices. */
 export class Watches implements Part {
   readonly hub: WatchHub;
   readonly #deps: WatchesDeps;
-  #isCatchingUp = false;
   #isStopped = false;
   #restUntil = Number.NEGATIVE_INFINITY;
   #rest: Timer | undefined;
@@ -38,7 +35,10 @@ export class Watches implements Part {
 
   constructor(deps: WatchesDeps) {
     this.#deps = deps;
-    this.hub = new WatchHub(deps.mvcc, deps.limits, () => this.#catchUp());
+    this.hub = new WatchHub(deps.mvcc, deps.limits, {
+      onWork: () => this.#catchUp(),
+      run: (work) => void new Job(deps.env.scheduler.lanes.watchers).run(work).catch(deps.onFatal),
+    });
   }
 
   appliedInPart(events: readonly KeyEvent[]): void {
@@ -48,6 +48,10 @@ export class Watches implements Part {
   applied({ events, revision, auth }: Applied): void {
     if (auth !== undefined && auth.kind !== "loggedIn") this.hub.recheck();
     this.hub.publish(revision, events);
+  }
+
+  get unfinished(): Sliced<void> | undefined {
+    return this.hub.unfinished;
   }
 
   ticked(): void {
@@ -71,29 +75,25 @@ export class Watches implements Part {
   }
 
   #catchUp(): void {
-    if (this.#isCatchingUp || this.#isStopped) return;
-    this.#isCatchingUp = true;
     const { env } = this.#deps;
-    env.nextTurn(() => {
+    env.scheduler.lanes.history.later(() => {
+      if (this.#isStopped) return;
       const restMs = this.#restUntil - env.now();
-      if (restMs > 0 && !this.#isStopped) this.#rest = env.setTimer(() => this.#serve(), restMs);
+      if (restMs > 0) this.#rest = env.setTimer(() => this.#catchUp(), restMs);
       else this.#serve();
     });
   }
 
   #serve(): void {
-    const { env, backend, onFatal } = this.#deps;
-    this.#isCatchingUp = false;
+    const { env, onFatal } = this.#deps;
     const startedAt = env.now();
     // The events are sent later in this turn.
     env.nextTurn(() => {
       const turnMs = env.now() - startedAt;
       if (turnMs >= STALL_MS) this.#restUntil = env.now() + Math.min(MAX_REST_MS, REST_FACTOR * turnMs);
     });
-    const lateAt = startedAt + SLOW_TURN_MS;
-    const isLate = (): boolean => env.now() >= lateAt && backend.slowReads !== undefined;
     try {
-      if (!this.#isStopped && this.hub.catchUp(isLate)) this.#catchUp();
+      if (this.hub.catchUp(env.scheduler.isLate)) this.#catchUp();
     } catch (error) {
       onFatal(error);
     }

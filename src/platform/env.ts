@@ -1,3 +1,4 @@
+import type { Scheduler } from "./scheduling/scheduler.ts";
 /** Time and randomness. Injected, so that the simulator can control both. */
 export interface Env {
   /** Monotonic time in milliseconds, possibly with a fraction. For durations and deadlines. */
@@ -10,6 +11,8 @@ export interface Env {
   setTimer(callback: () => unknown, delayMs: number): Timer;
   /** Runs the callback after pending I/O events were processed. */
   nextTurn(callback: () => void): void;
+  /** All long work on this event loop goes through it. */
+  readonly scheduler: Scheduler;
   /** How long the event loop has waited for events so far. */
   idleMs?(): number;
   /** Postpones the callbacks of `nextTurn` for as long as it is called in every turn, up to 30 ms. */

@@ -3,7 +3,8 @@ import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
 import { runInNewContext } from "node:vm";
 import type { Env } from "./env.ts";
-import { Turns } from "./turns.ts";
+import { Rush } from "./scheduling/rush.ts";
+import { Scheduler } from "./scheduling/scheduler.ts";
 
 /** Node replaces a longer timeout by 1 ms. */
 const LONGEST_TIMEOUT_MS = 2 ** 31 - 1;
@@ -18,7 +19,7 @@ export const wallClock = String(Date.now).includes("[native code]")
 
 /** The real clock and random numbers. */
 export function createNodeEnv(): Env {
-  const turns = new Turns(now, setImmediate);
+  const { next: nextTurn, rush } = new Rush(now, setImmediate);
   return {
     now,
     wallClock,
@@ -34,8 +35,9 @@ export function createNodeEnv(): Env {
       wait(delayMs);
       return { cancel: () => clearTimeout(timer) };
     },
-    nextTurn: turns.next,
+    nextTurn,
+    scheduler: new Scheduler({ now, nextTurn }),
     idleMs: () => performance.nodeTiming.idleTime,
-    rush: turns.rush,
+    rush,
   };
 }

@@ -5,6 +5,7 @@ import type { Config } from "../config/config.ts";
 import type { Limits } from "../config/limits.ts";
 import type { Env } from "../platform/env.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
+import { SLICE_WORK, type Sliced, workIn } from "../platform/scheduling/meter.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
 import type { Part } from "./part.ts";
 import { Prefetcher } from "./prefetcher.ts";
@@ -48,6 +49,8 @@ export class Applier {
   #holders: readonly Part[] = [];
   /** The parts that want to know of an entry before it is applied. */
   #forewarned: readonly Part[] = [];
+  /** The parts that can need several slices for an applied entry. */
+  #finishers: readonly Part[] = [];
   #entries: Entry[] = [];
   #next = 0;
   /** The time of the slices of the unfinished entry. */
@@ -82,6 +85,7 @@ export class Applier {
     this.#parts = parts;
     this.#holders = parts.filter((part) => "holdsApply" in part);
     this.#forewarned = parts.filter((part) => "applying" in part);
+    this.#finishers = parts.filter((part) => "unfinished" in part);
   }
 
   /** The start of the read of the disk for which the next entry waits. */
@@ -90,7 +94,12 @@ export class Applier {
   }
 
   get hasEntries(): boolean {
-    return this.#next < this.#entries.length;
+    return this.#next < this.#entries.length || this.#unfinished !== undefined;
+  }
+
+  get #unfinished(): Sliced<void> | undefined {
+    for (const { unfinished } of this.#finishers) if (unfinished !== undefined) return unfinished;
+    return undefined;
   }
 
   /** Whether entries have come faster than they were applied, for longer than `applyLagMs`. */
@@ -108,17 +117,28 @@ export class Applier {
   }
 
   /**
-   * Applies entries for about `applyTurnMs`, a large one in slices. If too many changes are staged, it stops, and the end of the flush schedules the next
+   * Applies entries for its share of the turn, a large one in slices. If too many changes are staged, it stops, and the end of the flush schedules the next
    * turn, as does that of a prefetch. If a part holds the apply, the next tick tries again.
    */
   applySome(): void {
     const { machine, raft, env, observer, proposals, onEntryApplied } = this.#deps;
-    const { applyTurnMs, applySliceWork } = this.#limits;
+    const { applySliceWork } = this.#limits;
+    const lane = env.scheduler.lanes.apply;
     const startedAt = env.now();
     if (this.#uncommittedSince !== undefined) observer.steps.add("commit", this.#uncommittedSince, startedAt);
     let now = startedAt;
     let applied = 0;
-    while (this.hasEntries && this.#mayApply() && this.#prefetcher.isReady(this.#entries, this.#next)) {
+    do {
+      const before = now;
+      const unfinished = this.#unfinished;
+      if (unfinished !== undefined) {
+        unfinished.next();
+        now = env.now();
+        // The clock misses that the queued responses are encoded and sent later in this turn.
+        lane.charge(Math.max(SLICE_WORK, workIn(now - before)));
+        continue;
+      }
+      if (!this.hasEntries || !this.#mayApply() || !this.#prefetcher.isReady(this.#entries, this.#next)) break;
       const entry = this.#entries[this.#next] as Entry;
       if (!machine.isInEntry) for (const part of this.#forewarned) part.applying?.(entry);
       const outcome = machine.apply(entry, this.#isWaiting, applySliceWork);
@@ -132,15 +152,14 @@ export class Applier {
         if (outcome.confChange !== undefined) step(raft, { kind: "confChange", change: outcome.confChange });
         this.#report(outcome, entry);
       }
-      const before = now;
       now = env.now();
+      lane.charge(workIn(now - before));
       this.#entryMs += now - before;
       if (outcome.result !== undefined) {
         onEntryApplied?.(entry, outcome, this.#entryMs);
         this.#entryMs = 0;
       }
-      if (now >= startedAt + applyTurnMs) break;
-    }
+    } while (lane.hasRoom);
     observer.steps.add("apply", startedAt, now);
     this.#uncommittedSince = proposals.waitingCount > 0 ? now : undefined;
     if (applied > 0) {
@@ -154,7 +173,7 @@ export class Applier {
     this.#next = 0;
     if (!this.hasEntries) {
       this.#behindSince = undefined;
-    } else if (this.#mayApply()) {
+    } else if (this.#unfinished !== undefined || this.#mayApply()) {
       this.#behindSince ??= startedAt;
       this.wakeUnlessFetching();
     }

@@ -174,7 +174,7 @@ export class Node {
   wake(): void {
     if (this.#scheduled || !this.#hasTurns) return;
     this.#scheduled = true;
-    this.#deps.env.nextTurn(this.#onTurn);
+    this.#deps.env.scheduler.first(this.#onTurn);
   }
 
   readonly #onTurn = (): void => {

@@ -1,6 +1,7 @@
 import type { Entry, SoftState } from "../../raft/types.ts";
 import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { WalDamagedError } from "../../storage/wal/wal.ts";
+import type { Sliced } from "../platform/scheduling/meter.ts";
 import type { Applied } from "../state/machine.ts";
 import type { Trouble } from "./stall-detector.ts";
 
@@ -15,6 +16,8 @@ export interface Part {
   /** Called after each slice that does not finish its entry, with `AppliedInPart.events`. */
   appliedInPart?(events: readonly KeyEvent[], entry: Entry): void;
   applied?(outcome: Applied, entry: Entry): void;
+  /** What is left to do for the last applied entry. Its slices run before the next entry is applied. */
+  readonly unfinished?: Sliced<void> | undefined;
   /** While this is true, no entry is applied. It must become false without further entries. */
   readonly holdsApply?: boolean;
   /** Whether `applied` may read the values that an entry replaces. */

@@ -9,6 +9,7 @@ import type { Limits } from "../config/limits.ts";
 import type { Env } from "../platform/env.ts";
 import { IntegerTable } from "../platform/integer-table.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
+import { BYTES_PER_WORK } from "../platform/scheduling/meter.ts";
 import type { Command } from "../state/command.ts";
 import { heapBytes } from "../state/commands/lookup.ts";
 import { encodeCommand } from "../state/entry.ts";
@@ -190,7 +191,7 @@ export class Proposals {
       term: 0,
       isBound: false,
       isOver: false,
-      cost: size + Math.min(copiedBytes, this.#options.maxRequestBytes) + (writer?.work ?? 0),
+      cost: size + Math.min(copiedBytes, this.#options.maxRequestBytes) + (writer?.work ?? 0) * BYTES_PER_WORK,
       position: 0,
       usesReserve: false,
       flow: undefined,

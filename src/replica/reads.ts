@@ -172,7 +172,7 @@ export class Reads {
   #scheduleStart(): void {
     if (this.#startScheduled || this.#round !== undefined) return;
     this.#startScheduled = true;
-    this.#env.nextTurn(() => {
+    this.#env.scheduler.first(() => {
       this.#startScheduled = false;
       if (this.#stopped || this.#round !== undefined || this.#waiting.length === 0) return;
       const now = this.#env.now();

@@ -19,11 +19,12 @@ import { ApiError, Code, errors } from "../api/errors.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { microtask } from "../platform/microtask.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import { AS_ANY_USER } from "../state/auth/access.ts";
-import { type Meter, readValue, type Sliced, visitSlice } from "../state/slices.ts";
+import { readValue, visitSlice } from "../state/slices.ts";
 import { NO_PUT } from "../watch/stream.ts";
 import type { ServiceOptions } from "./options.ts";
-import { type RunSliced, slicedRunner } from "./read-pace.ts";
+import { type RunSliced, slicedRunner } from "./read-jobs.ts";
 
 /** A candidate's key, as it is stored. */
 export interface Candidate {
@@ -42,10 +43,10 @@ export interface QueueDeps {
   readonly runSliced: RunSliced;
 }
 
-export type QueueOptions = Pick<ServiceOptions, "stopping" | "env" | "slice">;
+export type QueueOptions = Pick<ServiceOptions, "stopping" | "env" | "sliceWork">;
 
-export function queueDeps(server: Server, { stopping, env, slice }: QueueOptions): QueueDeps {
-  return { server, stopping, runSliced: slicedRunner(server.state.mvcc, env, slice) };
+export function queueDeps(server: Server, { stopping, env, sliceWork }: QueueOptions): QueueDeps {
+  return { server, stopping, runSliced: slicedRunner(server.state.mvcc, env, sliceWork) };
 }
 
 const DEFAULT_LEASE_SECONDS = 60;

@@ -10,6 +10,7 @@ import { type AnyHandler, type CallContext, type Reply, replying, settle, unary 
 import { validateDeleteRange, validatePut, validateRange, validateTxn } from "../api/validate.ts";
 import type { Server } from "../member/server.ts";
 import { LARGEST_SHARES } from "../platform/memory/shares.ts";
+import { SLICE_WORK } from "../platform/scheduling/meter.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
 import { isReadTxn, oldestRevisionOf, planReadTxn } from "../state/read-txn.ts";
 import { needsTrial, refusalOf } from "../state/txn-trial.ts";
@@ -18,21 +19,21 @@ import type { ServiceOptions } from "./options.ts";
 import { createReadRange, LinearizableRange } from "./range.ts";
 import { sendRange } from "./range-stream.ts";
 import { ReadBudget } from "./read-budget.ts";
-import { DEFAULT_SLICE, slicedRunner } from "./read-pace.ts";
+import { slicedRunner } from "./read-jobs.ts";
 import { SlicedReader } from "./sliced-reader.ts";
 import { stoppableStream } from "./stream-call.ts";
 
 export function kvService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc } = server.state;
-  const { env, slice = DEFAULT_SLICE, shares = LARGEST_SHARES, pressure } = options;
-  const reader = new SlicedReader(server, env, slice, options.budget ?? new ReadBudget(shares.readBytes, pressure));
+  const { env, sliceWork = SLICE_WORK, shares = LARGEST_SHARES, pressure } = options;
+  const reader = new SlicedReader(server, env, sliceWork, options.budget ?? new ReadBudget(shares.readBytes, pressure));
   const streamReader = new SlicedReader(
     server,
     env,
-    slice,
+    sliceWork,
     options.streamBudget ?? new ReadBudget(shares.rangeStreamBytes, pressure),
   );
-  const runSliced = slicedRunner(mvcc, env, slice);
+  const runSliced = slicedRunner(mvcc, env, sliceWork);
 
   const checkAccess = (request: TxnRequest, context: CallContext): void => {
     server.access.check(context, AS_ANYONE);

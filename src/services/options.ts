@@ -3,7 +3,6 @@ import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { Shares } from "../platform/memory/shares.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import type { ReadBudget } from "./read-budget.ts";
-import type { ReadSlice } from "./read-pace.ts";
 import type { Accounting } from "./usage/accounting.ts";
 
 export interface ServiceOptions {
@@ -29,7 +28,7 @@ export interface ServiceOptions {
   readonly shares?: Shares;
   readonly pressure?: MemoryPressure;
   /** Tests set smaller values. */
-  readonly slice?: ReadSlice;
+  readonly sliceWork?: number;
   readonly budget?: ReadBudget;
   readonly streamBudget?: ReadBudget;
 }

@@ -3,8 +3,9 @@ import { type RangeRequest, RangeResponse, type ResponseHeader } from "../../pro
 import { assert } from "../../raft/assert.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { EncodedResponse } from "../api/rpc.ts";
+import type { Job } from "../platform/scheduling/job.ts";
 import { cursorOf, passes, type RangeResult } from "../state/range.ts";
-import type { Pace, ReadSlice } from "./read-pace.ts";
+import type { BatchLimits } from "./read-jobs.ts";
 
 /** A walk through the pairs of a response. `count` and `more` are valid when it is done. */
 export interface Walk {
@@ -64,14 +65,15 @@ export interface PartSource {
 export async function sendInParts(
   source: PartSource,
   header: ResponseHeader,
-  slice: ReadSlice,
-  pace: Pace,
+  batch: BatchLimits,
+  job: Job,
 ): Promise<RangeResponse | EncodedResponse> {
   let pairBytes = 0;
   const sizing = source.walk();
   while (!sizing.isDone) {
-    await pace.nextTurn();
-    sizing.step(slice.keys, (version) => {
+    if (job.isSpent) await job.nextSlice();
+    job.passed(batch.keys);
+    sizing.step(batch.keys, (version) => {
       pairBytes += 1 + sizeDelimited(source.bytesOf(version));
       return true;
     });
@@ -84,11 +86,12 @@ export async function sendInParts(
   const select = (): KeyVersion[] => {
     const versions: KeyVersion[] = [];
     let bytes = 0;
-    walk.step(slice.keys, (version) => {
+    walk.step(batch.keys, (version) => {
       versions.push(version);
       bytes += source.bytesOf(version);
-      return bytes < slice.bytes;
+      return bytes < batch.bytes;
     });
+    job.passed(batch.keys, bytes);
     return versions;
   };
   let sentBytes = 0;
@@ -100,7 +103,7 @@ export async function sendInParts(
     return source.send(part, partBytes + tail.length);
   };
   while (sentBytes < partBytes && !walk.isDone) {
-    await pace.nextTurn();
+    if (job.isSpent) await job.nextSlice();
     await source.read(select).then(send);
   }
   assert(sentBytes === partBytes, "the size of a range has changed while it was sent");

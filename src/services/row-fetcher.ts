@@ -2,12 +2,14 @@ import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import { noRoom } from "../api/response-room.ts";
 import type { CallContext } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
+import type { Job } from "../platform/scheduling/job.ts";
+import { itemsWork } from "../platform/scheduling/meter.ts";
+import type { Lane } from "../platform/scheduling/scheduler.ts";
 import type { ReadShare } from "./read-budget.ts";
-import type { Pace, ReadSlice } from "./read-pace.ts";
+import type { BatchLimits } from "./read-jobs.ts";
 
 /** Rows whose size is looked up before the first fetch. Fetches assume that all rows are as large as the largest so far. */
 const SAMPLE_KEYS = 4;
-const MAX_FETCH_KEYS = 256;
 /** Concurrent fetches of all reads. On a slow disk, they use threads of the pool that the log also needs for its writes. */
 const FETCHES = 2;
 /** Fetches of one read that run, wait, or are done before their rows are needed. */
@@ -18,17 +20,19 @@ type Rows = readonly Uint8Array[];
 /** Fetches the rows of large reads from the state store, in batches and ahead of their use. */
 export class RowFetcher {
   readonly #server: Server;
-  readonly #slice: ReadSlice;
+  readonly #limits: BatchLimits;
+  readonly #lane: Lane;
   #freeSlots = FETCHES;
   readonly #waitingForSlot: (() => void)[] = [];
 
-  constructor(server: Server, slice: ReadSlice) {
+  constructor(server: Server, lane: Lane, limits: BatchLimits) {
     this.#server = server;
-    this.#slice = slice;
+    this.#lane = lane;
+    this.#limits = limits;
   }
 
   /** Starts the first fetches. `next` returns the batches in order, and `refill` replaces the returned ones. */
-  start(versions: readonly KeyVersion[], pace: Pace, share: ReadShare) {
+  start(versions: readonly KeyVersion[], job: Job, share: ReadShare) {
     const sample = versions.slice(0, SAMPLE_KEYS).map((version) => this.#server.state.mvcc.valueBytes(version));
     let largestRowBytes = Math.max(...sample);
     const pending: Promise<Rows>[] = [];
@@ -37,13 +41,15 @@ export class RowFetcher {
     const fetch = async (batch: readonly KeyVersion[]): Promise<Rows> => {
       // An estimate is counted before the fetch, and corrected afterwards.
       const estimate = batch.length * largestRowBytes;
-      await share.reserve(estimate, () => pace.signal);
+      await share.reserve(estimate, () => job.signal);
       await this.#acquireSlot();
       try {
-        pace.throwIfAborted();
+        job.throwIfAborted();
         const rows = await this.#server.values(batch);
         for (const row of rows) largestRowBytes = Math.max(largestRowBytes, row.length);
-        const excess = bytesOf(rows) - estimate;
+        const bytes = bytesOf(rows);
+        this.#lane.charge(itemsWork(rows.length, bytes));
+        const excess = bytes - estimate;
         if (excess > 0) share.charge(excess);
         else share.release(-excess);
         return rows;
@@ -54,7 +60,7 @@ export class RowFetcher {
 
     const refill = (): void => {
       while (requested < versions.length && pending.length < FETCHES_AHEAD) {
-        const keys = Math.min(MAX_FETCH_KEYS, this.#slice.keys, Math.ceil(this.#slice.bytes / 2 / largestRowBytes));
+        const keys = Math.min(this.#limits.keys, Math.ceil(this.#limits.bytes / largestRowBytes));
         const rows = fetch(versions.slice(requested, requested + keys));
         // The caller of `next` handles the error.
         rows.catch(() => undefined);
@@ -87,6 +93,8 @@ export class RowFetcher {
   async #acquireSlot(): Promise<void> {
     if (this.#freeSlots > 0) this.#freeSlots--;
     else await new Promise<void>((resolve) => this.#waitingForSlot.push(resolve));
+    // Fetches from the cache end at once, so the fetches of all waiting reads would follow each other in one turn.
+    if (!this.#lane.hasRoom) await this.#lane.next();
   }
 
   #releaseSlot(): void {

@@ -7,6 +7,9 @@ import { claimRoom, SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
 import type { CallContext, EncodedResponse } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
+import { firstSliceWork, Job } from "../platform/scheduling/job.ts";
+import { ITEM_WORK } from "../platform/scheduling/meter.ts";
+import type { Lane } from "../platform/scheduling/scheduler.ts";
 import { PAIR_CHARGE_BYTES } from "../state/answer.ts";
 import { KeyCursor } from "../state/key-cursor.ts";
 import type { Leases } from "../state/machine.ts";
@@ -24,13 +27,13 @@ import { KeySlice } from "./key-slice.ts";
 import { PairSlices } from "./pair-slices.ts";
 import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
-import { Pace, type ReadSlice, Turns } from "./read-pace.ts";
+import { batchLimits } from "./read-jobs.ts";
 import { bytesOf, RowFetcher } from "./row-fetcher.ts";
 
 /** Up to this many rows are read synchronously, which is faster than a fetch. */
 const FEW_KEYS = 16;
-/** Keys that can be selected in the index in the time of reading one pair. */
-const SELECTED_PER_KEY = 4;
+/** Selecting a key also creates its version. */
+const SELECT_WORK = 4;
 
 export interface SelectedRange {
   readonly request: RangeRequest;
@@ -57,7 +60,7 @@ interface Valued {
 }
 
 /**
- * Reads the pairs that ranges select, in slices. All reads together process one slice per turn of the event loop.
+ * Reads the pairs that ranges select, in slices.
  *
  * A selection consists of versions, which never change, and a pin protects them from compaction. So a response shows
  * the store at a single revision, however long the read takes. All reads share a budget, which limits their memory.
@@ -66,34 +69,34 @@ export class SlicedReader {
   readonly #server: Server;
   readonly #mvcc: Mvcc;
   readonly #leases: Pick<Leases, "size" | "ofKey" | "knowsEveryKey">;
-  readonly #slice: ReadSlice;
+  readonly #sliceWork: number;
   readonly #budget: ReadBudget;
-  readonly #turns: Turns;
+  readonly #lane: Lane;
   readonly #fetcher: RowFetcher;
   /** Then `readNow` looks up the size first. Otherwise a flood of reads would copy each large value in one turn, in vain. */
   #wasShortOfRoom = false;
 
-  constructor(server: Server, env: Env, slice: ReadSlice, budget: ReadBudget) {
+  constructor(server: Server, env: Env, sliceWork: number, budget: ReadBudget) {
     this.#server = server;
     this.#mvcc = server.state.mvcc;
     this.#leases = server.state.leases;
-    this.#fetcher = new RowFetcher(server, slice);
-    this.#slice = slice;
+    this.#lane = env.scheduler.lanes.reads;
+    this.#fetcher = new RowFetcher(server, this.#lane, batchLimits(sliceWork));
+    this.#sliceWork = sliceWork;
     this.#budget = budget;
-    this.#turns = new Turns(env);
   }
 
   /** Processes the first slice of a selection. Returns undefined if the selection needs more slices, which is rare. */
-  selectNow(selection: RangeSelection): RangeResult | undefined {
+  selectNow(selection: RangeSelection, payer: Lane | Job = this.#lane): RangeResult | undefined {
     const isBusy = this.#budget.heldBytes > this.#budget.sharedBytes;
-    const keys = this.#turns.allowed(this.#selectedKeys);
+    const keys = firstSliceWork(this.#lane, this.#sliceWork) / SELECT_WORK;
     const result = selection.advance(isBusy ? Math.min(FEW_KEYS, keys) : keys);
-    this.#turns.worked(selection.work);
+    payer.charge(selection.work + SELECT_WORK * selection.selected);
     return result;
   }
 
   get #selectedKeys(): number {
-    return this.#slice.keys * SELECTED_PER_KEY;
+    return this.#sliceWork / SELECT_WORK;
   }
 
   /** Returns the response if it has at most one pair, as most have, if that is at hand, and if the client has room for it. */
@@ -119,25 +122,25 @@ export class SlicedReader {
   readRange(read: RangeRead, first: RangeResult | undefined): Promise<RangeResponse | EncodedResponse> {
     const { selection, context, send } = read;
     const { request, revision } = selection;
-    return this.#pinned(revision, context, async (pace, share) => {
+    return this.#pinned(revision, context, async (job, share) => {
       if (send !== undefined && isKeyOrder(request) && !request.countOnly) {
         try {
-          const result = await this.#select(selection, first, pace, share);
-          const whole = await this.#readIfRoom(read, result, pace, share);
+          const result = await this.#select(selection, first, job, share);
+          const whole = await this.#readIfRoom(read, result, job, share);
           if (whole !== undefined) return whole;
         } catch (error) {
           if (!(error instanceof ApiError && error.code === Code.ResourceExhausted)) throw error;
         }
         selection.discard();
         share.close();
-        return await this.#sendParts(read, send, () => walkByKey(this.#mvcc, request, revision), pace);
+        return await this.#sendParts(read, send, () => walkByKey(this.#mvcc, request, revision), job);
       }
-      const result = await this.#select(selection, first, pace, share);
+      const result = await this.#select(selection, first, job, share);
       if (send !== undefined && !result.byValue && this.#isLarge(request, result)) {
         share.dequeue();
-        return await this.#sendParts(read, send, () => walkSorted(result), pace);
+        return await this.#sendParts(read, send, () => walkSorted(result), job);
       }
-      const { response, bytes } = await this.#readWhole(read, result, pace, share);
+      const { response, bytes } = await this.#readWhole(read, result, job, share);
       share.dequeue();
       await claimRoom(context, bytes);
       return response;
@@ -154,13 +157,13 @@ export class SlicedReader {
     return bytes > this.#budget.sharedBytes;
   }
 
-  async #readIfRoom(read: RangeRead, result: RangeResult, pace: Pace, share: ReadShare) {
+  async #readIfRoom(read: RangeRead, result: RangeResult, job: Job, share: ReadShare) {
     if (this.#isLarge(read.selection.request, result)) return undefined;
-    const { response, bytes } = await this.#readWhole(read, result, pace, share);
+    const { response, bytes } = await this.#readWhole(read, result, job, share);
     return read.context.room?.claim(bytes) === false ? undefined : response;
   }
 
-  async #readWhole({ selection: { request }, header }: RangeRead, result: RangeResult, pace: Pace, share: ReadShare) {
+  async #readWhole({ selection: { request }, header }: RangeRead, result: RangeResult, job: Job, share: ReadShare) {
     const pairs = new PairSlices();
     let bytes = 0;
     const onSlice: OnSlice = (kvs) => {
@@ -172,25 +175,25 @@ export class SlicedReader {
       if (keys.count === result.versions.length) pairs.add(keys.pairs());
       else pairs.addEncoded(keys.encoded());
     };
-    const more = await this.#readOne({ request, result }, pace, share, onSlice, onKeys);
+    const more = await this.#readOne({ request, result }, job, share, onSlice, onKeys);
     return { response: pairs.response({ header, more, count: result.count }), bytes };
   }
 
-  #sendParts({ selection, header, context }: RangeRead, send: PartSource["send"], walk: () => Walk, pace: Pace) {
+  #sendParts({ selection, header, context }: RangeRead, send: PartSource["send"], walk: () => Walk, job: Job) {
     const { keysOnly } = selection.request;
     const keyOf = (version: KeyVersion): Uint8Array =>
       this.#knownWithoutValue(version, selection.revision) ?? withoutValue(this.#mvcc.value(version));
-    const slice = { ...this.#slice, bytes: this.#slice.bytes / 2 };
+    const batch = batchLimits(this.#sliceWork);
     const source: PartSource = {
       walk,
       send,
       bytesOf: (version) => (keysOnly ? keyOf(version).length : this.#mvcc.valueBytes(version)),
       read: (select) =>
-        this.#fetcher.whenRoom(context, slice.bytes, () =>
+        this.#fetcher.whenRoom(context, batch.bytes, () =>
           keysOnly ? select().map(keyOf) : this.#server.values(select()),
         ),
     };
-    return sendInParts(source, header, slice, pace);
+    return sendInParts(source, header, batch, job);
   }
 
   /**
@@ -205,7 +208,7 @@ export class SlicedReader {
     context: CallContext,
     send: (response: RangeResponse) => Promise<void>,
   ): Promise<void> {
-    const read = async (pace: Pace, share: ReadShare): Promise<void> => {
+    const read = async (job: Job, share: ReadShare): Promise<void> => {
       // Each slice is sent when the next one is ready, because the last response is different.
       let last = NO_PAIRS;
       const onSlice = async (kvs: readonly Uint8Array[]): Promise<void> => {
@@ -219,21 +222,21 @@ export class SlicedReader {
       let count = 0;
       const cursor = new KeyCursor(this.#mvcc, request, revision);
       while (!cursor.isDone && room > 0) {
-        await pace.nextTurn();
+        await job.nextSlice();
         const versions: KeyVersion[] = [];
         const most = Math.min(room, this.#selectedKeys);
         cursor.visit(this.#selectedKeys, (version) => versions.push(version) < most);
         const charge = versions.length * PAIR_CHARGE_BYTES;
         share.charge(charge);
         const result = { kind: "range", versions, byValue: false, count: 0, more: false, revision } as const;
-        await this.#readOne({ request, result }, pace, share, onSlice);
+        await this.#readOne({ request, result }, job, share, onSlice);
         share.release(charge);
         count += versions.length;
         room -= versions.length;
       }
       const sent = count;
       while (!cursor.isDone) {
-        await pace.nextTurn();
+        await job.nextSlice();
         count += cursor.count(this.#selectedKeys);
       }
       await send({ header, kvs: last, more: !request.countOnly && count > sent, count });
@@ -243,15 +246,14 @@ export class SlicedReader {
 
   /** Reads the ranges of a transaction, none older than `oldest`. The headers of their responses contain only the revision (G-5). */
   read(selections: Iterable<RangeSelection>, oldest: number, context: CallContext): Promise<RangeResponse[]> {
-    return this.#pinned(oldest, context, async (pace, share) => {
+    return this.#pinned(oldest, context, async (job, share) => {
       const responses: RangeResponse[] = [];
       for (const selection of selections) {
-        if (pace.isOver || selection.isDistant) await pace.nextTurn();
-        const first = this.selectNow(selection);
-        pace.spent(selection.work / SELECTED_PER_KEY, 0);
-        const range = { request: selection.request, result: await this.#select(selection, first, pace, share) };
+        if (job.isSpent || selection.isDistant) await job.nextSlice();
+        const first = this.selectNow(selection, job);
+        const range = { request: selection.request, result: await this.#select(selection, first, job, share) };
         const kvs: Uint8Array[] = [];
-        const more = await this.#readOne(range, pace, share, (slice) => {
+        const more = await this.#readOne(range, job, share, (slice) => {
           for (const kv of slice) kvs.push(kv);
         });
         const { revision, count } = range.result;
@@ -273,13 +275,13 @@ export class SlicedReader {
   async #pinned<T>(
     revision: number,
     context: CallContext,
-    read: (pace: Pace, share: ReadShare) => Promise<T>,
+    read: (job: Job, share: ReadShare) => Promise<T>,
     isQueued = true,
   ): Promise<T> {
     const pin = this.#mvcc.pin(revision);
     const share = this.#budget.open(isQueued);
     try {
-      return await read(new Pace(this.#turns, this.#slice, context), share);
+      return await read(new Job(this.#lane, context, this.#sliceWork), share);
     } finally {
       share.close();
       pin.release();
@@ -290,21 +292,21 @@ export class SlicedReader {
   async #select(
     selection: RangeSelection,
     first: RangeResult | undefined,
-    pace: Pace,
+    job: Job,
     share: ReadShare,
   ): Promise<RangeResult> {
     share.charge(selection.selected * PAIR_CHARGE_BYTES);
     let result = first;
     while (result === undefined) {
-      await pace.nextTurn();
+      await job.nextSlice();
       const before = selection.selected;
-      if (selection.mayGrow) await share.reserve(this.#selectedKeys * PAIR_CHARGE_BYTES, () => pace.signal);
+      if (selection.mayGrow) await share.reserve(this.#selectedKeys * PAIR_CHARGE_BYTES, () => job.signal);
       const reserved = selection.mayGrow ? this.#selectedKeys : 0;
       result = selection.advance(this.#selectedKeys);
       const unused = (before + reserved - selection.selected) * PAIR_CHARGE_BYTES;
       if (unused > 0) share.release(unused);
       else share.charge(-unused);
-      pace.spent(this.#slice.keys, 0);
+      job.charge(this.#sliceWork);
     }
     return result;
   }
@@ -312,7 +314,7 @@ export class SlicedReader {
   /** Resolves with `more` of the response. */
   async #readOne(
     range: SelectedRange,
-    pace: Pace,
+    job: Job,
     share: ReadShare,
     onSlice: OnSlice,
     onKeys: OnKeys = (keys, at) => onSlice(keys.pairs(), at),
@@ -321,21 +323,21 @@ export class SlicedReader {
     let { versions, more } = result;
     if (result.byValue) {
       const values: Valued[] = [];
-      await this.#eachSlice(versions, pace, share, (rows, at) => {
+      await this.#eachSlice(versions, job, share, (rows, at) => {
         for (const [i, row] of rows.entries()) {
           const version = versions[at + i] as KeyVersion;
           values.push({ version, value: decode(KeyValue, row).value, rowBytes: row.length });
         }
       });
-      const sorted = await pace.run((meter) => sortInSlices(values, valueOrder(request), meter));
+      const sorted = await job.run((meter) => sortInSlices(values, valueOrder(request), meter));
       const { kept, more: isCut } = upToLimit(request, sorted);
       versions = kept.map(({ version }) => version);
       more = isCut;
       for (const { rowBytes } of values) share.release(rowBytes);
     }
     await (request.keysOnly
-      ? this.#eachSliceOfKeys(versions, revisionOf(range), pace, share, onKeys)
-      : this.#eachSlice(versions, pace, share, onSlice));
+      ? this.#eachSliceOfKeys(versions, revisionOf(range), job, share, onKeys)
+      : this.#eachSlice(versions, job, share, onSlice));
     return more;
   }
 
@@ -343,31 +345,31 @@ export class SlicedReader {
   async #eachSliceOfKeys(
     versions: readonly KeyVersion[],
     revision: number,
-    pace: Pace,
+    job: Job,
     share: ReadShare,
     onKeys: OnKeys,
   ): Promise<void> {
     for (let at = 0; at < versions.length; ) {
-      if (pace.isOver) await pace.nextTurn();
-      const keys = this.#sliceOfKeys(versions, at, revision, pace);
+      if (job.isSpent) await job.nextSlice();
+      const keys = this.#sliceOfKeys(versions, at, revision, job);
       share.charge(keys.bytes);
       await onKeys(keys, at);
       at += keys.count;
     }
   }
 
-  #sliceOfKeys(versions: readonly KeyVersion[], from: number, revision: number, pace: Pace): KeySlice {
+  #sliceOfKeys(versions: readonly KeyVersion[], from: number, revision: number, job: Job): KeySlice {
     const keys = new KeySlice();
-    for (let at = from; at < versions.length && !pace.isOver; at++) {
+    for (let at = from; at < versions.length && !job.isSpent; at++) {
       const version = versions[at] as KeyVersion;
       const lease = this.#knownLease(version, revision);
       if (lease !== undefined) {
-        pace.spent(1, keys.add(version, lease));
+        job.passed(1, keys.add(version, lease));
         continue;
       }
       const row = this.#mvcc.value(version);
       keys.addEncoded(withoutValue(row));
-      pace.spent(1, row.length);
+      job.passed(1, row.length);
     }
     return keys;
   }
@@ -391,41 +393,41 @@ export class SlicedReader {
   }
 
   /** Passes the rows of the versions to `onSlice`, in order. Their bytes stay counted until `onSlice` releases them. */
-  async #eachSlice(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<void> {
-    const isFew = versions.length <= Math.min(FEW_KEYS, this.#slice.keys);
+  async #eachSlice(versions: readonly KeyVersion[], job: Job, share: ReadShare, onSlice: OnSlice): Promise<void> {
+    const isFew = versions.length <= Math.min(FEW_KEYS, this.#sliceWork / ITEM_WORK);
     if (!isFew || versions.some((version) => this.#server.wouldWait(version))) {
-      return this.#fetchSlices(versions, pace, share, onSlice);
+      return this.#fetchSlices(versions, job, share, onSlice);
     }
     let rows: Uint8Array[] = [];
     let at = 0;
     for (const version of versions) {
-      if (pace.isOver) {
+      if (job.isSpent) {
         if (rows.length > 0) await onSlice(rows, at);
         at += rows.length;
         rows = [];
-        await pace.nextTurn();
+        await job.nextSlice();
       }
       const bytes = this.#mvcc.valueBytes(version);
-      if (bytes > SMALL_RESPONSE_BYTES) await share.reserve(bytes, () => pace.signal);
+      if (bytes > SMALL_RESPONSE_BYTES) await share.reserve(bytes, () => job.signal);
       else share.charge(bytes);
       const row = this.#mvcc.value(version);
-      pace.spent(1, row.length);
+      job.passed(1, row.length);
       rows.push(row);
     }
     if (rows.length > 0) await onSlice(rows, at);
   }
 
   /** Each fetched batch is one slice. The next batches are fetched while `onSlice` processes the current one. */
-  async #fetchSlices(versions: readonly KeyVersion[], pace: Pace, share: ReadShare, onSlice: OnSlice): Promise<void> {
-    if (pace.isOver) await pace.nextTurn();
-    const batches = this.#fetcher.start(versions, pace, share);
+  async #fetchSlices(versions: readonly KeyVersion[], job: Job, share: ReadShare, onSlice: OnSlice): Promise<void> {
+    if (job.isSpent) await job.nextSlice();
+    const batches = this.#fetcher.start(versions, job, share);
     try {
       for (let at = 0; at < versions.length; ) {
         const rows = await batches.next();
-        if (pace.isOver) await pace.nextTurn();
+        if (job.isSpent) await job.nextSlice();
         batches.refill();
         await onSlice(rows, at);
-        pace.spent(rows.length, bytesOf(rows));
+        job.passed(rows.length, bytesOf(rows));
         at += rows.length;
       }
     } finally {

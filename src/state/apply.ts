@@ -15,6 +15,7 @@ import { CONF_STATE, encodeUint64, TERM } from "../../storage/schema.ts";
 import { confStateJson } from "../../storage/stored-json.ts";
 import { ANONYMOUS, type Caller } from "../api/caller.ts";
 import { type ApiError, errors } from "../api/errors.ts";
+import { Meter, type Sliced } from "../platform/scheduling/meter.ts";
 import type { AlarmList } from "./alarms.ts";
 import type { AuthState } from "./auth/auth-state.ts";
 import type { ClusterState, MemberChange } from "./cluster.ts";
@@ -31,7 +32,6 @@ import {
 import { decodeCommand, decodeConfChange, type EntryCommand } from "./entry.ts";
 import type { Lessor } from "./lessor.ts";
 import type { Applied, AppliedInPart, StateMachine } from "./machine.ts";
-import { Meter, type Sliced } from "./slices.ts";
 import { UnknownCommandError } from "./unknown-command.ts";
 
 const NO_CHANGE: ConfChange = { kind: "none" };

@@ -1,13 +1,13 @@
 import type { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { ApiError } from "../api/errors.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import type { AlarmList } from "./alarms.ts";
 import type { Access } from "./auth/access.ts";
 import type { AuthState } from "./auth/auth-state.ts";
 import type { ClusterState } from "./cluster.ts";
 import type { Lessor } from "./lessor.ts";
 import type { ApplyResult, AuthFact, LeaseFact } from "./machine.ts";
-import type { Meter, Sliced } from "./slices.ts";
 
 /** One request for the log. Exactly one field is set. */
 export type Command = Partial<Omit<InternalRaftRequest, "header" | "ID" | "v2">>;

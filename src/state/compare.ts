@@ -9,7 +9,8 @@ import {
 } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { type Meter, readValue, type Sliced, visitSlice } from "./slices.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
+import { readValue, visitSlice } from "./slices.ts";
 
 /** A transaction with its chosen branches. It does not hold their operations, which may be decoded on demand (lazy-txn.ts). */
 export interface Chosen {

@@ -9,9 +9,10 @@ import {
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
+import type { Sliced } from "../platform/scheduling/meter.ts";
 import { type AnswerBytes, answerTooLarge } from "./answer.ts";
 import { type Effect, failed, NO_EVENTS, NO_LEASES, NO_RESULT, type State } from "./command.ts";
-import { readValue, type Sliced, visitSlice } from "./slices.ts";
+import { readValue, visitSlice } from "./slices.ts";
 
 /** The state that commands on keys read and change: the keys, and the leases that they are attached to. */
 export type Keyspace = Pick<State, "mvcc" | "lessor" | "meter">;

@@ -9,9 +9,10 @@ import {
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { type ApiError, errors } from "../api/errors.ts";
+import { Meter, type Sliced } from "../platform/scheduling/meter.ts";
 import type { AnswerBytes } from "./answer.ts";
 import { KeyCursor } from "./key-cursor.ts";
-import { Meter, readValue, type Sliced, sortInSlices } from "./slices.ts";
+import { readValue, sortInSlices } from "./slices.ts";
 
 /** The pairs that a range selected. No value has been read yet, so the caller can read the values in chunks. */
 export interface RangeResult {

@@ -2,9 +2,9 @@
 import type { RangeRequest, RequestOp, TxnRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { ApiError } from "../api/errors.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import { choose } from "./compare.ts";
 import { RangeSelection } from "./range.ts";
-import type { Meter, Sliced } from "./slices.ts";
 import { checkRanges, countReads } from "./txn.ts";
 import { TXN_WORK, within } from "./txn-trial.ts";
 

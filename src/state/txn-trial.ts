@@ -3,16 +3,17 @@ import { CompareCompareTarget, type RequestOp, type TxnRequest } from "../../pro
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import type { KeyVersion, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { ApiError, Code } from "../api/errors.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import { choose, findInChosen, type Operation } from "./compare.ts";
 import { KeyCursor } from "./key-cursor.ts";
 import { needsPrevious } from "./kv.ts";
 import type { StateMachine } from "./machine.ts";
-import { type Meter, type Sliced, sortInSlices } from "./slices.ts";
+import { sortInSlices } from "./slices.ts";
 import { Checks, checkRanges } from "./txn.ts";
 import { isSmallWork } from "./work.ts";
 
 /**
- * The most work of one transaction (slices.ts). It takes ten seconds or more, which is longer than the requests behind it wait. 128
+ * The most work of one transaction (meter.ts). It takes ten seconds or more, which is longer than the requests behind it wait. 128
  * comparisons of two million keys fit.
  */
 export const TXN_WORK = 1 << 28;

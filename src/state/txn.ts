@@ -9,13 +9,13 @@ import { AssertionError, must, unreachable } from "../../raft/assert.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { KeyIntervals } from "../api/key-intervals.ts";
+import type { Sliced } from "../platform/scheduling/meter.ts";
 import type { AnswerBytes } from "./answer.ts";
 import { type Effect, failed } from "./command.ts";
 import { type Chosen, choose, findInChosen, type Operation } from "./compare.ts";
 import { deleteRangeInChange, isWanted, type Keyspace, keyEffect, needsPrevious, putInChange } from "./kv.ts";
 import type { Leases } from "./machine.ts";
 import { rangeResponse } from "./range.ts";
-import type { Sliced } from "./slices.ts";
 
 /**
  * Applies a transaction in three steps:

@@ -1,17 +1,18 @@
 import type { RequestOp, TxnRequest } from "../../proto/generated/etcdserverpb.ts";
+import { CHANGE_WORK, SEEK_WORK } from "../platform/scheduling/meter.ts";
 import type { Command } from "./command.ts";
 import type { StateMachine } from "./machine.ts";
 
-/** A request, an operation of a transaction and a key of a range take about as long as replicating and storing this many bytes. */
-const REQUEST_WORK = 2_560;
-const OPERATION_WORK = 512;
-const KEY_WORK = 128;
+/** Replicating a request and changing one key. */
+const REQUEST_WORK = SEEK_WORK + CHANGE_WORK;
+/** A key of a range. */
+const KEY_WORK = 2;
 /** Counting takes time too. A command with this much work already has the write window to itself. */
-const COUNTED_WORK = 9 << 17;
+const COUNTED_WORK = 18_432;
 
 type State = Pick<StateMachine, "mvcc" | "leases">;
 
-/** Estimates the time that applying a command takes besides its bytes. The unit is the time for one byte. */
+/** Estimates the work (meter.ts) that a command causes besides its bytes. */
 export function workOf(state: State, { txn, deleteRange, leaseRevoke }: Command): number {
   if (txn !== undefined) return withTxn(state, REQUEST_WORK, txn);
   if (deleteRange !== undefined) return withKeys(state, REQUEST_WORK, deleteRange);
@@ -49,7 +50,7 @@ function withTxn(state: State, before: number, { compare, success, failure }: Tx
 }
 
 function withOps(state: State, before: number, ops: readonly RequestOp[]): number {
-  let work = before + ops.length * OPERATION_WORK;
+  let work = before + ops.length * SEEK_WORK;
   for (const { request } of ops) {
     if (request === undefined || request.kind === "requestPut") continue;
     work = request.kind === "requestTxn" ? withTxn(state, work, request.value) : withKeys(state, work, request.value);

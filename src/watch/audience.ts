@@ -2,7 +2,7 @@ import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { Selection } from "./batches.ts";
 import type { RangeSet } from "./range-set.ts";
 
-/** Finds the watchers that a large revision may concern, without keeping its events. */
+/** Finds the watchers that a revision may concern, without keeping its events. */
 export class Audience<Watcher extends Selection> {
   readonly #watchers: RangeSet<Watcher>;
   readonly #groups = new Set<ReadonlySet<Watcher>>();
@@ -15,16 +15,16 @@ export class Audience<Watcher extends Selection> {
     this.#watchers = watchers;
   }
 
-  addEvents(events: readonly KeyEvent[], maxWork: number): void {
-    let work = 0;
-    const add = (group: ReadonlySet<Watcher>): void => {
+  addEvents(events: readonly KeyEvent[], maxMatches: number): void {
+    let matches = 0;
+    const add = (group: ReadonlySet<Watcher>): boolean => {
       this.#groups.add(group);
-      this.#isEveryone ||= ++work > maxWork;
+      return ++matches <= maxMatches;
     };
     for (const { type, key } of events) {
       if (type === "put") this.#hasPuts = true;
       else this.#hasDeletes = true;
-      if (!this.#isEveryone) this.#watchers.visitGroups(key, add);
+      this.#isEveryone ||= !this.#watchers.visitGroups(key, add);
     }
   }
 
@@ -34,13 +34,17 @@ export class Audience<Watcher extends Selection> {
     if (group?.size === 1) this.#groups.add(group);
   }
 
-  /** The visitor must not change the set. */
-  visit(revision: number, visitor: (watcher: Watcher) => void): void {
-    for (const group of this.#isEveryone ? this.#watchers.groups() : this.#groups) {
-      for (const watcher of group) {
-        const passesFilters = (this.#hasPuts && !watcher.noPut) || (this.#hasDeletes && !watcher.noDelete);
-        if (passesFilters && watcher.next <= revision) visitor(watcher);
-      }
-    }
+  /** The groups with all watchers that may be concerned. Undefined if any watcher may be. */
+  get groups(): Iterable<Iterable<Watcher>> | undefined {
+    return this.#isEveryone ? undefined : this.#groups;
+  }
+
+  passesFilters({ noPut, noDelete }: Watcher): boolean {
+    return (this.#hasPuts && !noPut) || (this.#hasDeletes && !noDelete);
+  }
+
+  mayInclude(watcher: Watcher): boolean {
+    const group = this.#watchers.groupOf(watcher.range);
+    return this.passesFilters(watcher) && (this.#isEveryone || (group !== undefined && this.#groups.has(group)));
   }
 }

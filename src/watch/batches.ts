@@ -20,9 +20,9 @@ export interface Selection {
   readonly prevKv: boolean;
 }
 
-/** A revision is large if its events times their watchers exceed `sliceWork`, or its pairs exceed `revisionBytes`. */
+/** A revision is large if its events times their watchers exceed `revisionMatches`, or its pairs exceed `revisionBytes`. */
 export interface CollectLimits {
-  readonly sliceWork: number;
+  readonly revisionMatches: number;
   readonly revisionBytes: number;
 }
 
@@ -55,10 +55,10 @@ export function collect<Watcher extends Selection>(
   const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number }>();
   let givenBytes = 0;
   let shared: SharedEvent;
-  let work = 0;
+  let matches = 0;
   let readBytes = 0;
   const give = (watcher: Watcher): void => {
-    work++;
+    matches++;
     if (!wants(watcher, shared.event)) return;
     const encoded = watcher.prevKv ? shared.withPrevious() : shared.plain();
     const bytes = eventFieldBytes(encoded);
@@ -75,9 +75,9 @@ export function collect<Watcher extends Selection>(
     if (event.revision.main !== revision) {
       revision = event.revision.main;
       if (isEnough(givenBytes)) return { batches, givenBytes, stoppedBefore: revision };
-      work = 0;
+      matches = 0;
       readBytes = 0;
-    } else if (work > limits.sliceWork || readBytes > limits.revisionBytes) {
+    } else if (matches > limits.revisionMatches || readBytes > limits.revisionBytes) {
       const earlier = events.filter((other) => other.revision.main < event.revision.main);
       return { ...collect(source, earlier, watchers, () => false, limits), stoppedBefore: revision };
     }
@@ -93,19 +93,18 @@ export function wants(watcher: Selection, event: KeyEvent): boolean {
 }
 
 /**
- * Like `collect`, for a revision with one event. Most revisions have one. All watchers share two batches, and nothing
- * else is allocated per watcher.
+ * Like `collect`, for a revision with one event. Most revisions have one. Returns the function to call for each watcher of
+ * the key. All watchers share two batches, and nothing else is allocated per watcher.
  */
-export function collectOne<Watcher extends Selection>(
+export function shareOne<Watcher extends Selection>(
   source: Pick<Mvcc, "previous">,
   event: KeyEvent,
-  watchers: RangeSet<Watcher>,
   give: (watcher: Watcher, batch: EventBatch) => void,
-): void {
+): (watcher: Watcher) => void {
   const shared = new SharedEvent(source, event);
   let plain: EventBatch | undefined;
   let withPrevious: EventBatch | undefined;
-  watchers.visit(event.key, (watcher) => {
+  return (watcher) => {
     if (!wants(watcher, event)) return;
     if (watcher.prevKv) {
       withPrevious ??= batchOf(shared.withPrevious());
@@ -114,7 +113,7 @@ export function collectOne<Watcher extends Selection>(
       plain ??= batchOf(shared.plain());
       give(watcher, plain);
     }
-  });
+  };
 }
 
 function batchOf(event: Uint8Array): EventBatch {

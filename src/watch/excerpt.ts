@@ -4,30 +4,8 @@ import type { HeldRevision } from "../../storage/mvcc/mvcc.ts";
 import { type EventBatch, eventFieldBytes, type Selection, SharedEvent, wants } from "./batches.ts";
 import { contains, type KeyRange } from "./range-set.ts";
 
-/** The unit of work is to match one event with one watcher. */
-export const ROW_WORK = 32;
-export const BYTES_PER_WORK = 32;
 /** With more runs, the last one also covers the events of other watchers in between. */
 const MAX_RUNS = 8;
-
-/** What is left of one slice. */
-export class Allowance {
-  work: number;
-  readonly #isLate: () => boolean;
-
-  constructor(work: number, isLate: () => boolean) {
-    this.work = work;
-    this.#isLate = isLate;
-  }
-
-  get isSpent(): boolean {
-    return this.work <= 0;
-  }
-
-  read(bytes: number): void {
-    this.work = this.#isLate() ? 0 : this.work - ROW_WORK - bytes / BYTES_PER_WORK;
-  }
-}
 
 export interface Part extends EventBatch {
   /** The sub-revision at which the next part begins. */
@@ -79,17 +57,18 @@ export class Excerpt implements Selection {
     else this.#runs = this.#runs.concat({ from: sub, end: sub + 1 });
   }
 
-  /** Reads events until they have `enoughBytes`, or the allowance is spent. So the part may be empty. */
-  read(revision: HeldRevision, from: number, enoughBytes: number, allowance: Allowance): Part {
+  /** Reads events until they have `enoughBytes`, or `onRow` returns false for the size of a row. So the part may be empty. */
+  read(revision: HeldRevision, from: number, enoughBytes: number, onRow: (bytes: number) => boolean): Part {
     const events: Uint8Array[] = [];
     let bytes = 0;
     let next = from;
+    let goesOn: boolean;
     const isAhead = ({ end }: { end: number }): boolean => next < end;
     do {
       next = Math.max(next, must(this.#runs.find(isAhead), "a held revision has lost events").from);
       const event = revision.event(next++);
       if (typeof event === "string") {
-        allowance.read(0);
+        goesOn = onRow(0);
         continue;
       }
       const shared = new SharedEvent(revision, event, slabs);
@@ -98,8 +77,8 @@ export class Excerpt implements Selection {
         events.push(encoded);
         bytes += eventFieldBytes(encoded);
       }
-      allowance.read(shared.readBytes);
-    } while (bytes < enoughBytes && !allowance.isSpent);
+      goesOn = onRow(shared.readBytes);
+    } while (bytes < enoughBytes && goesOn);
     return { events, bytes, next };
   }
 }

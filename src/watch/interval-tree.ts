@@ -35,32 +35,25 @@ export class IntervalTree<T> {
     if (node.members.size === 0) this.#root = remove(this.#root, start, end);
   }
 
-  /** Visits the members of every interval with start <= key < end. The visitor must not change the tree. */
-  visit(key: string, visitor: (members: ReadonlySet<T>) => void): void {
-    stab(this.#root, key, visitor);
+  /**
+   * Visits the members of every interval with start <= key < end. Stops and returns false if the visitor returns false. The
+   * visitor must not change the tree.
+   */
+  visit(key: string, visitor: (members: ReadonlySet<T>) => unknown): boolean {
+    return stab(this.#root, key, visitor);
   }
 
   groupOf(start: string, end: string): ReadonlySet<T> | undefined {
     return find(this.#root, start, end)?.members;
   }
-
-  /** The members of each interval. */
-  groups(): ReadonlySet<T>[] {
-    const nodes = this.#root === undefined ? [] : [this.#root];
-    for (const { left, right } of nodes) {
-      if (left !== undefined) nodes.push(left);
-      if (right !== undefined) nodes.push(right);
-    }
-    return nodes.map(({ members }) => members);
-  }
 }
 
-function stab<T>(node: Link<T>, key: string, visitor: (members: ReadonlySet<T>) => void): void {
-  if (node === undefined || node.reach <= key) return;
-  stab(node.left, key, visitor);
-  if (node.start > key) return;
-  if (key < node.end) visitor(node.members);
-  stab(node.right, key, visitor);
+function stab<T>(node: Link<T>, key: string, visitor: (members: ReadonlySet<T>) => unknown): boolean {
+  if (node === undefined || node.reach <= key) return true;
+  if (!stab(node.left, key, visitor)) return false;
+  if (node.start > key) return true;
+  if (key < node.end && visitor(node.members) === false) return false;
+  return stab(node.right, key, visitor);
 }
 
 /** Negative if (start, end) sorts before the interval of the node, 0 if they are equal. */

@@ -2,14 +2,15 @@ import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { must } from "../../raft/assert.ts";
 import type { HeldRevision, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
+import { BYTES_PER_WORK, Meter, type Sliced } from "../platform/scheduling/meter.ts";
 import { SharedEvent } from "./batches.ts";
-import { Allowance, BYTES_PER_WORK, Excerpt, type Part, ROW_WORK } from "./excerpt.ts";
+import { Excerpt, type Part } from "./excerpt.ts";
 import { RangeSet } from "./range-set.ts";
 import { eventResponse, fragmentEventBytes } from "./responses.ts";
 import { EVENT_OVERHEAD_BYTES, type Place, type StreamLimits, type StreamState, type Watcher } from "./stream.ts";
 
 export interface LargeLimits extends Pick<StreamLimits, "fragmentBytes"> {
-  /** The work of one slice (excerpt.ts). */
+  /** The work of one slice. */
   readonly sliceWork: number;
   /** A response is passed to its stream in parts of about this size. */
   readonly partBytes: number;
@@ -19,9 +20,10 @@ export interface LargeLimits extends Pick<StreamLimits, "fragmentBytes"> {
 
 /** A stream gets so many full parts before it has to ask again. */
 const PARTS_AT_ONCE = 4;
-/** While several revisions wait, a turn has one slice for each, up to this number. So watchers keep up with writers. */
-const MAX_SLICES = 4;
-const SEND_WORK = 2;
+/** A turn has this many slices for each revision that waits, until it is late. So watchers keep up with writers. */
+const SLICES_PER_REVISION = 2;
+/** Limits the parts that are queued in one turn. They are encoded later, so they do not make the turn late. */
+const MAX_SLICES = 8;
 
 interface LargeRevision {
   readonly main: number;
@@ -57,7 +59,7 @@ export class LargeRevisions {
   readonly #source: Pick<Mvcc, "hold">;
   readonly #limits: LargeLimits;
   readonly #revisions = new Map<number, LargeRevision>();
-  readonly #scans = new Map<LargeRevision, Generator<undefined, void, undefined>>();
+  readonly #scans = new Map<LargeRevision, Sliced<void>>();
   /** The unfinished deliveries of each stream, in the order of its queue. */
   readonly #deliveries = new Map<StreamState, Set<Delivery>>();
   /** The streams that have asked for more. They take turns. */
@@ -65,7 +67,8 @@ export class LargeRevisions {
   /** The cached parts, oldest first. */
   readonly #cache = new Set<{ readonly excerpt: Excerpt; readonly from: number; readonly bytes: number }>();
   #cachedBytes = 0;
-  #allowance = new Allowance(0, () => false);
+  readonly #meter = new Meter();
+  #isLate = (): boolean => false;
 
   constructor(source: Pick<Mvcc, "hold">, limits: LargeLimits) {
     this.#source = source;
@@ -127,22 +130,30 @@ export class LargeRevisions {
 
   serve(isLate: () => boolean): void {
     if (!this.hasWork) return;
-    const work = this.#limits.sliceWork * Math.min(MAX_SLICES, this.#revisions.size);
-    this.#allowance = new Allowance(work, isLate);
+    const work = this.#limits.sliceWork * Math.min(MAX_SLICES, SLICES_PER_REVISION * this.#revisions.size);
+    this.#isLate = isLate;
+    this.#meter.refill(work);
     for (const [revision, scan] of this.#scans) {
       this.#scans.delete(revision);
       if (!scan.next().done) this.#scans.set(revision, scan);
-      if (this.#allowance.isSpent) break;
+      if (this.#meter.isSpent) break;
     }
-    this.#allowance.work = work;
+    this.#meter.refill(work);
     for (const stream of this.#asking) {
       this.#asking.delete(stream);
       this.#feed(stream);
-      if (this.#allowance.isSpent) break;
+      if (this.#meter.isSpent) break;
     }
   }
 
-  *#measure(revision: LargeRevision): Generator<undefined, void, undefined> {
+  /** Returns whether the slice goes on. */
+  readonly #chargeRow = (bytes: number): boolean => {
+    this.#meter.passed(1, bytes);
+    if (this.#isLate()) this.#meter.endSlice();
+    return !this.#meter.isSpent;
+  };
+
+  *#measure(revision: LargeRevision): Sliced<void> {
     while (revision.unmeasured.size > 0) {
       const excerpts = new Set<Excerpt>();
       const ranges = new RangeSet<Excerpt>();
@@ -159,8 +170,8 @@ export class LargeRevisions {
           ranges.add(excerpt);
         }
         streams.add(delivery.watcher.stream);
-        this.#allowance.read(excerpt.name.length);
-        if (this.#allowance.isSpent) yield;
+        this.#chargeRow(excerpt.name.length);
+        if (this.#meter.isSpent) yield;
       }
       if (excerpts.size > 0) yield* this.#scan(revision.held, ranges);
       for (const excerpt of excerpts) excerpt.isMeasured = true;
@@ -177,21 +188,21 @@ export class LargeRevisions {
     return excerpt;
   }
 
-  *#scan(held: HeldRevision, excerpts: RangeSet<Excerpt>): Generator<undefined, void, undefined> {
+  *#scan(held: HeldRevision, excerpts: RangeSet<Excerpt>): Sliced<void> {
     let sub = 0;
     let shared: SharedEvent;
     const measure = (excerpt: Excerpt): void => {
-      this.#allowance.work--;
+      this.#meter.charge(1);
       excerpt.measure(shared, sub);
     };
     for (let event = held.event(sub); event !== "end"; event = held.event(++sub)) {
-      if (event === "none") this.#allowance.read(0);
+      if (event === "none") this.#chargeRow(0);
       else {
         shared = new SharedEvent(held, event);
         excerpts.visit(event.key, measure);
-        this.#allowance.read(shared.readBytes);
+        this.#chargeRow(shared.readBytes);
       }
-      if (this.#allowance.isSpent) yield;
+      if (this.#meter.isSpent) yield;
     }
   }
 
@@ -206,7 +217,7 @@ export class LargeRevisions {
       const { excerpt } = delivery;
       if (!excerpt?.isMeasured) return;
       while (delivery.response < excerpt.responseBytes.length) {
-        if (leftBytes <= 0 || this.#allowance.isSpent) return;
+        if (leftBytes <= 0 || this.#meter.isSpent) return;
         const restBytes = (excerpt.responseBytes[delivery.response] as number) - delivery.sentBytes;
         // The first part claims room for the whole response, because a transport may have to collect it.
         unclaimedBytes +=
@@ -219,8 +230,8 @@ export class LargeRevisions {
       this.#end(delivery);
       delivery.onDone?.();
       stream.wake();
-      this.#allowance.work -= ROW_WORK;
-      if (this.#allowance.isSpent) return;
+      this.#chargeRow(0);
+      if (this.#meter.isSpent) return;
     }
   }
 
@@ -228,7 +239,7 @@ export class LargeRevisions {
   #sendPart(delivery: Delivery, excerpt: Excerpt, restBytes: number): number {
     const { watcher, header, sub, sentBytes } = delivery;
     const { events, bytes, next } = excerpt.cached?.get(sub) ?? this.#read(delivery, excerpt, restBytes);
-    this.#allowance.work -= 1 + SEND_WORK * events.length + bytes / BYTES_PER_WORK;
+    this.#meter.charge(1 + events.length + bytes / BYTES_PER_WORK);
     delivery.sub = next;
     if (bytes === 0) return 0;
     const response = eventResponse(watcher.id, header, events, delivery.response < excerpt.responseBytes.length - 1);
@@ -243,7 +254,7 @@ export class LargeRevisions {
 
   #read({ revision, sub: from }: Delivery, excerpt: Excerpt, restBytes: number): Part {
     const { partBytes, partCacheBytes } = this.#limits;
-    const part = excerpt.read(revision.held, from, Math.min(partBytes, restBytes), this.#allowance);
+    const part = excerpt.read(revision.held, from, Math.min(partBytes, restBytes), this.#chargeRow);
     if (excerpt.users === 1) return part;
     const bytes = part.bytes + excerpt.name.length + EVENT_OVERHEAD_BYTES * (4 + part.events.length);
     excerpt.cached ??= new Map();

@@ -63,18 +63,27 @@ export class RangeSet<T extends { readonly range: KeyRange }> {
     });
   }
 
-  /** A group has all members with the same range. It stays the same object until it is empty. */
-  visitGroups(key: string, visitor: (group: ReadonlySet<T>) => void): void {
+  /**
+   * A group has all members with the same range. It stays the same object until it is empty. Stops and returns false if the
+   * visitor returns false.
+   */
+  visitGroups(key: string, visitor: (group: ReadonlySet<T>) => unknown): boolean {
     const members = this.#exact.get(key);
-    if (members !== undefined) visitor(members);
-    this.#ranges.visit(key, visitor);
+    if (members !== undefined && visitor(members) === false) return false;
+    return this.#ranges.visit(key, visitor);
+  }
+
+  /** Counts the members that watch the key. Stops counting when there are more than `most`. */
+  count(key: string, most: number): number {
+    let count = 0;
+    this.visitGroups(key, ({ size }) => {
+      count += size;
+      return count <= most;
+    });
+    return count;
   }
 
   groupOf({ start, end }: KeyRange): ReadonlySet<T> | undefined {
     return end === undefined ? this.#exact.get(start) : this.#ranges.groupOf(start, end);
-  }
-
-  groups(): ReadonlySet<T>[] {
-    return [...this.#exact.values(), ...this.#ranges.groups()];
   }
 }

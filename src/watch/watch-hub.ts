@@ -2,18 +2,17 @@ import type { ResponseHeader, WatchCreateRequest } from "../../proto/generated/e
 import { fail } from "../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import { errors } from "../api/errors.ts";
-import { Audience } from "./audience.ts";
+import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import { Backlogs, type History, type SliceLimits } from "./backlogs.ts";
-import { collect, collectOne, type EventBatch } from "./batches.ts";
-import { type Chore, Chores } from "./chores.ts";
+import type { EventBatch } from "./batches.ts";
 import { type LargeLimits, LargeRevisions } from "./large-revisions.ts";
+import { Publisher, type PublishLimits } from "./publisher.ts";
 import { type KeyRange, RangeSet, rangeEndOf, watchedRange } from "./range-set.ts";
 import {
   canceledResponse,
   compactedResponse,
   createdResponse,
   endedResponse,
-  headerOf,
   NO_WATCH,
   type Outgoing,
   progressResponse,
@@ -33,11 +32,19 @@ import { type StreamHub, WatchStream } from "./watch-stream.ts";
 /** The part of the store that the hub needs. After a snapshot was installed, it must read the new store. */
 type WatchSource = History & Pick<Mvcc, "currentRevision" | "hold">;
 
-export interface WatchLimits extends StreamLimits, SliceLimits, LargeLimits {
+export interface WatchLimits extends StreamLimits, SliceLimits, LargeLimits, PublishLimits {
   /** Limit for the queued bytes of all streams together. Above it, each stream may hold only its equal share. */
   readonly maxQueuedBytes: number;
   /** Limit for the keys of all watches. Further create requests are refused. */
   readonly maxWatcherKeyBytes: number;
+}
+
+/** How the hub has its long work done. */
+export interface WatchDriver {
+  /** Must only schedule calls of `catchUp`, until that returns false. It is called when there is work again. */
+  onWork(): void;
+  /** Runs a loop over watchers in slices. It may begin within this call. */
+  run(work: (meter: Meter) => Sliced<void>): void;
 }
 
 const never = (): boolean => false;
@@ -52,7 +59,8 @@ const never = (): boolean => false;
  * filled from the history (large-revisions.ts).
  *
  * The hub keeps this invariant for each live watcher W and each revision r that W should see: r is queued on W's
- * stream, or was taken, if and only if r <= #current and (W is synced or r < W.next).
+ * stream, or was taken, if and only if r <= #current and (W is synced or r < W.next). While a revision is `unfinished`,
+ * its synced watchers may still lack it, and get no progress response.
  *
  * `publish` and each slice of `catchUp` advance W by whole revisions, and only when they queue the events. So no event
  * is lost or sent twice, and no revision is split, whenever a stream blocks.
@@ -62,22 +70,20 @@ export class WatchHub {
   hasSeenPrevKv = false;
   readonly #source: WatchSource;
   readonly #limits: WatchLimits;
-  readonly #onWork: () => void;
+  readonly #driver: WatchDriver;
   readonly #budget: QueueBudget;
   readonly #streams = new Map<StreamState, WatchStream>();
   readonly #synced = new RangeSet<Watcher>();
   readonly #backlogs: Backlogs;
   readonly #large: LargeRevisions;
-  readonly #chores: Chores;
+  readonly #publisher: Publisher;
   readonly #forStreams: StreamHub = {
     create: (stream, request) => this.#create(stream, request),
     cancel: (stream, watchId) => this.#cancel(stream, watchId),
-    requestProgress: (stream) => this.#requestProgress(stream),
+    requestProgress: (stream) => this.#publisher.requestProgress(stream),
     take: (stream, maxBytes) => this.#take(stream, maxBytes),
     close: (stream) => this.#close(stream),
   };
-  /** Defined while a large revision is being applied. */
-  #audience: Audience<Watcher> | undefined;
   #permissionChanges = 0;
   #isRechecking = false;
   #isNotifying = false;
@@ -92,11 +98,10 @@ export class WatchHub {
   /** Published since the last call of `catchUp`, while watchers waited for the next. */
   #addedEvents = 0;
 
-  /** `onWork` must only schedule calls of `catchUp`, until it returns false. It is called when there is work again. */
-  constructor(source: WatchSource, limits: WatchLimits, onWork: () => void) {
+  constructor(source: WatchSource, limits: WatchLimits, driver: WatchDriver) {
     this.#source = source;
     this.#limits = limits;
-    this.#onWork = onWork;
+    this.#driver = driver;
     this.#budget = {
       queuedBytes: 0,
       queuedEvents: 0,
@@ -107,7 +112,14 @@ export class WatchHub {
     };
     this.#current = source.currentRevision;
     this.#large = new LargeRevisions(source, limits);
-    this.#chores = new Chores(2 * limits.sliceWatchers);
+    this.#publisher = new Publisher(source, limits, this.#synced, {
+      streams: () => this.#streams.keys(),
+      deliver: (watcher, batch, header) => this.#isChecked(watcher) && watcher.stream.deliver(watcher, batch, header),
+      defer: (watcher, header) => this.#isChecked(watcher) && this.#defer(watcher, this.#current, header),
+      fallBehind: (watcher) => this.#fallBehind(watcher, this.#current),
+      answerProgress: (stream) => this.#answerProgress(stream),
+      onQueued: () => this.#arm(),
+    });
     this.#backlogs = new Backlogs(source, limits, {
       current: () => this.#current,
       advance: (watcher, batch, end, header) => this.#advance(watcher, batch, end, header),
@@ -149,54 +161,28 @@ export class WatchHub {
 
   /** Takes note of some events of the revision that is being applied. `publish` follows with the last ones. */
   announce(events: readonly KeyEvent[]): void {
-    if (events.length === 0) return;
-    this.#audience ??= new Audience(this.#synced);
-    this.#audience.addEvents(events, this.#limits.sliceWork);
+    this.#publisher.announce(events);
   }
 
   /** Publishes the events of one applied entry, which is one revision, in the order of their sub-revisions. */
   publish(revision: number, events: readonly KeyEvent[]): void {
-    let audience = this.#audience;
-    if (events.length === 0 && audience === undefined) return;
-    this.#audience = undefined;
+    const { isAnnounced } = this.#publisher;
+    if (events.length === 0 && !isAnnounced) return;
     if (revision !== this.#current + 1) fail(`revision ${revision} is published after ${this.#current}`);
     this.#current = revision;
     if (this.#armed) this.#addedEvents += events.length;
-    if (this.#live === this.#unsynced) return;
-    const header = headerOf(revision);
-    // Collected first, because #fallBehind removes watchers from the set that the loop visits.
-    const behind: Watcher[] = [];
-    const give = (watcher: Watcher, batch: EventBatch): void => {
-      if (!this.#isChecked(watcher) || !watcher.stream.deliver(watcher, batch, header)) behind.push(watcher);
-    };
-    if (audience !== undefined || !this.#giveAtOnce(events, give)) {
-      audience ??= new Audience(this.#synced);
-      audience.addEvents(events, this.#limits.sliceWork);
-      audience.visit(revision, (watcher) => {
-        if (!this.#isChecked(watcher) || !this.#defer(watcher, revision, header)) behind.push(watcher);
-      });
-    }
-    for (const watcher of behind) this.#fallBehind(watcher, revision);
-    this.#arm();
+    if (isAnnounced || this.#live > this.#unsynced) this.#publisher.publish(revision, events);
   }
 
-  /** Returns false, and gives nothing, if the revision is large. */
-  #giveAtOnce(events: readonly KeyEvent[], give: (watcher: Watcher, batch: EventBatch) => void): boolean {
-    const [only] = events;
-    if (events.length === 1 && only !== undefined) {
-      collectOne(this.#source, only, this.#synced, give);
-      return true;
-    }
-    const { batches, stoppedBefore } = collect(this.#source, events, this.#synced, never, this.#limits);
-    for (const [watcher, batch] of batches) give(watcher, batch);
-    return stoppedBefore === undefined;
+  /** The rest of `publish`, if the revision has many watchers. The driver must finish it before the store changes again. */
+  get unfinished(): Sliced<void> | undefined {
+    return this.#publisher.unfinished;
   }
 
   /** Does one slice of each kind of work that waits. Returns whether there is more to do. See Backlogs.serve. */
   catchUp(isLate = never): boolean {
     const added = this.#addedEvents;
     this.#addedEvents = 0;
-    this.#chores.serve();
     this.#backlogs.serve(added, isLate);
     this.#large.serve(isLate);
     this.#armed = this.#hasWork;
@@ -221,16 +207,17 @@ export class WatchHub {
     this.#permissionChanges++;
     if (this.#isRechecking) return;
     this.#isRechecking = true;
-    this.#begin(this.#recheckAll());
+    this.#driver.run((meter) => this.#recheckAll(meter));
   }
 
-  *#recheckAll(): Chore {
+  *#recheckAll(meter: Meter): Sliced<void> {
     for (let seen = 0; seen < this.#permissionChanges; ) {
       seen = this.#permissionChanges;
       for (const stream of this.#streams.keys()) {
         for (const watcher of stream.watchers.values()) {
           if (watcher.state !== "dead") this.#check(watcher);
-          yield;
+          meter.visited(0);
+          if (meter.isSpent) yield;
         }
       }
     }
@@ -257,17 +244,18 @@ export class WatchHub {
   notifyProgress(): void {
     if (this.#isNotifying) return;
     this.#isNotifying = true;
-    this.#begin(this.#notifyAll());
+    this.#driver.run((meter) => this.#notifyAll(meter));
   }
 
-  *#notifyAll(): Chore {
+  *#notifyAll(meter: Meter): Sliced<void> {
     for (const watcher of this.#progressWatchers) {
       if (watcher.quiet && !watcher.notified && this.#isCurrent(watcher)) {
         watcher.notified = true;
         watcher.stream.notify(progressResponse(watcher.id, this.#current), watcher);
       }
       watcher.quiet = true;
-      yield;
+      meter.visited(0);
+      if (meter.isSpent) yield;
     }
     this.#isNotifying = false;
   }
@@ -290,7 +278,7 @@ export class WatchHub {
     this.#held++;
     this.#heldKeyBytes += keyBytes(watcher);
     this.#synced.add(watcher);
-    this.#audience?.addLatecomer(watcher);
+    this.#publisher.addLatecomer(watcher);
     stream.reply(createdResponse(id, this.#current));
     if (watcher.next < this.#source.compactRevision) this.#kill(watcher);
     else if (watcher.next <= this.#current) this.#fallBehind(watcher, watcher.next);
@@ -323,7 +311,7 @@ export class WatchHub {
    * Sends no response if the stream is full. A response would take more memory for a client that does not read, and
    * clients ask again. Dead watches are ignored; in etcd they block progress responses.
    */
-  #requestProgress(stream: StreamState): void {
+  #answerProgress(stream: StreamState): void {
     if (stream.isCurrent(this.#current) && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));
   }
 
@@ -335,17 +323,19 @@ export class WatchHub {
     }
     if (stream.recovered) {
       stream.blocked = false;
-      this.#begin(this.#unpark(stream));
+      this.#driver.run((meter) => this.#unpark(stream, meter));
     }
     return taken;
   }
 
-  *#unpark(stream: StreamState): Chore {
+  *#unpark(stream: StreamState, meter: Meter): Sliced<void> {
     for (const watcher of stream.parked ?? []) {
       if (stream.blocked) return;
       stream.parked?.delete(watcher);
       this.#backlogs.add(watcher);
-      yield;
+      this.#arm();
+      meter.visited(0);
+      if (meter.isSpent) yield;
     }
   }
 
@@ -354,23 +344,19 @@ export class WatchHub {
     this.#large.close(stream);
     stream.close();
     this.#budget.streams = this.#streams.size;
-    this.#begin(this.#removeAll(stream));
+    this.#driver.run((meter) => this.#removeAll(stream, meter));
   }
 
-  *#removeAll(stream: StreamState): Chore {
+  *#removeAll(stream: StreamState, meter: Meter): Sliced<void> {
     for (const watcher of stream.watchers.values()) {
       this.#remove(watcher);
-      yield;
+      meter.visited(0);
+      if (meter.isSpent) yield;
     }
   }
 
-  #begin(chore: Chore): void {
-    this.#chores.add(chore);
-    this.#arm();
-  }
-
   get #hasWork(): boolean {
-    return !this.#backlogs.isEmpty || !this.#chores.isEmpty || this.#large.hasWork;
+    return !this.#backlogs.isEmpty || this.#large.hasWork;
   }
 
   /**
@@ -378,13 +364,13 @@ export class WatchHub {
    * revision.
    */
   #isCurrent(watcher: Watcher): boolean {
-    return watcher.state === "synced" && watcher.startRevision <= this.#current;
+    return watcher.state === "synced" && watcher.startRevision <= this.#current && !this.#publisher.mayOwe(watcher);
   }
 
   #arm(): void {
     if (this.#armed || !this.#hasWork) return;
     this.#armed = true;
-    this.#onWork();
+    this.#driver.onWork();
   }
 
   /** Queues a place for a large revision. If there is no room, blocks the stream and returns false. */
@@ -463,6 +449,6 @@ export class WatchHub {
     this.#unsynced--;
     watcher.stream.unsyncedCount--;
     this.#synced.add(watcher);
-    this.#audience?.addLatecomer(watcher);
+    this.#publisher.addLatecomer(watcher);
   }
 }

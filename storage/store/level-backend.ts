@@ -17,6 +17,7 @@ import { readLevelTable } from "./level-table.ts";
 import { scratchStore } from "./memory-store.ts";
 import { isSegmentName } from "./segment-set.ts";
 import { SegmentStore, type StoreOptions } from "./segment-store.ts";
+import type { NextSlice } from "./table.ts";
 
 /**
  * The file with the name of the format. In a store of format 4, LevelDB's file of this name points to the MANIFEST. So a single
@@ -29,6 +30,8 @@ const TABLE = "table";
 export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "directory"> {
   /** Called from time to time with the number of rows while a store of format 4 is converted. */
   readonly onCopied?: (rows: number) => void;
+  /** Default: one slice in each turn of the event loop. */
+  readonly nextSlice?: NextSlice;
 }
 
 /** Opens the store. Creates it if the directory has none, and converts an older one. Throws BackendError. */
@@ -45,7 +48,7 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
     };
     const isFormat4 = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
     await (isFormat4 ? whileLocked(directory, create) : create());
-    const table = await readLevelTable(join(directory, TABLE));
+    const table = await readLevelTable(join(directory, TABLE), false, given.nextSlice);
     const store = await SegmentStore.open(options, table);
     const opened = table.open().then(async () => {
       // LevelDB does not sync its last rename. A killed process may not have synced the rename of the mark or of the store.

@@ -5,14 +5,18 @@ import { must } from "../../raft/assert.ts";
 import { checkedFiles } from "../leveldb/manifest.ts";
 import { newestRows } from "../leveldb/versions.ts";
 import { DamageError } from "./errors.ts";
-import { type Changes, SEAL, type TableFile } from "./table.ts";
+import { type Changes, type NextSlice, SEAL, type TableFile } from "./table.ts";
 
-/** Rows that are added to a batch in one turn of the event loop. This takes about a millisecond. */
+/** Rows that are added to a batch in one slice. */
 const BATCH_ROWS = 256;
 const OPTIONS = { keyEncoding: "buffer", valueEncoding: "buffer", writeBufferSize: 1 << 20, maxOpenFiles: 74 };
 
 /** No file is changed or locked before `open`. Without `mayBeNew`, a missing table is damage. */
-export async function readLevelTable(path: string, mayBeNew = false): Promise<TableFile & { open(): Promise<void> }> {
+export async function readLevelTable(
+  path: string,
+  mayBeNew = false,
+  nextSlice: NextSlice = () => setImmediate(),
+): Promise<TableFile & { open(): Promise<void> }> {
   const files = await checkedFiles(path);
   const rows = new Map<string, string>();
   for await (const slice of files === undefined ? [] : newestRows(path, files)) {
@@ -34,9 +38,9 @@ export async function readLevelTable(path: string, mayBeNew = false): Promise<Ta
     for (const [key, value] of changes) {
       if (value === null) batch.del(Buffer.from(key, "latin1"));
       else batch.put(Buffer.from(key, "latin1"), Buffer.from(value, "latin1"));
-      if (batch.length % BATCH_ROWS === 0) await setImmediate();
+      if (batch.length % BATCH_ROWS === 0) await nextSlice("flushes");
     }
     await batch.write({ sync: true });
   };
-  return { rows, open, write, nextTurn: () => setImmediate(), close: async () => await db?.close() };
+  return { rows, open, write, nextSlice, close: async () => await db?.close() };
 }

@@ -190,7 +190,7 @@ export class SegmentSet {
    * Copies the rows of a group to new files, which are durable but not listed. All rows of the group must be committed. It only
    * leaves out rows whose drop is committed too, because a crash would undo the others. Ends if `onSlice` throws.
    */
-  async rewrite(group: readonly Segment[], onSlice: () => void): Promise<Rewritten> {
+  async rewrite(group: readonly Segment[], beforeSlice: () => Promise<void>): Promise<Rewritten> {
     const states = group.map(({ committed }) => committed);
     // The copy must not be larger than its originals, which a conversion may have compressed for a small saving.
     const isCompressed = group.some(({ file, size }) => file.bytes < size);
@@ -202,7 +202,7 @@ export class SegmentSet {
       await this.#removeUnlisted();
       let unwritten = 0;
       for await (const rows of slices(source, "key", undefined, REWRITTEN_ROWS)) {
-        onSlice();
+        await beforeSlice();
         for (const [key, value] of rows) copy.append(key, value);
         unwritten += sum(rows, ([, value]) => value.length);
         if (unwritten < this.#settings.writeBytes) continue;

@@ -80,7 +80,7 @@ export class SegmentStore implements Backend {
   readonly #files: SegmentSet;
   readonly #cache: RowCache;
   readonly #delays: ReadDelays;
-  readonly #nextTurn: TableFile["nextTurn"];
+  readonly #nextSlice: TableFile["nextSlice"];
   /** Each entry sets it, so it is only added to the table when it is needed there. */
   #appliedIndex: number | undefined;
   #readBytes = 0;
@@ -99,7 +99,7 @@ export class SegmentStore implements Backend {
   constructor(options: StoreOptions, file: TableFile) {
     this.#settings = { ...DEFAULTS, ...options, onDamage: (description) => this.integrity.onDamage?.(description) };
     this.#table = new Table(file);
-    this.#nextTurn = file.nextTurn;
+    this.#nextSlice = file.nextSlice;
     this.#files = new SegmentSet(this.#settings, this.#table);
     this.integrity = new SegmentIntegrity(this.#files);
     this.#cache = new RowCache(this.#settings.cacheBytes, this.#settings.listCacheBytes);
@@ -328,14 +328,15 @@ export class SegmentStore implements Backend {
         assert(segments !== undefined, "a closed snapshot was read");
         assert(limit > 0, "a range of no rows was asked for");
         if (bucket !== "key") return table.range(rowOf(bucket, ""), from, to, limit);
+        await this.#nextSlice?.("walks");
         return await rangeOf(states, from, to, limit).catch((error: unknown) => {
           throw this.#copyFailed(error);
         });
       },
-      keySizes: (from) => sizesOf(states, from, this.#nextTurn),
+      keySizes: (from) => sizesOf(states, from, this.#nextSlice),
       wholeRows: (...walk) => this.#walk(states, (state) => wholeRowsOf(state, ...walk)),
       keyRows: this.#files.isLarge
-        ? (to, rows, above) => this.#walk(states, (state) => keyRowsOf(state, to, rows, above, this.#nextTurn))
+        ? (to, rows, above) => this.#walk(states, (state) => keyRowsOf(state, to, rows, above))
         : undefined,
       files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {
@@ -350,7 +351,12 @@ export class SegmentStore implements Backend {
 
   async *#walk<T>(states: readonly SegmentState[], of: (state: SegmentState) => AsyncIterable<T>): AsyncIterable<T> {
     try {
-      for (const state of states) yield* of(state);
+      for (const state of states) {
+        for await (const slice of of(state)) {
+          await this.#nextSlice?.("walks");
+          yield slice;
+        }
+      }
     } catch (error) {
       throw this.#copyFailed(error);
     }
@@ -380,7 +386,8 @@ export class SegmentStore implements Backend {
   }
 
   async #defragment({ minShare = 0, flushed = () => this.flush(), onProgress }: DefragmentOptions): Promise<void> {
-    const checkOpen = (): void => {
+    const beforeSlice = async (): Promise<void> => {
+      await this.#nextSlice?.("walks");
       if (this.#closing !== undefined) throw new Error("the store was closed");
     };
     const groups = this.#files.sealGroups(minShare);
@@ -395,7 +402,7 @@ export class SegmentStore implements Backend {
       }
       // A member that stops does not flush any more.
       if (group.some(({ committed, index }) => committed.rows < index.count)) return;
-      const rewritten = await this.#files.rewrite(group, checkOpen).catch((error: unknown) => {
+      const rewritten = await this.#files.rewrite(group, beforeSlice).catch((error: unknown) => {
         // The store is as it was, and may still have room for its flushes.
         throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#copyFailed(error);
       });

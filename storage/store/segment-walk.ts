@@ -9,7 +9,7 @@ import type { TableFile } from "./table.ts";
 
 /** A range reads about this much at a time, even if its limit allows more. */
 const RANGE_BYTES = 1 << 20;
-/** The pages of a database file are laid out for this many rows in one turn of the event loop. */
+/** The pages of a database file are laid out for this many rows in one slice. */
 const SIZED_ROWS = 4_000;
 /** Rows are packed if there is one for this many bytes. With fewer, the further copy costs more than it saves. */
 const PACKED_ROW_BYTES = 1 << 10;
@@ -102,11 +102,11 @@ function pack(index: Segment["index"], rows: readonly number[], bytes: Buffer, s
 export async function* sizesOf(
   states: readonly SegmentState[],
   from: string,
-  nextTurn: TableFile["nextTurn"],
+  nextSlice: TableFile["nextSlice"],
 ): AsyncGenerator<number[], void, undefined> {
   for (const state of states) {
     for (let row = state.segment.index.lowerBound(from); row < state.rows; row += SIZED_ROWS) {
-      await nextTurn?.();
+      await nextSlice?.("walks");
       yield sizesBetween(state, row, Math.min(state.rows, row + SIZED_ROWS));
     }
   }
@@ -124,7 +124,6 @@ export async function* keyRowsOf(
   to: string | undefined,
   sliceRows: number,
   packedAbove: number | undefined,
-  nextTurn: TableFile["nextTurn"],
 ): AsyncGenerator<KeyRows, void, undefined> {
   const { index, file } = state.segment;
   const end = endOf(state, to);
@@ -142,8 +141,6 @@ export async function* keyRowsOf(
     });
     yield stubs;
     if (row >= end) return;
-    // One read has several parts.
-    await nextTurn?.();
   }
   yield* wholeRowsOf(state, to, sliceRows, packedAbove, row);
 }

@@ -6,6 +6,9 @@ import { DamageError } from "./errors.ts";
 /** New values by their keys, both as latin1 strings. Null means that the row is deleted. */
 export type Changes = Map<string, string | null>;
 
+/** Resolves when long work of this kind may go on for about a millisecond. */
+export type NextSlice = (kind: "walks" | "flushes") => Promise<void>;
+
 /** Where a table is stored. It is only read when it is opened. */
 export interface TableFile {
   /** The table owns the map from now on. */
@@ -13,8 +16,8 @@ export interface TableFile {
   /** Makes all of the changes durable or none. `rows` already has them. Only one write runs at a time. */
   write(changes: Changes): Promise<void>;
   close(): Promise<void>;
-  /** Resolves in the next turn of the event loop. Without it, long work does not pause. */
-  readonly nextTurn?: () => Promise<void>;
+  /** Without it, long work does not pause. */
+  readonly nextSlice?: NextSlice;
 }
 
 /**
@@ -100,7 +103,7 @@ export class Table {
   }
 }
 
-/** Rows that a copy sorts or merges in one turn of the event loop. This takes about a millisecond. */
+/** Rows that a copy sorts or merges in one slice. */
 const SORTED_ROWS = 2_000;
 
 /** Sorts its rows at the first read, because some snapshots only read the bucket `key`. */
@@ -108,21 +111,21 @@ export class TableCopy {
   #keys: readonly string[];
   #values: readonly (string | null)[];
   readonly #changes: Changes;
-  readonly #nextTurn: TableFile["nextTurn"];
+  readonly #nextSlice: TableFile["nextSlice"];
   #sorting: Promise<void> | undefined;
 
-  constructor({ rows, nextTurn }: TableFile, changes: Changes) {
+  constructor({ rows, nextSlice }: TableFile, changes: Changes) {
     this.#keys = [...rows.keys()];
     this.#values = [...rows.values()];
     this.#changes = changes;
-    this.#nextTurn = nextTurn;
+    this.#nextSlice = nextSlice;
   }
 
   /** Like BackendSnapshot.range, for the rows whose keys begin with `prefix`. The keys of the result do not have it. */
   async range(prefix: string, from: string, to: string | undefined, limit: number): Promise<Rows> {
     this.#sorting ??= this.#sort();
     await this.#sorting;
-    if (this.#keys.length > SORTED_ROWS) await this.#nextTurn?.();
+    if (this.#keys.length > SORTED_ROWS) await this.#nextSlice?.("walks");
     const first = lowerBound(this.#keys, prefix + from);
     const end = Math.min(first + limit, lowerBound(this.#keys, prefix + (to ?? "\u0100")));
     const keys = this.#keys.slice(first, end);
@@ -145,7 +148,7 @@ export class TableCopy {
       const [a, b] = [await sorted(from, (from + to) >>> 1), await sorted((from + to) >>> 1, to)];
       const rows: number[] = [];
       for (let i = 0, j = 0; i + j < a.length + b.length; ) {
-        if ((i + j) % SORTED_ROWS === 0) await this.#nextTurn?.();
+        if ((i + j) % SORTED_ROWS === 0) await this.#nextSlice?.("walks");
         const isFromA = j === b.length || (i < a.length && isBefore(a[i] as number, b[j] as number));
         rows.push((isFromA ? a[i++] : b[j++]) as number);
       }

@@ -248,6 +248,24 @@ test("L-13: during a large entry, a renewal waits only for a revoke of its own l
   expect([rewrite.state, server.state.leases.ids()]).toEqual([undefined, [1n]]);
 });
 
+test("an entry waits until the many watchers of the entry before it have their event, and no timer is needed for that", async () => {
+  await stop(member);
+  member = await start({ watchEventWatchers: 1, watchSliceWork: 1 });
+  const stream = member.server.watch.openStream(() => undefined);
+  for (let i = 0; i < 50; i++) stream.create(pb.WatchCreateRequest.create({ key: "k" }));
+  stream.take(1 << 20);
+  const puts = [2, 3].map(() => member.server.propose({ put: pb.PutRequest.create({ key: "k" }) }, PATIENT));
+  const revisions: unknown[] = [];
+  for (let turn = 0; turn < 100; turn++) {
+    await env.turn();
+    const responses = stream.take(1 << 20);
+    expect(responses.length).toBeLessThanOrEqual(11);
+    revisions.push(...responses.map(({ header }) => header?.revision));
+  }
+  expect(revisions).toEqual([...Array(50).fill(2), ...Array(50).fill(3)]);
+  await Promise.all(puts);
+});
+
 test("L-1, G-15: generated lease ids are positive, unused, and exact in JSON", async () => {
   const ids = Array.from({ length: 1_000 }, () => member.server.nextLeaseId());
   expect(new Set(ids).size).toBe(1_000);
@@ -303,7 +321,7 @@ test("the work of a command counts its operations, and the keys in its ranges an
     { deleteRange: pb.DeleteRangeRequest.create({ key: "k1" }) },
     { leaseRevoke: { ID: 7n } },
   ];
-  expect(commands.map((command) => workOf(member.server.state, command) >> 10)).toEqual([42, 43, 12, 12, 2, 12]);
+  expect(commands.map((command) => workOf(member.server.state, command) >> 4)).toEqual([42, 43, 12, 12, 2, 12]);
 });
 
 test("the estimate of work visits a bounded number of keys, and counts deleted ones", async () => {

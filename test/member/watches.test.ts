@@ -47,7 +47,7 @@ async function setUp(cacheBytes: number) {
   const onFatal = (error: unknown): never => {
     throw error;
   };
-  const watches = new Watches({ env, backend, mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
+  const watches = new Watches({ env, mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
   const turns: (() => void)[] = [];
   env.nextTurn = (turn) => void turns.push(turn);
   return { env, turns, watches, stream: watches.hub.openStream(() => undefined) };
@@ -72,10 +72,11 @@ test("after a turn that has stalled the member, the history rests for three time
   stream.create(WatchCreateRequest.create({ key: "key/", rangeEnd: "key0", startRevision: 2 }));
   const responses = (): number => stream.take(Number.POSITIVE_INFINITY).length;
   const startedAt = env.now();
-  turns.shift()?.();
+  for (const turn of turns.splice(0)) turn();
   expect(responses()).toBeGreaterThan(1);
   env.jump(startedAt + 200 - env.now());
   for (const turn of turns) turn();
+  env.nextTurn = FakeEnv.prototype.nextTurn;
   await env.advance(590);
   expect(responses()).toBe(0);
   await env.advance(20);

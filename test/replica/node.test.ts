@@ -442,7 +442,7 @@ test("a leader that applies slowly lets forwarded proposals wait, and does not f
     }
   };
   applyEntry = ({ index }) => {
-    env.jump(DEFAULT_LIMITS.applyTurnMs);
+    env.jump(10);
     longestLag = Math.max(longestLag, written - index);
     sync();
   };

@@ -6,10 +6,11 @@ import { ANONYMOUS } from "../../src/api/caller.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS, type Limits } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
+import { BYTES_PER_WORK } from "../../src/platform/scheduling/meter.ts";
 import { Proposals } from "../../src/replica/proposals.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
-/** The window has room for three puts of the default work, and for twelve in a burst. */
+/** The window has room for three puts of the default cost, and for twelve in a burst. */
 const BURST = "g".repeat(12);
 
 function open(changes: Partial<Limits> = {}) {
@@ -32,9 +33,9 @@ function open(changes: Partial<Limits> = {}) {
         succeed: vi.fn(),
         fail: (error: unknown) => failures.push(`${key} ${(error as Error).message}`),
       };
-      return (count: number, work = 100_000) => {
+      return (count: number, cost = 100_000) => {
         const call = { ...PATIENT, delayMs: 0 };
-        const writer = { name, origin: { intake }, work };
+        const writer = { name, origin: { intake }, work: cost / BYTES_PER_WORK };
         for (let i = 0; i < count; i++) {
           proposals.propose({ put: PutRequest.create({ key }) }, call, waiter, undefined, ANONYMOUS, writer);
         }

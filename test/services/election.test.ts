@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
+import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import { electionService } from "../../src/services/election.ts";
 import { missingRow } from "../../storage/mvcc/stored-pair.ts";
 import { createFakeMember, FakeCall } from "./stream-harness.ts";
@@ -23,8 +24,8 @@ test.each([
 
 test("the search for a leader among many keys takes several turns, and an observer misses no change meanwhile", async () => {
   const { server, bench, options, env } = createFakeMember();
-  const slice = { keys: 1, bytes: 1_000 };
-  const handlers = electionService({ ...server, readBarrier: async () => undefined }, { ...options, slice });
+  const sliceWork = 1 * ITEM_WORK;
+  const handlers = electionService({ ...server, readBarrier: async () => undefined }, { ...options, sliceWork });
   for (let i = 999; i >= 800; i--) bench.put(`office/${i}`, "first");
   const call = new FakeCall(handlers, rpcs.ElectionObserve.path);
   call.send({ name: "office" });

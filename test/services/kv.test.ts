@@ -13,6 +13,7 @@ import { Code, errors } from "../../src/api/errors.ts";
 import { type AnyHandler, EncodedResponse } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
+import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import { kvService } from "../../src/services/kv.ts";
 import type { ServiceOptions } from "../../src/services/options.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
@@ -22,14 +23,13 @@ import { FakeServer, fullHeader, invoke } from "./fake-server.ts";
 import { context, serviceOptions } from "./stream-harness.ts";
 
 const { KVRange, KVPut, KVDeleteRange, KVTxn, KVCompact } = rpcs;
-const nodeEnv = createNodeEnv();
+const env = createNodeEnv();
 let turns = 0;
-const env = {
-  ...nodeEnv,
-  nextTurn: (callback: () => void) => {
-    turns++;
-    nodeEnv.nextTurn(callback);
-  },
+const { reads } = env.scheduler.lanes;
+const { next } = reads;
+reads.next = () => {
+  turns++;
+  return next();
 };
 
 const openKv = (server: Server, changes: Partial<ServiceOptions>) =>
@@ -40,7 +40,7 @@ let kv: AnyHandler[];
 beforeEach(async () => {
   fake = await FakeServer.open();
   turns = 0;
-  kv = openKv(fake.server, { slice: { keys: 10, bytes: 1_000 } });
+  kv = openKv(fake.server, { sliceWork: 10 * ITEM_WORK });
 });
 
 describe("Range", () => {
@@ -151,7 +151,7 @@ describe("Range", () => {
   });
 
   it("ends a slice after its limit of bytes, too", async () => {
-    for (let i = 0; i < 5; i++) fake.session.put(`k${i}`, "x".repeat(1_000));
+    for (let i = 0; i < 5; i++) fake.session.put(`k${i}`, "x".repeat(10_000));
     expect((await invoke(kv, KVRange, { key: "k", rangeEnd: "l" })).kvs.length).toBe(5);
     expect(turns).toBe(4);
   });
@@ -163,7 +163,7 @@ describe("Range", () => {
       new Promise((resolve) =>
         fetches.push({ keys: versions.length, finish: () => resolve(fake.server.values(versions)) }),
       );
-    kv = openKv({ ...fake.server, values }, { slice: { keys: 10, bytes: 10_000 } });
+    kv = openKv({ ...fake.server, values }, { sliceWork: 20 * ITEM_WORK });
     const reading = invoke(kv, KVRange, { key: "k", rangeEnd: "l", serializable: true });
     const widths: number[] = [];
     for (let done = 0; done < 95; ) {
@@ -201,7 +201,7 @@ describe("the memory of running reads", () => {
   };
   const start = (request = {}) => invoke(kv, KVRange, { ...all, ...request });
   beforeEach(() => {
-    kv = openKv(fake.server, { slice: { keys: 2, bytes: 10_000 }, budget });
+    kv = openKv(fake.server, { sliceWork: 2 * ITEM_WORK, budget });
   });
   afterEach(() => {
     expect(budget.heldBytes).toBe(0);

@@ -11,6 +11,7 @@ import { errors } from "../../src/api/errors.ts";
 import type { EncodedResponse, UnaryHandler } from "../../src/api/rpc.ts";
 import { MemoryPressure } from "../../src/platform/memory/pressure.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
+import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import { kvService } from "../../src/services/kv.ts";
 import type { ServiceOptions } from "../../src/services/options.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
@@ -21,7 +22,7 @@ import { FakeServer, invoke } from "./fake-server.ts";
 import { context, serviceOptions } from "./stream-harness.ts";
 
 const ALL = { key: "k", rangeEnd: "l", serializable: true };
-const slice = { keys: 3, bytes: 6_000 };
+const sliceWork = 2 * 3 * ITEM_WORK;
 const budget = new ReadBudget(14_000);
 let fake: FakeServer;
 const openKv = (options: Partial<ServiceOptions>) =>
@@ -41,7 +42,7 @@ function readInParts(
   sendPart: (part: Buffer, total: number) => Promise<void>,
   more = {},
 ) {
-  const handler = openKv({ slice, budget, ...more }).find(({ rpc }) => rpc === rpcs.KVRange) as UnaryHandler;
+  const handler = openKv({ sliceWork, budget, ...more }).find(({ rpc }) => rpc === rpcs.KVRange) as UnaryHandler;
   return answerOf(handler, RangeRequest.create(request), { ...context(), sendPart }) as Promise<EncodedResponse>;
 }
 

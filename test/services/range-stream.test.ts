@@ -6,6 +6,7 @@ import { errors } from "../../src/api/errors.ts";
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
+import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import { kvService } from "../../src/services/kv.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
 import { PAIR_CHARGE_BYTES } from "../../src/state/answer.ts";
@@ -39,7 +40,7 @@ beforeEach(async () => {
     env: createNodeEnv(),
     stopping: stopping.signal,
     slowestClient: { bytes: 1_000, waitMs: 50 },
-    slice: { keys: 7, bytes: 1_000 },
+    sliceWork: 14 * ITEM_WORK,
     streamBudget: budget,
   });
   kv = kvService(server, options);
@@ -85,7 +86,7 @@ describe("R-12: RangeStream", () => {
       parts.map(() => ({ header: undefined, more: false, count: 0 })),
     );
     expect({ ...last, kvs: [...parts, last].flatMap(({ kvs }) => kvs) }).toEqual(whole);
-    expect(parts.length).toBe(Math.max(0, Math.ceil(whole.kvs.length / 7) - 1));
+    expect(parts.length).toBe(Math.max(0, Math.ceil(whole.kvs.length / ("keysOnly" in request ? 14 : 7)) - 1));
   });
 
   test("without an order, the target has no meaning", async () => {

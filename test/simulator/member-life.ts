@@ -8,7 +8,7 @@ import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";
 import type { Logger } from "../../src/platform/logging/log.ts";
 import { Observer as Measurements } from "../../src/platform/metrics/observer.ts";
-import { DEFAULT_SLICE } from "../../src/services/read-pace.ts";
+import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
 import type { Counter } from "./collections.ts";
@@ -18,6 +18,7 @@ import type { MemberLife } from "./program.ts";
 import { drawReplayRoom } from "./sim-archive.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
+import { turnWorkOf } from "./sim-limits.ts";
 import type { Endpoint } from "./sim-rpc.ts";
 import { SimStores, type StoreActivity } from "./sim-store.ts";
 import type { Simulation } from "./simulation.ts";
@@ -86,7 +87,7 @@ export class Life implements Owner {
     this.number = ++machine.lives;
     this.name = `m${machine.number}.${this.number}`;
     const random = machine.random.split(`life ${this.number}`);
-    this.#env = createSimEnv(deps.world, this, machine.clock, random.split("env"));
+    this.#env = createSimEnv(deps.world, this, machine.clock, random.split("env"), turnWorkOf(deps.plan));
     this.observer = { history: deps.history, member: machine.number, life: this.number, roster: deps.cluster.roster };
     this.endpoint = {
       owner: this,
@@ -318,7 +319,7 @@ export class Life implements Owner {
       progressNotifyMs: config.progressNotifyMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
       slowestClient: { bytes: limits.databasePaceBytes, waitMs: limits.databasePaceMs },
-      slice: { keys: this.#deps.plan.readSliceKeys, bytes: DEFAULT_SLICE.bytes },
+      sliceWork: this.#deps.plan.readSliceKeys * ITEM_WORK,
     });
     return new Map(handlers.map((handler) => [handler.rpc.path, handler]));
   }

@@ -1,4 +1,5 @@
 import type { Env } from "../../src/platform/env.ts";
+import { Scheduler } from "../../src/platform/scheduling/scheduler.ts";
 import type { Random } from "./random.ts";
 import type { Owner, World } from "./world.ts";
 
@@ -26,11 +27,11 @@ export const wallClockOf = (
 ): number => Math.floor(EPOCH_MS + now * rate + wallOffsetMs);
 
 /** The environment of one life of a member. After its end, no callback is called. */
-export function createSimEnv(world: World, owner: Owner, clock: Clock, random: Random): Env {
+export function createSimEnv(world: World, owner: Owner, clock: Clock, random: Random, turnWork?: number): Env {
   const startedAt = world.now;
   // A monotonic clock starts at any value.
   const base = random.below(1_000_000);
-  return {
+  const env: Omit<Env, "scheduler"> = {
     now: () => base + (world.now - startedAt) * clock.rate,
     wallClock: () => wallClockOf(world, clock),
     random: (n) => random.below(n),
@@ -45,4 +46,5 @@ export function createSimEnv(world: World, owner: Owner, clock: Clock, random: R
       );
     },
   };
+  return { ...env, scheduler: new Scheduler(env, turnWork) };
 }

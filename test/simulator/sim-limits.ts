@@ -1,4 +1,5 @@
 import { DEFAULT_LIMITS, type Limits } from "../../src/config/limits.ts";
+import { TURN_WORK } from "../../src/platform/scheduling/scheduler.ts";
 import { distanceMsOf, type Plan } from "./swarm.ts";
 
 /** With a slower store, the few entries that SLOW_APPLY allows at a time would block the cluster for good. */
@@ -6,7 +7,6 @@ const QUICK_STORE_MS = 20;
 
 const SLOW_APPLY = {
   raftCommittedBytes: 1,
-  applyTurnMs: 0,
   flushAtBytes: 500,
   stagedBytes: 2_000,
 } satisfies Partial<Limits>;
@@ -31,7 +31,9 @@ const TINY = {
   watchQueuedBytes: 3_000,
   watchSliceRevisions: 2,
   watchSliceBytes: 600,
-  watchSliceWork: 100,
+  watchSliceWork: 50,
+  watchEventWatchers: 2,
+  watchRevisionMatches: 100,
   watchRevisionEvents: 3,
   watchPartBytes: 100,
   watchSliceWatchers: 2,
@@ -63,8 +65,13 @@ export function limitsOfPlan(plan: Plan): Limits {
     leaseCheckpointSeconds,
     ...(stallsApply(plan) && SLOW_APPLY),
     ...(plan.tinyLimits && TINY),
-    ...(plan.sliceWork !== undefined && { applySliceWork: plan.sliceWork, applyTurnMs: 0 }),
+    ...(plan.sliceWork !== undefined && { applySliceWork: plan.sliceWork }),
   };
+}
+
+/** Without a budget, a turn applies one slice of one entry, and continues one waiting job. */
+export function turnWorkOf(plan: Plan): number {
+  return stallsApply(plan) || plan.sliceWork !== undefined ? 0 : TURN_WORK;
 }
 
 export function expiriesPerSecond(plan: Plan): number {

@@ -1,9 +1,11 @@
 import type { Env, Timer } from "../../src/platform/env.ts";
+import { Scheduler } from "../../src/platform/scheduling/scheduler.ts";
 
 /**
  * A clock that tests control. `advance` runs the timers in the order of their times, and settles promises after each.
  */
 export class FakeEnv implements Env {
+  readonly scheduler: Scheduler = new Scheduler(this);
   #now = 0;
   #turns: (() => void)[] = [];
   #timers: { at: number; order: number; callback: () => void }[] = [];
@@ -37,14 +39,22 @@ export class FakeEnv implements Env {
     this.#turns.push(callback);
   }
 
+  /** Runs one turn as Node does, with promises settled after each callback. Returns false if it had nothing to do. */
+  async turn(): Promise<boolean> {
+    const callbacks = this.#turns.splice(0);
+    for (const callback of callbacks) {
+      callback();
+      await new Promise<void>((resolve) => setImmediate(resolve));
+    }
+    return callbacks.length > 0;
+  }
+
   /** Runs queued callbacks and settles promises until there are none left at the current time. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 3; ) {
-      const turns = this.#turns;
-      this.#turns = [];
-      for (const turn of turns) turn();
-      await new Promise<void>((resolve) => setImmediate(resolve));
-      quiet = turns.length === 0 && this.#turns.length === 0 ? quiet + 1 : 0;
+      const hadWork = await this.turn();
+      if (!hadWork) await new Promise<void>((resolve) => setImmediate(resolve));
+      quiet = hadWork || this.#turns.length > 0 ? 0 : quiet + 1;
     }
   }
 

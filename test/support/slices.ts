@@ -1,4 +1,4 @@
-import { Meter, type Sliced } from "../../src/state/slices.ts";
+import { Meter, type Sliced } from "../../src/platform/scheduling/meter.ts";
 
 /** Does all slices at once. `between` is called after each but the last. */
 export function unsliced<Result>(

@@ -28,7 +28,7 @@ function slicesOf(bench: Bench, read: () => number): { largest: number; total: n
   let largest = 0;
   let total = 0;
   for (let isBehind = true; isBehind; ) {
-    isBehind = bench.hub.catchUp();
+    isBehind = bench.turn();
     const events = read();
     largest = Math.max(largest, events);
     total += events;
@@ -64,7 +64,7 @@ test("each turn queues a bounded number of bytes, however many watches get each 
   for (const client of clients) client.create({ key: "a", rangeEnd: "b", startRevision: 2 });
   const got = clients.map(() => 0);
   for (let isBehind = true; isBehind; ) {
-    isBehind = bench.hub.catchUp();
+    isBehind = bench.turn();
     let bytes = 0;
     for (const [i, client] of clients.entries()) {
       const events = client.drain().flatMap((response) => response.events);
@@ -91,7 +91,7 @@ test.each([
   const seen = clients.map((): number[] => []);
   for (let turn = 0; turn < 4; turn++) {
     write();
-    bench.hub.catchUp();
+    bench.turn();
     for (const [i, client] of clients.entries()) seen[i]?.push(...revisions(client.drain(), 0n));
   }
   expect(seen).toEqual(clients.map(() => range(2, bench.store.currentRevision)));
@@ -127,7 +127,7 @@ test("W-6 compaction overtakes a watch in the middle of catching up; one at the 
   const bench = createBench({ sliceRevisions: 2 });
   for (let i = 0; i < 9; i++) bench.put("a");
   const client = bench.open({ key: "a", startRevision: 2 });
-  bench.hub.catchUp();
+  bench.turn();
   client.create({ key: "a", startRevision: 6 });
   bench.store.compact(6);
   bench.settle();
@@ -143,7 +143,7 @@ test("a watch whose position is at the compact revision after all its slices is 
   const bench = createBench({ sliceRevisions: 2 });
   for (let i = 0; i < 5; i++) bench.put("a");
   const client = bench.open({ key: "a", startRevision: 2 });
-  bench.hub.catchUp();
+  bench.turn();
   bench.store.compact(4);
   bench.settle();
   expect(revisions(client.drain(), 0n)).toEqual(range(2, 6));
@@ -171,7 +171,7 @@ test("watches at many positions do not read history once for each; a near one do
   for (let i = 0; i < 95; i++) client.create({ key: "b", rangeEnd: "c", startRevision: 2 + 100 * i });
   const near = bench.open({ key: "b", rangeEnd: "c", startRevision: 9_990 });
   let nearDone = 0;
-  while (bench.hub.catchUp()) {
+  while (bench.turn()) {
     near.stream.requestProgress();
     if (nearDone === 0 && near.drain().some((r) => r.id === -1n)) nearDone = slices().length;
   }
@@ -231,9 +231,9 @@ test("W-17 the driver is not asked to spin for blocked streams; the take that ma
   const client = bench.open({ key: "a" });
   fill(client, () => bench.put("a"), bench);
   expect(bench.workCalls).toBe(0);
-  expect(bench.hub.catchUp()).toBe(false);
+  expect(bench.turn()).toBe(false);
   for (let i = 0; i < 100; i++) bench.put("a");
-  expect([bench.workCalls, bench.hub.catchUp()]).toEqual([0, false]);
+  expect([bench.workCalls, bench.turn()]).toEqual([0, false]);
   const got = client.take(1);
   expect([got.length, bench.workCalls]).toEqual([1, 0]);
   got.push(...client.take(1));
@@ -253,7 +253,7 @@ test("W-17 a client that never reads holds no more than its limit and one respon
   let quickGot = 0;
   for (let i = 0; i < 1_000; i++) {
     bench.put("a", Buffer.alloc(5_000));
-    bench.hub.catchUp();
+    bench.turn();
     quickGot += revisions(quick.drain(), 0n).length;
   }
   bench.settle();
@@ -305,5 +305,5 @@ test("W-17 a blocked watch that is cancelled, or whose stream closes, is gone fo
   expect(got.slice(cancelAt + 1).every((r) => r.id === 0n)).toBe(true);
   fill(client, () => bench.put("a"), bench);
   client.stream.close();
-  expect([bench.hub.watcherCount, bench.hub.unsyncedCount, bench.hub.catchUp()]).toEqual([0, 0, false]);
+  expect([bench.hub.watcherCount, bench.hub.unsyncedCount, bench.turn()]).toEqual([0, 0, false]);
 });

@@ -3,6 +3,7 @@ import { WatchCreateRequest, WatchResponse } from "../../proto/generated/etcdser
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
+import { Meter, type Sliced } from "../../src/platform/scheduling/meter.ts";
 import type { Outgoing } from "../../src/watch/responses.ts";
 import { WatchHub, type WatchLimits } from "../../src/watch/watch-hub.ts";
 import type { WatchStream } from "../../src/watch/watch-stream.ts";
@@ -21,7 +22,9 @@ export interface Bench {
   change(edit: (store: Mvcc) => void): number;
   put(key: string, value?: string | Uint8Array): number;
   del(key: string, end?: string): number;
-  /** Calls catchUp until it has nothing to do; returns the number of calls. */
+  /** Does a slice of all work that waits. Returns whether there is more. */
+  turn(): boolean;
+  /** Calls `turn` until it has nothing to do; returns the number of calls. */
   settle(): number;
   /** Opens a stream and creates these watches. */
   open(...requests: Partial<WatchCreateRequest>[]): Client;
@@ -29,12 +32,20 @@ export interface Bench {
 
 export function createBench(changed: Partial<WatchLimits> = {}): Bench {
   const store = createMvccRestore(createMemoryBackend()).finish().mvcc;
-  const hub = new WatchHub(store, { ...watchLimits(DEFAULT_LIMITS, 1_572_864), ...changed }, () => bench.workCalls++);
+  const limits = { ...watchLimits(DEFAULT_LIMITS, 1_572_864), ...changed };
+  const meter = new Meter();
+  const jobs: Sliced<void>[] = [];
+  const doSlice = (job: Sliced<void>): void => {
+    meter.refill(limits.sliceWork);
+    if (!job.next().done) jobs.push(job);
+  };
+  const hub = new WatchHub(store, limits, { onWork: () => bench.workCalls++, run: (work) => doSlice(work(meter)) });
   const bench: Bench = {
     store,
     hub,
     workCalls: 0,
     change(edit) {
+      while (hub.unfinished !== undefined) hub.unfinished.next();
       store.beginChange();
       edit(store);
       const { revision, events } = store.endChange();
@@ -44,9 +55,14 @@ export function createBench(changed: Partial<WatchLimits> = {}): Bench {
     put: (key, value = "v") =>
       bench.change((s) => s.put(key, typeof value === "string" ? Buffer.from(value) : value, 0n)),
     del: (key, end = "") => bench.change((s) => s.deleteRange(key, end)),
+    turn() {
+      hub.unfinished?.next();
+      for (const job of jobs.splice(0)) doSlice(job);
+      return hub.catchUp() || jobs.length > 0 || hub.unfinished !== undefined;
+    },
     settle() {
       let calls = 1;
-      while (hub.catchUp()) {
+      while (bench.turn()) {
         calls++;
         if (calls > 100_000) throw new Error("catchUp spins");
       }

@@ -8,7 +8,13 @@ const DELETES = KEYS.map((key) => `delete ${key}@3`);
 
 /** Revision 2 has put all keys. A slice reads up to 20 rows. */
 function filled(): Bench {
-  const bench = createBench({ sliceWork: 640, revisionEvents: 20, partBytes: 200, fragmentBytes: 1_000 });
+  const bench = createBench({
+    sliceWork: 160,
+    revisionMatches: 640,
+    revisionEvents: 20,
+    partBytes: 200,
+    fragmentBytes: 1_000,
+  });
   bench.change((store) => {
     for (const key of KEYS) store.put(key, Buffer.from(key), 0n);
   });
@@ -24,10 +30,10 @@ function deleteInSlices(bench: Bench): void {
   });
 }
 
-function readAll({ hub }: Bench, client: Client, afterTurn?: () => void): Seen[] {
+function readAll(bench: Bench, client: Client, afterTurn?: () => void): Seen[] {
   const got = client.drain();
   for (let turn = 0; turn < 1_000; turn++) {
-    hub.catchUp();
+    bench.turn();
     afterTurn?.();
     got.push(...client.drain());
   }

@@ -43,9 +43,11 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
     sliceBytes: chance(50) ? 300 : 1 << 20,
     sliceWatchers: 1 + next(8),
     fragmentBytes: 150 + next(400),
+    sliceWork: [4, 50, 5_000][next(3)] ?? 0,
+    eventWatchers: [0, 3, 1_000][next(3)] ?? 0,
     // With these, many revisions count as large.
     ...(seed % 2 === 0 && {
-      sliceWork: [4, 100, 5_000][next(3)] ?? 0,
+      revisionMatches: [4, 100, 5_000][next(3)] ?? 0,
       revisionEvents: 1 + next(4),
       revisionBytes: 100 + next(400),
       partBytes: 1 + next(300),
@@ -88,7 +90,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
         if (seed % 2 === 0 && chance(20)) {
           hub.announce(s.takeEvents());
           if (chance(30)) create(sides[0] as Side);
-          hub.catchUp();
+          bench.turn();
         }
       }
     });
@@ -220,7 +222,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
     const action = next(100);
     if (action < 40) change();
     else if (action < 50) create(side);
-    else if (action < 65) hub.catchUp();
+    else if (action < 65) bench.turn();
     else if (action < 85) takeSome(side, next(1_000));
     else if (action < 89) side.client.stream.requestProgress();
     else if (action < 90) hub.recheck();
@@ -231,7 +233,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
         watch.state = "cancelling";
         side.client.stream.cancel(watch.id);
       }
-    } else if (action < 96 && store.currentRevision > 20) {
+    } else if (action < 96 && hub.unfinished === undefined && store.currentRevision > 20) {
       const target = store.currentRevision - next(20);
       if (target > store.compactRevision) {
         while (mayCompact()) store.compactSlice(100);
@@ -242,7 +244,7 @@ function run(seed: number, steps: number): { events: number; compactedWatches: n
   for (let quiet = 0; quiet < 2; ) {
     const { takenEvents } = hub;
     const wakes = sides.map(({ client }) => client.wakes);
-    quiet = sides.reduce((n, side) => n + takeSome(side, 10_000), 0) === 0 && !hub.catchUp() ? quiet + 1 : 0;
+    quiet = sides.reduce((n, side) => n + takeSome(side, 10_000), 0) === 0 && !bench.turn() ? quiet + 1 : 0;
     if (hub.takenEvents > takenEvents || sides.some(({ client }, i) => client.wakes !== wakes[i])) quiet = 0;
   }
   for (const side of sides) {

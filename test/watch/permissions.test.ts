@@ -44,7 +44,7 @@ test("a watch that its client may not have is refused, and one that it may no lo
 });
 
 test.each(["small", "large"])("many watches are checked in slices, and none gets a %s revision before", (size) => {
-  const bench = createBench({ sliceWatchers: 5, revisionEvents: size === "large" ? 1 : 100 });
+  const bench = createBench({ sliceWatchers: 5, sliceWork: 80, revisionEvents: size === "large" ? 1 : 100 });
   let checks = 0;
   const stream = bench.hub.openStream(
     () => undefined,
@@ -63,7 +63,7 @@ test.each(["small", "large"])("many watches are checked in slices, and none gets
   expect(checks).toBe(10);
   const got = Array.from({ length: 100 }, (): unknown[] => []);
   for (let turn = 0; turn < 200; turn++) {
-    bench.hub.catchUp();
+    bench.turn();
     for (const { watchId, cancelReason, events } of stream.take(1 << 20)) {
       got[Number(watchId)]?.push(cancelReason || events.length);
     }

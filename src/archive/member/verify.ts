@@ -146,7 +146,8 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
     signal.throwIfAborted();
     pauseAt = env.now() + WORK_MS;
   };
-  const pause = () => (env.now() < pauseAt ? undefined : timers.sleep(PAUSE_MS).then(resume));
+  const pause = () =>
+    env.now() < pauseAt ? undefined : timers.sleep(PAUSE_MS).then(env.scheduler.lanes.walks.next).then(resume);
   checkHeap(machine.mvcc.heapBytes + machine.leases.heapBytes);
   await checkDisk(COPIES);
   await disk.removeTree(directory);

@@ -24,7 +24,6 @@ import { PacedBody } from "./paced-body.ts";
 import { type RequestLimits, RequestReader } from "./request-reader.ts";
 import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
 import { JsonStreamCall } from "./stream-call.ts";
-import { TextPace } from "./text-pace.ts";
 import { UnaryResponse } from "./unary-response.ts";
 
 export interface GatewayOptions extends RequestLimits {
@@ -56,13 +55,11 @@ export class Gateway {
   readonly #handlers: ReadonlyMap<string, AnyHandler>;
   readonly #requests: RequestReader;
   readonly #uploads: Uploads;
-  readonly #pace: TextPace;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
     this.#handlers = new Map(options.handlers.map((handler) => [handler.rpc.path, handler]));
     this.#requests = new RequestReader(options);
-    this.#pace = new TextPace(options.env);
     this.#uploads = new Uploads(options.env, options.maxHeldBytes / 4);
   }
 
@@ -131,7 +128,12 @@ export class Gateway {
     const request = messageOf(requestName, (await this.#requests.first(body)) ?? "{}", this.#options.txnOperations);
     this.#checkSize(handler, request);
     const headers = { ...cors, ...OK_HEADERS };
-    const response = new UnaryResponse(responseName, rpc.response, { exchange, room: context.room, headers });
+    const response = new UnaryResponse(responseName, rpc.response, {
+      exchange,
+      room: context.room,
+      headers,
+      env: this.#options.env,
+    });
     context.sendPart = response.sendPart;
     try {
       await response.finish((await answerOf(handler, request, context)) as Message);
@@ -145,7 +147,7 @@ export class Gateway {
 
   async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {
     const errorOf = (thrown: unknown): ApiError => this.#errorOf(thrown, exchange);
-    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf, pace: this.#pace });
+    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf, env: this.#options.env });
     const [requestName] = must(jsonMethods[handler.rpc.path], handler.rpc.path);
     const messages =
       handler.rpc.stream === "bidi"

@@ -2,7 +2,6 @@ import { withLimits } from "../../api/call-limits.ts";
 import type { CallContext } from "../../api/rpc.ts";
 import type { Env } from "../../platform/env.ts";
 import { hostOf } from "../../platform/network/address.ts";
-import { nextTurn } from "../../replica/timers.ts";
 import type { Upload, Uploads } from "../uploads.ts";
 import type { Exchange } from "./exchange.ts";
 
@@ -11,7 +10,7 @@ const FREE_BYTES = 64 << 10;
 /** The largest usual request. It counts for a body whose length is unknown or larger. */
 const LARGE_BYTES = 2 << 20;
 
-/** Reads a large body only in its turn, and one chunk per turn of the event loop. Hundreds at once would block it for seconds. */
+/** Reads a large body only in its turn, and one chunk in each slice. Hundreds at once would block it for seconds. */
 export class PacedBody implements Pick<Exchange, "body" | "isEndless"> {
   readonly isEndless: boolean;
   readonly #env: Env;
@@ -32,7 +31,8 @@ export class PacedBody implements Pick<Exchange, "body" | "isEndless"> {
     let bytes = 0;
     for await (const chunk of this.#exchange.body()) {
       bytes += chunk.length;
-      if (bytes > FREE_BYTES) await (this.#upload === undefined ? this.#awaitTurn() : nextTurn(this.#env));
+      if (bytes > FREE_BYTES)
+        await (this.#upload === undefined ? this.#awaitTurn() : this.#env.scheduler.lanes.json.next());
       yield chunk;
     }
   }

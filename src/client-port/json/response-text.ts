@@ -1,4 +1,6 @@
 import { type ApiError, Code } from "../../api/errors.ts";
+import { SLICE_WORK } from "../../platform/scheduling/meter.ts";
+import type { Lane } from "../../platform/scheduling/scheduler.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** Pieces of a response are joined up to this size before they are sent. */
@@ -49,6 +51,7 @@ export async function respond(
   status: number,
   headers: Headers,
   pieces: Iterable<string>,
+  lane?: Lane,
 ): Promise<void> {
   const chunks = chunksOf(pieces);
   const { value: first = "" } = chunks.next() as IteratorResult<string, undefined>;
@@ -56,9 +59,18 @@ export async function respond(
   exchange.begin(status, { ...headers, ...(isShort && { "content-length": String(Buffer.byteLength(first)) }) });
   if (exchange.method !== "HEAD") {
     await exchange.write(first);
-    for (const chunk of chunks) await exchange.write(chunk);
+    await writeChunks(exchange, chunks, lane);
   }
   exchange.end();
+}
+
+/** Converting a chunk takes about a slice. A write to a fast client ends within the turn, so it is no pause by itself. */
+export async function writeChunks(exchange: Exchange, chunks: Iterable<string>, lane?: Lane): Promise<void> {
+  for (const chunk of chunks) {
+    lane?.charge((SLICE_WORK * chunk.length) / CHUNK_CHARS);
+    await exchange.write(chunk);
+    if (lane?.hasRoom === false) await lane.next();
+  }
 }
 
 /** Joins pieces. Only the last chunk is shorter than `chunkChars`. */

@@ -2,12 +2,13 @@ import { jsonMethods } from "../../../proto/generated/json-fields.ts";
 import { must } from "../../../raft/assert.ts";
 import type { ApiError } from "../../api/errors.ts";
 import type { RequestReceiver, ResponseStream, StreamHandler } from "../../api/rpc.ts";
+import type { Env } from "../../platform/env.ts";
+import { workIn } from "../../platform/scheduling/meter.ts";
 import type { Exchange } from "./exchange.ts";
 import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonParts } from "./message-to-json.ts";
 import { errorHeaders, errorText, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
-import type { TextPace } from "./text-pace.ts";
 import { UnreadText } from "./unread-text.ts";
 
 /** The server stops reading requests while more responses than this wait for the client. */
@@ -33,7 +34,7 @@ export interface StreamCallOptions {
   /** Sent with the response, beside those of `response-text.ts`. */
   readonly headers: Headers;
   readonly errorOf: (thrown: unknown) => ApiError;
-  readonly pace: TextPace;
+  readonly env: Env;
 }
 
 /** A streaming call. Each response is a line: {"result":...}, or {"error":...} at the end. */
@@ -144,11 +145,15 @@ export class JsonStreamCall implements ResponseStream<unknown> {
   }
 
   async #sendQueued(): Promise<void> {
-    const { exchange, pace } = this.#options;
+    const { exchange, env } = this.#options;
+    const lane = env.scheduler.lanes.json;
     this.#isSending = true;
     for (let line = this.#queue[0]; line !== undefined && !exchange.signal.aborted; line = this.#queue[0]) {
-      while (pace.pause !== undefined) await pace.pause;
-      this.#collected += pace.join(line.text);
+      if (!lane.hasRoom) await lane.next();
+      const startedAt = env.now();
+      // A string that is built from small pieces with `+` takes many times its length in memory.
+      this.#collected += [...line.text].join("");
+      lane.charge(workIn(env.now() - startedAt));
       if (line.endsLine || line.whole === undefined || this.#collected.length >= LINE_CHARS) {
         const written = exchange.write(this.#collected);
         this.#collected = "";

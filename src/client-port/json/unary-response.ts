@@ -1,13 +1,15 @@
 import { type Codec, decode } from "../../../proto/codec.ts";
 import { EncodedResponse } from "../../api/rpc.ts";
+import type { Env } from "../../platform/env.ts";
 import type { ConnectionRoom } from "../unread-responses.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonParts } from "./message-to-json.ts";
-import { chunksOf, type Headers, respond } from "./response-text.ts";
+import { chunksOf, type Headers, respond, writeChunks } from "./response-text.ts";
 import { UnreadText } from "./unread-text.ts";
 
 interface Call {
+  readonly env: Env;
   readonly exchange: Exchange;
   readonly room: ConnectionRoom;
   readonly headers: Headers;
@@ -47,12 +49,13 @@ export class UnaryResponse {
   }
 
   async #send(bytes: number, text: Iterable<string>): Promise<void> {
-    const { exchange, room, headers } = this.#call;
+    const { env, exchange, room, headers } = this.#call;
+    const lane = env.scheduler.lanes.json;
     const unread = new UnreadText(room, bytes);
     const chunks = unread.track(chunksOf(text));
     try {
-      if (this.hasBegun) for (const chunk of chunks) await exchange.write(chunk);
-      else await respond(exchange, 200, headers, chunks);
+      if (this.hasBegun) await writeChunks(exchange, chunks, lane);
+      else await respond(exchange, 200, headers, chunks, lane);
     } finally {
       unread.release();
     }

@@ -5,9 +5,10 @@ import type { Limits } from "../../config/limits.ts";
 import { DueQueue } from "../../platform/due-queue.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
+import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import { nextTurn } from "../../replica/timers.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
-import { type Meter, type Sliced, sortInSlices } from "../../state/slices.ts";
+import { sortInSlices } from "../../state/slices.ts";
 import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 

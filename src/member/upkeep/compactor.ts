@@ -1,7 +1,8 @@
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
-import { nextTurn, Timers } from "../../replica/timers.ts";
+import { CHANGE_WORK, SLICE_WORK } from "../../platform/scheduling/meter.ts";
+import { Timers } from "../../replica/timers.ts";
 import { STORED_HASHES } from "./kv-hashes.ts";
 
 export interface CompactorDeps {
@@ -24,11 +25,8 @@ interface Task {
   readonly acceptedAt: number;
 }
 
-/** Keys that are processed in one turn of the event loop, whatever the size of a batch. This takes about a millisecond. */
-const KEYS_PER_TURN = 250;
-/** Thousands of clients can write more than that in each turn. A slice then grows, so that the removal overtakes them. */
+/** Thousands of clients can write more than a slice removes. A turn then has further slices, so that the removal overtakes them. */
 const KEYS_PER_PUT = 4;
-const MOST_BATCHES_PER_TURN = 10;
 /**
  * If a compaction has waited longer for its turn, all that wait are done as one, without a hash. Members compare hashes only if
  * they have them.
@@ -133,24 +131,35 @@ export class Compactor {
     let keysLeft = batchKeys;
     let { puts } = mvcc.operations;
     while (!this.#timers.isStopped) {
-      const owed = Math.min(KEYS_PER_PUT * (mvcc.operations.puts - puts), MOST_BATCHES_PER_TURN * batchKeys);
+      await env.scheduler.lanes.compaction.next();
+      if (this.#timers.isStopped) break;
+      const owed = KEYS_PER_PUT * (mvcc.operations.puts - puts);
       puts = mvcc.operations.puts;
       this.#isBlocked = (mvcc.oldestPin ?? target) < target;
       if (!this.#isBlocked) {
-        const removedAt = env.now();
-        const keys = Math.max(owed, Math.min(keysLeft, KEYS_PER_TURN));
-        const done = mvcc.compactSlice(keys, target);
-        this.#deps.onStaged(env.now() - removedAt);
-        if (done) return true;
+        const keys = this.#removeSome(target, keysLeft, owed);
+        if (keys === "all") return true;
         keysLeft -= keys;
-        if (keysLeft > 0) {
-          await nextTurn(env);
-          continue;
-        }
+        if (keysLeft > 0) continue;
       }
       keysLeft = batchKeys;
       await this.#timers.sleep(pauseMs);
     }
     return false;
+  }
+
+  /** Does the slices of one turn, and returns the number of their keys. */
+  #removeSome(target: number, keysLeft: number, owed: number): number | "all" {
+    const { env, mvcc, onStaged } = this.#deps;
+    const sliceKeys = Math.min(Math.max(keysLeft, owed), SLICE_WORK / CHANGE_WORK);
+    let keys = 0;
+    do {
+      const startedAt = env.now();
+      const isDone = mvcc.compactSlice(sliceKeys, target);
+      onStaged(env.now() - startedAt);
+      if (isDone) return "all";
+      keys += sliceKeys;
+    } while (keys < owed && !env.scheduler.isLate());
+    return keys;
   }
 }

@@ -7,9 +7,8 @@ interface Waiting {
   readonly start: () => void;
 }
 
-/** Other work per turn that does not count as busy, and the longest time for handshakes in one turn. */
+/** Other work per turn that does not count as busy. */
 const SHORT_TURN_MS = 2;
-const LONGEST_MS = 20;
 
 /**
  * Starts one TLS handshake per turn of the event loop, because a handshake takes about as long as many requests. If other work makes
@@ -37,9 +36,9 @@ export class HandshakeQueue {
     if (this.#isScheduled || this.#waiting.size === 0) return;
     this.#isScheduled = true;
     const since = this.#env.now();
-    this.#env.nextTurn(() => {
+    this.#env.scheduler.lanes.handshakes.later(() => {
       const now = this.#env.now();
-      this.#startUntil(now + Math.min(LONGEST_MS, now - since - SHORT_TURN_MS));
+      this.#startUntil(now + (now - since - SHORT_TURN_MS));
     });
   }
 
@@ -47,7 +46,8 @@ export class HandshakeQueue {
     this.#startNext();
     // Node does the work of the handshake in a tick before this one.
     nextTick(() => {
-      if (this.#waiting.size > 0 && this.#env.now() < end) return this.#startUntil(end);
+      if (this.#waiting.size > 0 && this.#env.now() < end && !this.#env.scheduler.isLate())
+        return this.#startUntil(end);
       this.#isScheduled = false;
       this.#schedule();
     });

@@ -21,8 +21,8 @@ import {
 } from "../../../storage/schema.ts";
 import type { Caller } from "../../api/caller.ts";
 import { type ApiError, errors } from "../../api/errors.ts";
+import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import type { Auth } from "../machine.ts";
-import type { Meter, Sliced } from "../slices.ts";
 import type { KeySeeker } from "../sorted-keys.ts";
 import type { Access } from "./access.ts";
 import { goSort } from "./go-sort.ts";

@@ -1,6 +1,6 @@
 /** Users and roles as they are kept in memory. They hold no buffers, because a small buffer can keep a large one alive. */
 import type * as authpb from "../../../proto/generated/authpb.ts";
-import type { Meter, Sliced } from "../slices.ts";
+import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import { SortedKeys } from "../sorted-keys.ts";
 
 export interface UserRecord {

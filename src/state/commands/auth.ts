@@ -11,12 +11,12 @@ import {
   ResponseHeader,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { ApiError, errors } from "../../api/errors.ts";
+import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import { type Access, AS_ROOT } from "../auth/access.ts";
 import type { AuthState } from "../auth/auth-state.ts";
 import { RECORD_HEAP_BYTES, roleBytes, textBytes } from "../auth/records.ts";
 import { type CommandDefinition, type CommandDefinitions, done, failed, type State } from "../command.ts";
 import type { AuthFact } from "../machine.ts";
-import type { Meter, Sliced } from "../slices.ts";
 
 const asRoot = (): readonly Access[] => [AS_ROOT];
 

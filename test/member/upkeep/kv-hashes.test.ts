@@ -258,7 +258,7 @@ describe("C-3, N-5: removal", () => {
     compact(mvcc.currentRevision);
     await finish(1);
     await env.advance(5);
-    expect(slice.mock.calls.map(([keys]) => keys)).toEqual([250, 250, 250, 250]);
+    expect(slice.mock.calls.map(([keys]) => keys)).toEqual([256, 256, 256, 232]);
     expect(new Set(batchesAt).size).toBe(1);
     await env.advance(10);
     expect([slice.mock.calls.length, new Set(batchesAt).size]).toEqual([8, 2]);

@@ -1,16 +1,11 @@
 import { Socket } from "node:net";
-import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import { HandshakeQueue } from "../../../src/platform/tls/handshake-queue.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
 
 test("one handshake starts per turn, source addresses take turns, and closed connections are skipped", async () => {
-  const turns: (() => void)[] = [];
-  const queue = new HandshakeQueue({
-    ...createNodeEnv(),
-    now: () => 0,
-    nextTurn: (callback) => void turns.push(callback),
-  });
+  const env = new FakeEnv();
+  const queue = new HandshakeQueue(env);
   const started: string[] = [];
   const add = (name: string, source: string): Socket => {
     const socket = Object.defineProperty(new Socket(), "remoteAddress", { value: source });
@@ -21,33 +16,25 @@ test("one handshake starts per turn, source addresses take turns, and closed con
   add("b1", "10.0.0.2");
   second?.destroy();
   for (const expected of ["a1", "b1", "a3", "a4"]) {
-    expect(turns.length).toBe(1);
-    turns.shift()?.();
-    await setImmediate();
+    await env.turn();
     expect(started.at(-1)).toBe(expected);
   }
-  expect(turns).toEqual([]);
+  expect(await env.turn()).toBe(false);
 });
 
-test("handshakes get as much time as other work, and their own time earns them none", async () => {
-  const turns: (() => void)[] = [];
-  let now = 0;
-  const queue = new HandshakeQueue({
-    ...createNodeEnv(),
-    now: () => now,
-    nextTurn: (callback) => turns.push(callback),
-  });
-  for (let i = 0; i < 20; i++) queue.add(new Socket(), () => process.nextTick(() => (now += 4)));
+test("handshakes get as much time as other work, up to the budget of a turn, and their own time earns them none", async () => {
+  const env = new FakeEnv();
+  const queue = new HandshakeQueue(env);
+  for (let i = 0; i < 20; i++) queue.add(new Socket(), () => process.nextTick(() => env.jump(4)));
   for (const [workMs, handshakesMs] of [
     [1, 4],
     [12, 12],
-    [500, 20],
+    [500, 32],
     [1, 4],
   ] as const) {
-    now += workMs;
-    const before = now;
-    turns.shift()?.();
-    await setImmediate();
-    expect(now - before).toBe(handshakesMs);
+    env.jump(workMs);
+    const before = env.now();
+    await env.turn();
+    expect(env.now() - before).toBe(handshakesMs);
   }
 });

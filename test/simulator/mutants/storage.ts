@@ -309,8 +309,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "pinned-too-high",
     file: "src/services/sliced-reader.ts",
-    from: `#pinned(revision, context, async (pace, share) => {`,
-    to: `#pinned(this.#mvcc.currentRevision, context, async (pace, share) => {`,
+    from: `#pinned(revision, context, async (job, share) => {`,
+    to: `#pinned(this.#mvcc.currentRevision, context, async (job, share) => {`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
     direct: compacting([], {

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { type Permission, PermissionType } from "../../../proto/generated/authpb.ts";
 import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { Meter } from "../../../src/platform/scheduling/meter.ts";
 import type { AuthState } from "../../../src/state/auth/auth-state.ts";
 import { goSort } from "../../../src/state/auth/go-sort.ts";
 import { KeyPermissions } from "../../../src/state/auth/key-permissions.ts";
 import { passwordHash } from "../../../src/state/auth/password-hash.ts";
-import { Meter } from "../../../src/state/slices.ts";
 import { createRandom } from "../../support/random.ts";
 import { dump, Session } from "../harness.ts";
 

@@ -77,7 +77,6 @@ export class Member {
     };
     this.#watches = new Watches({
       env,
-      backend: {},
       mvcc: machine.mvcc,
       limits: watchLimits(DEFAULT_LIMITS, 1_572_864),
       onFatal,

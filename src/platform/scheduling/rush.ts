@@ -7,7 +7,7 @@ const RUSH_SHARE = 3;
  * Runs callbacks in the next turn of the event loop, unless it is in a rush. Node accepts one connection per turn. If each turn
  * also did some milliseconds of work, thousands of clients would need many seconds to connect.
  */
-export class Turns {
+export class Rush {
   readonly #now: () => number;
   readonly #setImmediate: (callback: () => void) => unknown;
   /** Undefined if there is no rush. */

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { Turns } from "../../src/platform/turns.ts";
+import { Rush } from "../../../src/platform/scheduling/rush.ts";
 
 /** Runs an event loop that accepts one connection per turn, in 0.125 ms, and always has work. Returns the times of the work. */
 function accept(connections: number, workMs: number): number[] {
   let now = 0;
   const immediates: (() => void)[] = [];
-  const turns = new Turns(
+  const turns = new Rush(
     () => now,
     (callback) => immediates.push(callback),
   );
