@@ -15,6 +15,11 @@ export class ClientAccount implements Intake {
   readonly host: string;
   /** Too many of its writes wait for their turn. */
   isPaused = false;
+  /** See pause-limit.ts. */
+  mayPause = true;
+  onPaused: (() => void) | undefined;
+  /** Whether the client has ever opened a keep-alive stream. Some clients open one for each renewal. */
+  renewsLeases = false;
   readonly isEncrypted: boolean;
   /** The common name in the verified certificate. It is read at the start, because calls are counted after the socket has closed. */
   readonly certificateName: string | undefined;
@@ -46,8 +51,10 @@ export class ClientAccount implements Intake {
   }
 
   pause(): void {
+    if (!this.mayPause) return;
     this.isPaused = true;
     this.#socket.pause();
+    this.onPaused?.();
   }
 
   resume(): void {

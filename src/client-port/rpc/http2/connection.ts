@@ -6,6 +6,7 @@ import { ConnectionOutput } from "./connection-output.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { Keepalive } from "./keepalive.ts";
+import { PauseLimit } from "./pause-limit.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, MAX_STREAM_ID, PING_BYTES, protocolError } from "./protocol.ts";
 import type { ServerContext } from "./server-context.ts";
 import { SettingsExchange } from "./settings-exchange.ts";
@@ -39,6 +40,7 @@ export class Connection {
   readonly #streamFrames: StreamFrames;
   readonly #pings: ClientPings;
   readonly #keepalive: Keepalive;
+  readonly #pauseLimit: PauseLimit;
   readonly #maxStreams: number;
   readonly #startTimer: ConnectionParts["startTimer"];
   /** The time spent on its requests since it last gave way to other work. */
@@ -66,6 +68,8 @@ export class Connection {
     this.#streamFrames = new StreamFrames(parts, host, this.#settings);
     this.#pings = new ClientPings(parts);
     this.#keepalive = new Keepalive(parts, socket);
+    this.#pauseLimit = new PauseLimit(parts);
+    this.client.onPaused = () => this.#limitPause();
     this.#reader = new FrameReader(limits.frameBytes, (type, flags, streamId, buffer, start, end) =>
       this.#onFrame(type, flags, streamId, buffer, start, end),
     );
@@ -149,9 +153,14 @@ export class Connection {
       this.#streamFrames.receivedAtMs = this.#host.env.now();
       this.#reader.push(chunk);
       this.#limitHeadersTime();
+      this.#limitPause();
       this.#output.pauseWhileUnread();
       this.#shareTurn();
     });
+  }
+
+  #limitPause(): void {
+    if (!this.#isEnded) this.#pauseLimit.check();
   }
 
   /** Node reads up to 2 MiB of each socket in one turn. A burst of that many requests would delay heartbeats for too long. */
@@ -245,7 +254,7 @@ export class Connection {
     if (end - start !== PING_BYTES) throw new ConnectionError(ErrorCode.frameSizeError, "PING of a wrong length");
     if ((flags & Flag.ack) === 0) this.#pings.received(Buffer.from(buffer.subarray(start, end)));
     else if (this.#goaway === "sent" && AFTER_GOAWAY.equals(buffer.subarray(start, end))) this.#goaway = "confirmed";
-    else if (!this.#keepalive.acknowledged()) {
+    else if (!this.#pauseLimit.acknowledged(buffer.subarray(start, end)) && !this.#keepalive.acknowledged()) {
       this.client.spend(this.client.idleFrames, "unexpected acknowledgements");
     }
   }
@@ -287,6 +296,7 @@ export class Connection {
     this.#settings.stop();
     this.#keepalive.stop();
     this.#pings.stop();
+    this.#pauseLimit.stop();
     this.#stopHeadersTimer();
     this.#lingerTimer?.cancel();
     this.#streams.clear();

@@ -78,6 +78,8 @@ export const DEFAULT_HTTP2_LIMITS = {
   rememberedResets: 1_024,
   /** After this much work on the requests of one connection, its next ones wait for the next turn of the event loop. */
   readTurnMs: 4,
+  /** A renewal waits at most twice this long for the pauses of its connection (pause-limit.ts). The shortest usual lease has 2 s. */
+  unreadRenewalMs: 500,
   /** The time for the client to send its SETTINGS and to acknowledge those of the server. */
   handshakeMs: 10_000,
   /** The time for the client to send the headers of a request. */

@@ -152,6 +152,7 @@ export class StreamFrames {
     const { streamWindowBytes } = this.#settings;
     const stream = new Http2Stream(streamId, this.#output, streamWindowBytes, head.contentLength, this.receivedAtMs);
     stream.cost = cost;
+    if (cost === STREAM_COSTS.keepAlive) this.#client.renewsLeases = true;
     this.#streams.add(stream);
     const receiver = this.#router.open(stream, head, this.#client);
     stream.receiver = receiver;
@@ -205,6 +206,8 @@ export class StreamFrames {
     // A rapid reset attack resets young calls that are still being served. Thousands of calls can reach their deadline
     // at the same time without being an attack.
     if (isOver || this.receivedAtMs - stream.openedAtMs >= this.#server.limits.youngStreamMs) return;
+    // KeepAliveOnce of etcd's Go client ends each of its streams in this way.
+    if (stream.cost === STREAM_COSTS.keepAlive && stream.hasResponded) return;
     this.#client.spend(this.#client.resets, "streams that are reset");
   }
 

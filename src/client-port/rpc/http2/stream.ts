@@ -131,6 +131,10 @@ export class Http2Stream {
     return this.#localEnded;
   }
 
+  get hasResponded(): boolean {
+    return this.#headSent;
+  }
+
   /** Sends the response headers if they were not sent yet. */
   sendHead(gzip: boolean): void {
     if (this.#headSent) return;
