@@ -21,6 +21,7 @@ const SECTIONS = {
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
+  leases: ["leases.ts", 10],
   outages: ["outages.ts --rounds 3 killed stopped paused", 1],
   restarts: ["restarts.ts --restarts 3", 1],
   "large-requests": ["large-requests.ts delete", 1.5],
@@ -31,7 +32,7 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds Quorate, installs the other stores, and measures all of bench/results.md again, in about 25 minutes. Needs Linux, Go, Java,
+Builds Quorate, installs the other stores, and measures all of bench/results.md again, in about 35 minutes. Needs Linux, Go, Java,
 Maven, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
 The sections are: ${NAMES.join(", ")}.`;
 
