@@ -64,7 +64,7 @@ export class PeerHttpClient {
   /** Tries the URLs in turn, by the rules of `PeerTransport.request`. */
   async callAny(urls: readonly string[], request: PeerRequest): Promise<PeerResponse> {
     const deadline = this.#env.now() + request.timeoutMs;
-    let failure = new PeerCallError("the member has no peer URLs", false);
+    let failure: PeerCallError | undefined;
     for (const url of urls) {
       const timeoutMs = Math.max(1, deadline - this.#env.now());
       try {
@@ -76,7 +76,7 @@ export class PeerHttpClient {
         if (mayHaveActed || this.#env.now() >= deadline || request.signal?.aborted === true) break;
       }
     }
-    throw failure;
+    throw failure ?? new PeerCallError("the member has no peer URLs", false);
   }
 
   /** Rejects all calls, including those in flight. */
