@@ -19,7 +19,7 @@ import { WorkingTime } from "./working-time.ts";
 
 /**
  * The clock of leases stops when a tick is this many election timeouts late. It must stop early: if the event loop is blocked again
- * and again, a renewal that waits behind others on its stream needs several blocks to reach the leader.
+ * and again, a renewal that its client sends after an earlier response needs several blocks to reach the leader.
  */
 const LATE_ELECTIONS = 0.1;
 
@@ -95,8 +95,8 @@ export class LeaseKeeper implements Part {
   }
 
   /**
-   * A renewal may have to wait until an entry is applied. Further ones wait behind it on its stream, where the leader does
-   * not see them. So the clock stands still while the apply does.
+   * A renewal may have to wait until an entry is applied. Later responses on its stream wait too, and some clients
+   * renew a lease only after its last response. So the clock stands still while the apply does.
    */
   ticked(): void {
     const { machine, raft } = this.#replica;

@@ -6,6 +6,7 @@ import { promised } from "../../../src/api/waiter.ts";
 import { RETRY_MS } from "../../../src/member/leases/leader-calls.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
+import { encodeBatch, RENEWALS_PATH } from "../../../src/member/leases/renewal-batch.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -31,6 +32,7 @@ let revoked: bigint[];
 let asked: string[];
 let answer: (request: PeerRequest) => Promise<PeerResponse>;
 let confirm: () => Promise<void>;
+let dropCheckpoint: () => Promise<void>;
 let roundTripMs: number | undefined;
 /** The term in which the follower and the leader are a majority. */
 let confirmingTerm: number | undefined;
@@ -45,9 +47,16 @@ beforeEach(() => {
   roundTripMs = undefined;
   confirmingTerm = undefined;
   confirm = async () => undefined;
+  dropCheckpoint = () => Promise.reject(new Error("no lease has a checkpoint"));
   seen = { role: "follower", term: 2, leader: LEADER };
   const leads: SoftState = { role: "leader", term: 2, leader: LEADER };
-  clock = leaseClock({ env, leases, confirmLeadership: () => confirm(), revoke: async (id) => void revoked.push(id) });
+  clock = leaseClock({
+    env,
+    leases,
+    confirmLeadership: () => confirm(),
+    revoke: async (id) => void revoked.push(id),
+    dropCheckpoint: () => dropCheckpoint(),
+  });
   clock.promote(2);
   leader = requestsOf(clock, () => leads);
   follower = requestsOf(leaseClock({ env, leases }), () => seen);
@@ -255,4 +264,157 @@ test("a renewal that waits for a silent leader goes to the next one at once", as
   follower.leaderChanged();
   await env.advance(1);
   expect(renewal.state).toBe(60);
+});
+
+const response = (status: number, body: Buffer): PeerResponse => ({ status, headers: {}, body });
+const UNKNOWN_PATH = response(404, Buffer.from("404 page not found\n"));
+
+function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = (): void => undefined;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open };
+}
+
+describe("a follower forwards its waiting renewals together", () => {
+  beforeEach(() => grant(7n, 5));
+
+  test("5,000 renewals take two requests, and each gets the time of its own lease", async () => {
+    const ttls = Array.from({ length: 5_000 }, (_, i) => 10 + i);
+    for (const ttl of ttls) grant(BigInt(-ttl), ttl);
+    const all = track(Promise.all(ttls.map((ttl) => keepAlive(follower, BigInt(-ttl)))));
+    await env.advance(10);
+    expect([all.state, asked.length]).toEqual([ttls, 2]);
+  });
+
+  test("a lease does not expire while its batch waits for the confirmation", async () => {
+    const round = gate();
+    confirm = () => round.opened;
+    await env.advance(4_900);
+    const renewal = track(keepAlive(follower));
+    await env.advance(2_000);
+    round.open();
+    await env.advance(4_900);
+    expect([renewal.state, revoked]).toEqual([5, []]);
+    await env.advance(600);
+    expect(revoked).toEqual([7n]);
+  });
+
+  test("an expired lease and a lease with a checkpoint delay no other renewal", async () => {
+    grant(8n, 60);
+    grant(9n, 90);
+    const checkpointed = Object.assign(leases.get(9n) ?? {}, { remainingSeconds: 80 });
+    const removal = gate();
+    dropCheckpoint = vi.fn(() => removal.opened);
+    await env.advance(5_000);
+    const calls = [7n, 9n, 9n, 8n].map((id) => track(keepAlive(follower, id)));
+    await env.advance(200);
+    expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting", "waiting", 60]);
+    leases.records.delete(7n);
+    clock.applied([{ kind: "revoked", id: 7n }]);
+    checkpointed.remainingSeconds = 0;
+    removal.open();
+    await env.advance(100);
+    expect(calls.map(({ state }) => state)).toEqual([0, 90, 90, 60]);
+    expect(dropCheckpoint).toHaveBeenCalledOnce();
+  });
+
+  test("a replaced leader's late response does not answer a later renewal of the same lease", async () => {
+    const [serve, network] = [answer, gate()];
+    answer = (request) => serve(request).finally(() => network.opened);
+    const early = track(keepAlive(follower));
+    await env.advance(10);
+    // Three other members have elected a leader. Neither of these two knows.
+    confirm = () => Promise.reject(errors.timeout);
+    const late = track(keepAlive(follower));
+    network.open();
+    await env.advance(REQUEST_MS);
+    expect([early.state, late.state]).toEqual([5, errors.timeout]);
+  });
+
+  test("a follower that votes in a new term before its batch leaves does not confirm the old leader", async () => {
+    confirmingTerm = 2;
+    const before = track(keepAlive(follower));
+    seen = { role: "follower", term: 3, leader: 0n };
+    const after = track(keepAlive(follower));
+    await env.advance(REQUEST_MS);
+    expect([before.state, after.state, asked]).toEqual([errors.noLeader, errors.noLeader, []]);
+  });
+
+  test("a leader that steps down after its confirmation neither renews a lease nor calls it unknown", async () => {
+    confirm = async () => clock.demote();
+    await expect(leader.renewAllHere([7n], {})).rejects.toBe(errors.notLeader);
+  });
+
+  test("a lost request does not hold up the next", async () => {
+    answer = vi.fn(answer).mockReturnValueOnce(gate().opened.then(() => UNKNOWN_PATH));
+    expect(await renewed(follower)).toBe("waiting");
+    const next = track(keepAlive(follower));
+    await env.advance(50);
+    expect(next.state).toBe(5);
+  });
+
+  test("the renewal of a client that has gone is not repeated", async () => {
+    const limits = { ...PATIENT, aborted: false };
+    answer = vi.fn(answer).mockRejectedValueOnce(new PeerCallError("connection refused", false));
+    const renewal = track(keepAlive(follower, 7n, limits));
+    await env.settle();
+    limits.aborted = true;
+    await env.advance(100);
+    expect([renewal.state, asked.length]).toEqual([errors.canceled, 1]);
+  });
+
+  test.each([
+    ["nothing", response(200, Buffer.alloc(0))],
+    ["too many numbers", response(200, encodeBatch([9, 9]))],
+    ["a negative time", response(200, encodeBatch([-2]))],
+    ["text", response(200, Buffer.from("welcome\n"))],
+    ["404 for every path", UNKNOWN_PATH],
+  ])("a leader that answers with %s is asked again", async (_, nonsense) => {
+    answer = vi.fn(answer).mockResolvedValueOnce(nonsense).mockResolvedValueOnce(nonsense);
+    const renewal = track(keepAlive(follower));
+    await env.advance(100);
+    expect(renewal.state).toBe(5);
+  });
+
+  test("the leader refuses a malformed batch, and too many unconfirmed renewals", async () => {
+    const statusOf = async (body: Buffer) =>
+      (await answer({ method: "POST", path: RENEWALS_PATH, body, timeoutMs: 1_000 })).status;
+    expect(await statusOf(Buffer.alloc(9))).toBe(400);
+    const round = gate();
+    confirm = () => round.opened;
+    const flood = leader.renewAllHere(Array(200_000).fill(8n), {});
+    expect(await statusOf(encodeBatch([7n]))).toBe(408);
+    round.open();
+    await flood;
+    expect(await statusOf(encodeBatch([7n]))).toBe(200);
+  });
+});
+
+describe("a leader that does not know batches", () => {
+  let serve: typeof answer;
+
+  beforeEach(() => {
+    grant(7n, 60);
+    serve = answer;
+    answer = async (request) => (request.path === RENEWALS_PATH ? UNKNOWN_PATH : serve(request));
+  });
+
+  test("gets a request for each renewal, and a batch again in its next term", async () => {
+    expect([await renewed(follower), await renewed(follower, 8n)]).toEqual([60, 0]);
+    answer = serve;
+    seen = { ...seen, term: 3 };
+    expect(await renewed(follower)).toBe(60);
+    expect(asked.map((line) => line.split(" ")[1])).toEqual([RENEWALS_PATH, "/leases", "/leases", RENEWALS_PATH]);
+  });
+
+  test("the streams take turns, and a long queue causes no timeout", async () => {
+    confirm = () => new Promise((resolve) => env.setTimer(resolve, 2_000));
+    const flood = track(Promise.all(Array.from({ length: 600 }, () => keepAlive(follower))));
+    await env.advance(10);
+    const modest = track(keepAlive(follower, 7n, { ...PATIENT }));
+    await env.advance(4_100);
+    expect([flood.state, modest.state]).toEqual(["waiting", 60]);
+    await env.advance(8_000);
+    expect(flood.state).toEqual(Array(600).fill(60));
+  });
 });
