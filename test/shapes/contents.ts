@@ -4,6 +4,11 @@
 export const PREFIX = "k";
 export const KEYS = { key: `${PREFIX}/`, rangeEnd: `${PREFIX}0` };
 export const keyOf = (number: number): string => `${KEYS.key}${String(number).padStart(30, "0")}`;
+/** The shapes with deletions use this range, which lies between the first two keys. */
+export const DELETED_KEYS = { key: `${keyOf(0)}/`, rangeEnd: `${keyOf(0)}0` };
+export const RECREATED_KEYS = ["a", "b", "c", "d"].map((name) => DELETED_KEYS.key + name);
+/** All watches of the shape `hot-key` have this key. */
+export const HOT_KEY = `${keyOf(0)}-hot`;
 
 export const LARGE_LEASE = 1n;
 /** Requests move keys to this lease. */

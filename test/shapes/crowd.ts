@@ -4,25 +4,42 @@ import { decode, encode } from "../../proto/codec.ts";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { MIN_MEMORY_BYTES, sharesOf } from "../../src/platform/memory/shares.ts";
-import { KEYS, keyOf } from "./contents.ts";
+import { HOT_KEY, KEYS, keyOf } from "./contents.ts";
 
 const SHARES = sharesOf(MIN_MEMORY_BYTES, 0);
 
-/** The crowd grows by one connection at a time. `most` counts watches. */
-export const CROWD_SHAPES = {
-  watchers: { streams: 4, watchesPerStream: 256, most: SHARES.watchers },
-  streams: { streams: 256, watchesPerStream: 1, most: SHARES.memberStreams },
-};
-type CrowdShape = (typeof CROWD_SHAPES)[keyof typeof CROWD_SHAPES];
+/** A crowd grows by one connection at a time. */
+interface CrowdShape {
+  /** The streams of one connection. */
+  readonly streams: number;
+  readonly watchesPerStream: number;
+  /** The number of watches at a member with this much memory. */
+  readonly most: (memoryBytes: number) => number;
+  readonly rangeOf: (watch: number) => Partial<typeof KEYS>;
+}
 
 /** One watch in this many has all keys, and the others have one key each. */
 const WIDE_ONE_IN = 61;
+const spread = (watch: number) => (watch % WIDE_ONE_IN === 0 ? KEYS : { key: keyOf(watch) });
+
+/** The first two do not grow with the memory, because this process could not read their events in the time of a round. */
+export const CROWD_SHAPES = {
+  watchers: { streams: 4, watchesPerStream: 256, most: () => SHARES.watchers, rangeOf: spread },
+  streams: { streams: 256, watchesPerStream: 1, most: () => SHARES.memberStreams, rangeOf: spread },
+  "hot-key": {
+    streams: 4,
+    watchesPerStream: 500,
+    most: (memoryBytes) => sharesOf(memoryBytes, 0).watchers,
+    rangeOf: () => ({ key: HOT_KEY }),
+  },
+} satisfies Record<string, CrowdShape>;
+
 /** A connection stops reading after this much. All events for all watchers would take hours. */
 const READ_BYTES = 4 << 20;
 const FRAME_HEAD_BYTES = 5;
 
-function frameOf(number: number): Buffer {
-  const range = number % WIDE_ONE_IN === 0 ? KEYS : { key: keyOf(number) };
+function frameOf(number: number, rangeOf: CrowdShape["rangeOf"]): Buffer {
+  const range = rangeOf(number);
   const value = WatchCreateRequest.create({ ...range, prevKv: number % 2 === 0, fragment: number % 3 === 0 });
   const message = encode(WatchRequest, { requestUnion: { kind: "createRequest", value } });
   const frame = Buffer.concat([Buffer.alloc(FRAME_HEAD_BYTES), message]);
@@ -59,8 +76,8 @@ export class Crowd {
   /** A member may close a connection that does not read. */
   brokenConnections = 0;
 
-  /** Grows to `size` of the member's limit, or until a refusal. Leaves room for other clients. Returns a description. */
-  async gather(shape: CrowdShape, endpoint: string, token: string | undefined, size: number): Promise<string> {
+  /** Grows to nearly `most` watches, or until a refusal. Leaves room for other clients. Returns a description. */
+  async gather(shape: CrowdShape, endpoint: string, token: string | undefined, most: number): Promise<string> {
     const step = shape.streams * shape.watchesPerStream;
     let watches = 0;
     do {
@@ -71,7 +88,7 @@ export class Crowd {
         return `${watches - step} watches, until "${refusal}"`;
       }
       watches += step;
-    } while (watches + step < shape.most * size);
+    } while (watches + step < most);
     return `${watches} watches`;
   }
 
@@ -80,7 +97,7 @@ export class Crowd {
   }
 
   async #connect(
-    { streams, watchesPerStream }: CrowdShape,
+    { streams, watchesPerStream, rangeOf }: CrowdShape,
     endpoint: string,
     token: string | undefined,
     first: number,
@@ -100,7 +117,7 @@ export class Crowd {
         readBytes += length;
         if (readBytes > READ_BYTES) stream.pause();
       });
-      stream.write(Buffer.concat(Array.from({ length: watchesPerStream }, () => frameOf(next++))));
+      stream.write(Buffer.concat(Array.from({ length: watchesPerStream }, () => frameOf(next++, rangeOf))));
       return refusalOn(stream, watchesPerStream);
     });
     return (await Promise.all(refusals)).find((refusal) => refusal !== undefined);

@@ -2,27 +2,38 @@ import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { NO_CONTROL_GROUPS, parentGroup } from "../support/control-group.ts";
 import { exitCodeOf, runProgram, UsageError, wholeNumber } from "../support/harness.ts";
-import { drawPlan, type Plan, SHAPE_NAMES, type ShapeName } from "./plan.ts";
+import { CONDITION_NAMES, drawPlan, type Plan, SHAPE_NAMES } from "./plan.ts";
 import { Round, type RoundOptions } from "./round.ts";
 import { Stage } from "./stage.ts";
 
-const USAGE = `usage: npm run shapes -- [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--percent N] [--verbose]
+const USAGE = `usage: npm run shapes -- [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--verbose]
 
-Fills three members in control groups of 256 MiB, and sends them every kind of request (docs/stress.md).
+Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (docs/stress.md).
 
   --minutes N   begins new rounds for this long
   --rounds N    runs this many rounds (default 1)
   --seed N      the seed of the first round (default random). Odd seeds have authentication
   --shape NAME  replaces the shapes of the seed: ${SHAPE_NAMES.join(", ")}
+  --with NAME   replaces the conditions of the seed: ${CONDITION_NAMES.join(", ")}, or none
   --percent N   fills each shape to this part of its usual size (default 100)
   --verbose     prints every request
 
 The exit code is 1 if a round fails, and 2 if the test cannot run.`;
 
-function shapeNamed(name: string): ShapeName {
-  const shape = SHAPE_NAMES.find((known) => known === name);
-  if (shape === undefined) throw new UsageError(`there is no shape "${name}"`);
-  return shape;
+function namesIn<Name extends string>(
+  list: string | undefined,
+  kind: string,
+  known: readonly Name[],
+): Name[] | undefined {
+  return list?.split(",").map((text) => {
+    const name = known.find((each) => each === text);
+    if (name === undefined) throw new UsageError(`there is no ${kind} "${text}"`);
+    return name;
+  });
+}
+
+function describeCounts(names: readonly string[], drawn: readonly string[]): string {
+  return names.map((name) => `${name} ${drawn.filter((each) => each === name).length}`).join(", ");
 }
 
 /** Prints each failure at once. An election or a lost lease does not end the round, because its state was expensive. */
@@ -32,7 +43,7 @@ async function passes(plan: Plan, options: RoundOptions, interrupted: AbortSigna
     hasFailed = true;
     if (!interrupted.aborted) console.log([`  FAILED during ${round.activity}`, ...lines].join("\n    "));
   };
-  const stage = await Stage.create(fail);
+  const stage = await Stage.create(plan.conditions, fail);
   const round = new Round(plan, stage, options);
   // The next call of the round then fails.
   interrupted.onabort = () => {
@@ -51,7 +62,15 @@ async function passes(plan: Plan, options: RoundOptions, interrupted: AbortSigna
 await runProgram(USAGE, async (interrupted) => {
   const text = { type: "string" } as const;
   const { values } = parseArgs({
-    options: { minutes: text, rounds: text, seed: text, shape: text, percent: text, verbose: { type: "boolean" } },
+    options: {
+      minutes: text,
+      rounds: text,
+      seed: text,
+      shape: text,
+      with: text,
+      percent: text,
+      verbose: { type: "boolean" },
+    },
   });
   if (values.minutes !== undefined && values.rounds !== undefined)
     throw new UsageError("give --minutes or --rounds, not both");
@@ -60,24 +79,30 @@ await runProgram(USAGE, async (interrupted) => {
   const first = values.seed === undefined ? randomInt(1e9) : wholeNumber("seed", values.seed, 0);
   const percent = wholeNumber("percent", values.percent ?? "100");
   if (percent > 100) throw new UsageError(`--percent must be at most 100, not ${percent}`);
-  const shapes = values.shape?.split(",").map(shapeNamed);
+  const shapes = namesIn(values.shape, "shape", SHAPE_NAMES);
+  const conditions = values.with === "none" ? [] : namesIn(values.with, "condition", CONDITION_NAMES);
   if (parentGroup() === undefined) throw new UsageError(NO_CONTROL_GROUPS);
 
   const repeats: string[] = [];
+  const drawn: string[] = [];
   let done = 0;
   for (; done < rounds && Date.now() < end; done++) {
-    const plan = { ...drawPlan(first + done), ...(shapes && { shapes }) };
-    const title = `seed ${plan.seed}: ${plan.shapes.join(", ")}, ${plan.hasAuth ? "with" : "without"} authentication`;
+    const plan = { ...drawPlan(first + done, conditions), ...(shapes && { shapes }) };
+    const names = [...plan.shapes, ...plan.conditions];
+    const title = `seed ${plan.seed}: ${names.join(", ")}, ${plan.hasAuth ? "with" : "without"} authentication`;
     console.log(title);
     const startedAt = Date.now();
     const hasPassed = await passes(plan, { size: percent / 100, isVerbose: values.verbose === true }, interrupted);
     if (interrupted.aborted) break;
+    drawn.push(...names);
     if (hasPassed) console.log(`  passed in ${Math.round((Date.now() - startedAt) / 1_000)} s`);
     else {
-      repeats.push(`  npm run shapes -- --seed ${plan.seed} --shape ${plan.shapes} --percent ${percent} --verbose`);
+      const choices = `--shape ${plan.shapes} --with ${plan.conditions.join() || "none"}`;
+      repeats.push(`  npm run shapes -- --seed ${plan.seed} ${choices} --percent ${percent} --verbose`);
       console.log(`FAILED ${title}\n${repeats.at(-1)}`);
     }
   }
-  console.log([`\n${done - repeats.length} of ${done} rounds passed`, ...repeats].join("\n"));
+  console.log(`\nshapes: ${describeCounts(SHAPE_NAMES, drawn)}\nconditions: ${describeCounts(CONDITION_NAMES, drawn)}`);
+  console.log([`${done - repeats.length} of ${done} rounds passed`, ...repeats].join("\n"));
   return exitCodeOf(interrupted) ?? Number(repeats.length > 0);
 });

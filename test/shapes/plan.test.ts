@@ -4,7 +4,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../support/client.ts";
 import { METHOD_NAMES } from "../support/every-method.ts";
 import { createRandom } from "../support/random.ts";
-import { drawPlan, SHAPE_NAMES } from "./plan.ts";
+import { CONDITION_NAMES, drawPlan, FIRST_SHAPES } from "./plan.ts";
 import { type Known, REQUESTS } from "./requests.ts";
 
 const KNOWN: Known = {
@@ -16,10 +16,21 @@ const KNOWN: Known = {
 };
 
 test("consecutive seeds have each shape with and without authentication, and each round has every method", () => {
-  const plans = Array.from({ length: 2 * SHAPE_NAMES.length }, (_, i) => drawPlan(100 + i));
+  const plans = Array.from({ length: 2 * FIRST_SHAPES.length }, (_, i) => drawPlan(100 + i));
   expect(new Set(plans.map(({ shapes, hasAuth }) => `${shapes[0]} ${hasAuth}`)).size).toBe(plans.length);
   for (const { steps } of plans) expect(new Set(steps.map(({ method }) => method))).toEqual(new Set(METHOD_NAMES));
   expect(drawPlan(100)).toEqual(plans[0]);
+});
+
+test("any twelve consecutive seeds have each condition, the hot key and deletions three times, and the conditions meet in every way", () => {
+  const plans = Array.from({ length: 400 }, (_, seed) => drawPlan(seed));
+  for (let first = 0; first < 30; first++) {
+    const drawn = plans.slice(first, first + 12).flatMap(({ shapes, conditions }) => [...shapes, ...conditions]);
+    const timesOf = (...names: string[]): number => drawn.filter((name) => names.includes(name)).length;
+    for (const name of [...CONDITION_NAMES, "hot-key"]) expect(timesOf(name), name).toBeGreaterThanOrEqual(3);
+    expect(timesOf("recreated", "deleted")).toBeGreaterThanOrEqual(3);
+  }
+  expect(new Set(plans.map(({ conditions }) => `${conditions}`)).size).toBe(2 ** CONDITION_NAMES.length);
 });
 
 /** Records for each field, also of inner messages, whether it has ever had another value than its default. */

@@ -11,18 +11,23 @@ import { ApiClient } from "../support/client.ts";
 import type { MemberProcess } from "../support/cluster.ts";
 import type { MethodName } from "../support/every-method.ts";
 import { freePorts } from "../support/ports.ts";
-import { createRandom } from "../support/random.ts";
+import { connectQuickly } from "../support/quick-client.ts";
+import { createRandom, type Random } from "../support/random.ts";
 import { enableAuth, memberIdOf, PATIENCE } from "../support/requests.ts";
-import { KEYS, LARGE_LEASE, LONG_TTL, OTHER_LEASE, PASSWORD, USER } from "./contents.ts";
+import { DELETED_KEYS, HOT_KEY, KEYS, LARGE_LEASE, LONG_TTL, OTHER_LEASE, PASSWORD, USER } from "./contents.ts";
 import { CROWD_SHAPES, Crowd } from "./crowd.ts";
+import { overlap } from "./overlap.ts";
 import type { Plan, ShapeName, Step } from "./plan.ts";
 import { type Known, REQUESTS } from "./requests.ts";
 import { describe, type Outcome, send } from "./send.ts";
 import { describeDelay, type Stage } from "./stage.ts";
-import { fill, putKeys, STORED_SHAPES } from "./stored-shapes.ts";
+import { fill, putKeys, quotaShareOf, STORED_SHAPES, TINY_WRITES, type Writer } from "./stored-shapes.ts";
 
 /** The rest of the memory quota is for the requests. Under the alarm NOSPACE, most writes would do nothing. */
 const QUOTA_SHARE = 0.9;
+/** Some shapes would take many minutes to fill the large budget. */
+const LARGE_FILL_MS = 20_000;
+const STREAM_LEASES = 2_000;
 const DENIED = /permission denied|user name is empty|invalid auth token|user name not found/;
 const READ_WRITE = 2;
 /** Without --verbose, only slower steps are printed. */
@@ -38,6 +43,7 @@ export class Round {
   readonly #plan: Plan;
   readonly #stage: Stage;
   readonly #options: RoundOptions;
+  readonly #random: Random;
   readonly #crowd = new Crowd();
   readonly #known: Known = {
     memberIds: [],
@@ -55,23 +61,32 @@ export class Round {
 
   constructor(plan: Plan, stage: Stage, options: RoundOptions) {
     this.#plan = plan;
+    this.#random = createRandom(~plan.seed);
     this.#stage = stage;
     this.#options = options;
   }
 
   /** Rejects at the first failure after which it cannot continue. */
   async run(): Promise<void> {
-    const { hasAuth, steps } = this.#plan;
+    const { hasAuth, conditions, steps } = this.#plan;
     const stage = this.#stage;
     try {
       await this.#found();
-      await stage.observe(hasAuth);
+      if (conditions.includes("absence")) await stage.sendAway(this.#random.pick(["SIGTERM", "SIGKILL"]));
+      await this.#observe();
       await this.#fill();
+      stage.moveApart();
+      if (conditions.includes("absence"))
+        await this.#checked("the return of a follower", true, () => stage.bringBack(hasAuth));
       this.activity = "the restart with the full state";
       await stage.restart(hasAuth);
-      await stage.observe(hasAuth);
+      await this.#observe();
       await this.#gather();
-      for (const [i, step] of steps.entries()) await this.#request(step, i + 1);
+      const firstRemoval = steps.find(({ destroys }) => destroys);
+      for (const [i, step] of steps.entries()) {
+        if (step === firstRemoval && conditions.includes("overlap")) await this.#overlap();
+        await this.#request(step, i + 1);
+      }
       await this.#checked("the end of all watches", false, async () => {
         this.#crowd.leave();
         return `${this.#crowd.brokenConnections} connections had broken`;
@@ -107,20 +122,53 @@ export class Round {
     return Object.entries(shapes).filter(([name]) => this.#plan.shapes.includes(name as ShapeName));
   }
 
-  /** Several shapes divide the memory quota. */
-  async #fill(): Promise<void> {
+  async #observe(): Promise<void> {
     const { cluster } = this.#stage;
-    const { size } = this.#options;
-    const leader = await cluster.leader();
-    const shapes = this.#planned(STORED_SHAPES);
-    for (const [i, [name, shape]] of shapes.entries()) {
-      const quotaShare = (size * QUOTA_SHARE * (i + 1)) / shapes.length;
-      await this.#checked(`the shape ${name}`, true, () =>
-        fill(shape, leader, cluster.client(leader), { quotaShare, size }),
-      );
-    }
-    this.#keys = (await cluster.client(leader).range({ ...KEYS, countOnly: true }, PATIENCE.timeoutMs)).count;
+    const role = this.#random.pick(["leader", "follower"] as const);
+    const { name, endpoint } = await cluster[role]();
+    const leases = Math.ceil(STREAM_LEASES * this.#options.size);
+    await this.#stage.observe(this.#plan.hasAuth, { endpoint, leases });
+    console.log(`  ${leases} leases are renewed on one stream to the ${role} ${name}`);
+  }
+
+  async #fill(): Promise<void> {
+    const { cluster, rootTokens } = this.#stage;
+    const member = await cluster.leader();
+    const client = cluster.client(member);
+    const connection = await connectQuickly(member.endpoint, rootTokens.get(member));
+    await this.#write({ member, client, connection }).finally(() => connection.close());
+    await this.#checked("the last delete of the shapes", false, async () => {
+      const { deleted } = await client.unary(rpcs.KVDeleteRange, DELETED_KEYS, PATIENCE);
+      return `${deleted} keys`;
+    });
+    this.#keys = (await client.range({ ...KEYS, countOnly: true }, PATIENCE.timeoutMs)).count;
     console.log(`  ${this.#keys} keys at revision ${this.#stage.revision}`);
+  }
+
+  /** The shapes divide the memory quota that the tiny writes leave. */
+  async #write(writer: Writer): Promise<void> {
+    const { conditions } = this.#plan;
+    const { size } = this.#options;
+    if (conditions.includes("absence")) {
+      const goal = { quotaShare: QUOTA_SHARE, size, ms: Infinity };
+      await this.#checked("the tiny writes while a follower is away", true, () => fill(TINY_WRITES, writer, goal));
+    }
+    const shapes = this.#planned(STORED_SHAPES);
+    const used = await quotaShareOf(writer.member);
+    const ms = conditions.includes("large-budget") ? LARGE_FILL_MS / shapes.length : Infinity;
+    for (const [i, [name, shape]] of shapes.entries()) {
+      const quotaShare = used + ((size * QUOTA_SHARE - used) * (i + 1)) / shapes.length;
+      await this.#checked(`the shape ${name}`, true, () => fill(shape, writer, { quotaShare, size, ms }));
+    }
+  }
+
+  async #overlap(): Promise<void> {
+    const { cluster, revision, rootTokens } = this.#stage;
+    const leader = await cluster.leader();
+    const draw = { random: this.#random, keys: this.#keys, revision };
+    const target = { endpoint: leader.endpoint, token: rootTokens.get(leader) };
+    await this.#checked("the overlap of long work", true, () => overlap(draw, target, this.#options.size));
+    this.#keys >>= 1;
   }
 
   /** The crowd is at the leader, where a stall does the most harm. */
@@ -131,11 +179,16 @@ export class Round {
       const login = { name: USER, password: PASSWORD };
       this.#userToken = (await cluster.client(leader).unary(rpcs.AuthAuthenticate, login, PATIENCE)).token;
     }
-    for (const [name, shape] of this.#planned(CROWD_SHAPES)) {
+    const shapes = this.#planned(CROWD_SHAPES);
+    for (const [name, shape] of shapes) {
+      const most = (shape.most(this.#stage.memoryBytes) * this.#options.size) / shapes.length;
       await this.#checked(`the shape ${name}`, true, () =>
-        this.#crowd.gather(shape, leader.endpoint, this.#userToken, this.#options.size),
+        this.#crowd.gather(shape, leader.endpoint, this.#userToken, most),
       );
     }
+    if (!this.#plan.shapes.includes("hot-key")) return;
+    const put = async () => (await send(cluster.client(leader), "KVPut", { key: HOT_KEY })).text;
+    await this.#checked("a put of the hot key", true, put);
   }
 
   /** With authentication, a request may first come without a login or from the user. If that is denied, root sends it. */

@@ -24,9 +24,10 @@ export interface Outcome {
 }
 
 function readStream(client: ApiClient, method: MethodName, request: object, timeoutMs: number): Promise<Outcome> {
-  const call = client.bidi(rpcs[method] as Rpc<object, { cancelReason?: string }>);
+  const rpc = rpcs[method] as Rpc<object, { cancelReason?: string }>;
+  const call = client.bidi(rpc);
   const timer = setTimeout(() => call.cancel(), timeoutMs);
-  call.write(request);
+  call.write(rpc.request.create(request));
   if (method !== "WatchWatch") call.end();
   return new Promise<Outcome>((resolve, reject) => {
     call.on("data", ({ cancelReason }) => cancelReason && resolve({ text: cancelReason }));
@@ -38,8 +39,12 @@ function readStream(client: ApiClient, method: MethodName, request: object, time
 }
 
 /** Rejects if the error shows a fault of the member, such as an exception in a handler or a broken connection. */
-export async function send(client: ApiClient, method: MethodName, request: object): Promise<Outcome> {
-  const timeoutMs = WAITING.has(method) ? WAITING_MS : GIVE_UP_MS;
+export async function send(
+  client: ApiClient,
+  method: MethodName,
+  request: object,
+  timeoutMs = WAITING.has(method) ? WAITING_MS : GIVE_UP_MS,
+): Promise<Outcome> {
   try {
     if (rpcs[method].stream !== "unary") return await readStream(client, method, request, timeoutMs);
     return { text: "ok", response: await client.unary(rpcs[method] as Rpc<object, object>, request, { timeoutMs }) };

@@ -1,14 +1,20 @@
 /** Three members in control groups, and the checks that must hold whatever their clients do. */
+import { type ChildProcess, fork } from "node:child_process";
 import { status } from "@grpc/grpc-js";
-import { Bystander, type Delay } from "../support/bystander.ts";
-import type { ServiceError } from "../support/client.ts";
+import { Bystander, type BystanderPlan, type Delay } from "../support/bystander.ts";
+import type { ApiClient, ServiceError } from "../support/client.ts";
 import { type Cluster, createCluster, type MemberProcess } from "../support/cluster.ts";
 import { ControlGroup } from "../support/control-group.ts";
+import { createRelayedCluster } from "../support/distant-cluster.ts";
 import { PATIENCE } from "../support/requests.ts";
 import { until } from "../support/until.ts";
 import { PASSWORD } from "./contents.ts";
+import type { Condition } from "./plan.ts";
 
-const MEMORY_BYTES = 256 << 20;
+const SMALL_BUDGET_BYTES = 256 * 2 ** 20;
+const LARGE_BUDGET_BYTES = 2 * 2 ** 30;
+const ROUND_TRIP_MS = 80;
+const FLAGS = ["--bcrypt-cost=4", "--auth-token-ttl=86400"];
 /** The time for every member to apply an entry. */
 const APPLY_MS = 300_000;
 
@@ -17,37 +23,82 @@ export const describeDelay = ({ member, ms, cpuMs }: Delay): string =>
 
 export class Stage {
   readonly cluster: Cluster;
+  readonly memoryBytes: number;
+  /** The token of root at each member, if there is authentication. */
+  readonly rootTokens = new Map<MemberProcess, string>();
+  readonly #relays: ChildProcess | undefined;
   readonly #groups = new Map<MemberProcess, ControlGroup>();
   readonly #onProblem: (text: string) => void;
+  #away: MemberProcess | undefined;
   #bystander: Bystander | undefined;
   /** The term that the members must have. */
   term = 0;
   revision = 0;
 
-  private constructor(cluster: Cluster, onProblem: (text: string) => void) {
+  private constructor(cluster: Cluster, memoryBytes: number, onProblem: (text: string) => void, relays?: ChildProcess) {
+    this.memoryBytes = memoryBytes;
+    this.#relays = relays;
     this.#onProblem = onProblem;
     this.cluster = cluster;
     for (const member of cluster.members) {
-      const group = new ControlGroup(MEMORY_BYTES);
+      const group = new ControlGroup(memoryBytes);
       this.#groups.set(cluster.replace(member, group.confine(member)), group);
     }
   }
 
   /** The members are not started. `onProblem` gets the failures after which a round can continue. */
-  static async create(onProblem: (text: string) => void): Promise<Stage> {
-    return new Stage(await createCluster(3, ["--bcrypt-cost=4", "--auth-token-ttl=86400"]), onProblem);
+  static async create(conditions: readonly Condition[], onProblem: (text: string) => void): Promise<Stage> {
+    const memoryBytes = conditions.includes("large-budget") ? LARGE_BUDGET_BYTES : SMALL_BUDGET_BYTES;
+    if (!conditions.includes("distance")) return new Stage(await createCluster(3, FLAGS), memoryBytes, onProblem);
+    const { cluster, routes } = await createRelayedCluster(FLAGS);
+    const program = new URL("relay-process.ts", import.meta.url);
+    const relays = fork(program, [JSON.stringify(routes)], { execArgv: ["--import=tsx"] });
+    return new Stage(cluster, memoryBytes, onProblem, relays);
+  }
+
+  /** Distant members have no delay until this call, so that they are filled quickly. */
+  moveApart(): void {
+    this.#relays?.send(ROUND_TRIP_MS / 2);
+  }
+
+  /** The members that must be running. */
+  get #members(): MemberProcess[] {
+    return this.cluster.members.filter((member) => member !== this.#away);
+  }
+
+  get #clients(): ApiClient[] {
+    return this.#members.map((member) => this.cluster.client(member));
+  }
+
+  /** Ends a follower. Must be called before `observe`. */
+  async sendAway(signal: NodeJS.Signals): Promise<void> {
+    this.#away = await this.cluster.follower();
+    await this.#away.kill(signal);
+  }
+
+  /** Starts that follower again, and returns its name. */
+  async bringBack(hasAuth: boolean): Promise<string> {
+    const member = this.#away;
+    if (member === undefined) throw new Error("no member is away");
+    member.start();
+    await member.ready(APPLY_MS);
+    await this.cluster.client(member).connected();
+    this.#away = undefined;
+    if (hasAuth) await this.loginAsRoot();
+    return member.name;
   }
 
   async loginAsRoot(): Promise<void> {
-    for (const client of this.cluster.clients) {
+    for (const member of this.#members) {
+      const client = this.cluster.client(member);
       client.logout();
-      await client.login("root", PASSWORD);
+      this.rootTokens.set(member, await client.login("root", PASSWORD));
     }
   }
 
   /** From now until the next restart, there may be no election, and no renewed lease may expire. */
-  async observe(hasAuth: boolean): Promise<void> {
-    this.#bystander = await Bystander.start(this.cluster.members, hasAuth ? PASSWORD : undefined);
+  async observe(hasAuth: boolean, stream: BystanderPlan["stream"]): Promise<void> {
+    this.#bystander = await Bystander.start(this.#members, hasAuth ? PASSWORD : undefined, stream);
     this.term = await this.#highestTerm();
   }
 
@@ -55,7 +106,7 @@ export class Stage {
   async settle(): Promise<void> {
     const haveApplied = async (): Promise<boolean> => {
       try {
-        const reads = await Promise.all(this.cluster.clients.map((client) => client.range({ key: "-" }, APPLY_MS)));
+        const reads = await Promise.all(this.#clients.map((client) => client.range({ key: "-" }, APPLY_MS)));
         this.revision = Math.max(...reads.map(({ header }) => header?.revision ?? 0));
         return true;
       } catch (error) {
@@ -69,11 +120,12 @@ export class Stage {
   /** Reports what other clients have suffered since the last call. Returns the slowest answer of /livez. */
   async check(isLast = false): Promise<Delay> {
     if (this.#bystander === undefined) throw new Error("the members are not observed");
-    const { longest, failedProbes, lostLeases } = await this.#bystander.report(isLast);
+    const { longest, failedProbes, lostLeases, lostOnStream } = await this.#bystander.report(isLast);
     const term = await this.#highestTerm();
     const problems = [
       ...(term === this.term ? [] : [`there was an election: the term is ${term} instead of ${this.term}`]),
       ...lostLeases.map((name) => `the lease that was renewed through ${name} has expired`),
+      ...(lostOnStream === 0 ? [] : [`${lostOnStream} leases that were renewed on one stream have expired`]),
       ...failedProbes.map((text) => `/livez has failed at ${text}`),
     ];
     const reasons = () =>
@@ -114,11 +166,12 @@ export class Stage {
   async destroy(): Promise<void> {
     await this.#bystander?.stop();
     await this.cluster.destroy();
+    this.#relays?.kill("SIGKILL");
     for (const group of this.#groups.values()) group.remove();
   }
 
   async #highestTerm(): Promise<number> {
-    const statuses = await Promise.all(this.cluster.clients.map((client) => client.status(PATIENCE.timeoutMs)));
+    const statuses = await Promise.all(this.#clients.map((client) => client.status(PATIENCE.timeoutMs)));
     return Math.max(...statuses.map(({ raftTerm }) => raftTerm));
   }
 }

@@ -1,17 +1,29 @@
 /** The shapes of the replicated state. */
 import { randomBytes } from "node:crypto";
 import { status } from "@grpc/grpc-js";
+import type { Connection } from "../../bench/connection.ts";
+import { Compare } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient, ServiceError } from "../support/client.ts";
 import type { MemberProcess } from "../support/cluster.ts";
 import { inParallel } from "../support/harness.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
-import { PATIENCE, putOp } from "../support/requests.ts";
-import { keyOf, LARGE_LEASE, LARGE_VALUE_BYTES, LONG_TTL, MAX_TXN_OPS, USER } from "./contents.ts";
+import { callQuickly } from "../support/quick-client.ts";
+import { deleteOp, PATIENCE, putOp } from "../support/requests.ts";
+import {
+  DELETED_KEYS,
+  keyOf,
+  LARGE_LEASE,
+  LARGE_VALUE_BYTES,
+  LONG_TTL,
+  MAX_TXN_OPS,
+  RECREATED_KEYS,
+  USER,
+} from "./contents.ts";
 
-interface StoredShape {
-  /** Adds one item. */
-  readonly add: (client: ApiClient, item: number) => Promise<unknown>;
+export interface StoredShape {
+  /** Adds one item. Many tiny items need `connection`, which is faster than `client`. */
+  readonly add: (client: ApiClient, item: number, connection: Connection) => Promise<unknown>;
   /** The items that are added at the same time. */
   readonly parallel: number;
   /** The limit of a shape that the memory quota does not end in a reasonable time. */
@@ -24,6 +36,21 @@ export function putKeys(client: ApiClient, batch: number, lease = 0n): Promise<u
   const success = numbers.map((n) => putOp(keyOf(n), { value: Buffer.from(`${Math.imul(n, 0x9e3779b1)}`), lease }));
   return client.unary(rpcs.KVTxn, { success }, PATIENCE);
 }
+
+/** Creates the keys if they do not exist, and deletes them otherwise. */
+const TOGGLE = {
+  compare: RECREATED_KEYS.slice(0, 1).map((key) => Compare.create({ key, targetUnion: { kind: "version", value: 0 } })),
+  success: RECREATED_KEYS.map((key) => putOp(key)),
+  failure: RECREATED_KEYS.map((key) => deleteOp(key)),
+};
+const BATCHES_PER_DELETE = 200;
+
+/** The smallest entries, which a member misses while it is away. They are four hours of 40 puts a second. */
+export const TINY_WRITES: StoredShape = {
+  parallel: 1_000,
+  most: 600_000,
+  add: (_, item, connection) => callQuickly(connection, rpcs.KVPut, { key: `t${item % 100}` }),
+};
 
 export const STORED_SHAPES = {
   users: {
@@ -53,6 +80,16 @@ export const STORED_SHAPES = {
     parallel: 128,
     add: (client, item) => client.unary(rpcs.LeaseLeaseGrant, { ID: BigInt(1_000 + item), TTL: LONG_TTL }, PATIENCE),
   },
+  recreated: { parallel: 250, add: (_, __, connection) => callQuickly(connection, rpcs.KVTxn, TOGGLE) },
+  /** The keys are written in no order, so the previous values of a delete are scattered over the files. */
+  deleted: {
+    parallel: 4,
+    async add(client, item) {
+      const numbers = Array.from({ length: MAX_TXN_OPS }, (_, i) => Math.imul(item * MAX_TXN_OPS + i, 0x9e3779b1));
+      await client.unary(rpcs.KVTxn, { success: numbers.map((n) => putOp(DELETED_KEYS.key + n)) }, PATIENCE);
+      if (item % BATCHES_PER_DELETE === 0) await client.unary(rpcs.KVDeleteRange, DELETED_KEYS, PATIENCE);
+    },
+  },
   keys: { parallel: 4, add: (client, item) => putKeys(client, item) },
   "large-lease": { parallel: 4, add: (client, item) => putKeys(client, item, LARGE_LEASE) },
   history: { parallel: 8, add: (client) => putKeys(client, 0) },
@@ -73,20 +110,36 @@ interface Goal {
   readonly quotaShare: number;
   /** The part of `StoredShape.most`. */
   readonly size: number;
+  /** The filling also ends after this time. */
+  readonly ms: number;
+}
+
+/** A member, and two connections to it. */
+export interface Writer {
+  readonly member: MemberProcess;
+  readonly client: ApiClient;
+  readonly connection: Connection;
+}
+
+/** Returns the part of its memory quota that the member uses. */
+export async function quotaShareOf(member: MemberProcess): Promise<number> {
+  const metrics = await metricsOf(member);
+  const share = sumOf(metrics, "quorate_state_heap_bytes") / sumOf(metrics, "quorate_state_heap_quota_bytes");
+  if (!Number.isFinite(share)) throw new Error(`${member.name} reports no memory quota`);
+  return share;
 }
 
 /** Adds items until the goal is reached or the member names a limit. Returns a description of the result. */
-export async function fill(shape: StoredShape, member: MemberProcess, client: ApiClient, goal: Goal): Promise<string> {
+export async function fill(shape: StoredShape, { member, client, connection }: Writer, goal: Goal): Promise<string> {
   const most = Math.ceil((shape.most ?? Infinity) * goal.size);
+  const end = performance.now() + goal.ms;
   let [items, share] = [0, 0];
   try {
-    while (items < most && share < goal.quotaShare) {
+    while (items < most && share < goal.quotaShare && performance.now() < end) {
       await inParallel(shape.parallel, async () => {
-        for (let i = 0; i < ITEMS_PER_LOOK && items < most; i++) await shape.add(client, items++);
+        for (let i = 0; i < ITEMS_PER_LOOK && items < most; i++) await shape.add(client, items++, connection);
       });
-      const metrics = await metricsOf(member);
-      share = sumOf(metrics, "quorate_state_heap_bytes") / sumOf(metrics, "quorate_state_heap_quota_bytes");
-      if (!Number.isFinite(share)) throw new Error(`${member.name} reports no memory quota`);
+      share = await quotaShareOf(member);
     }
   } catch (error) {
     const { code, details } = error as ServiceError;

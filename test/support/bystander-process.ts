@@ -7,6 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { BystanderPlan, Delay, Noticed, Watched } from "./bystander.ts";
 import { ApiClient } from "./client.ts";
+import { LeaseStream } from "./lease-stream.ts";
+import { connectQuickly } from "./quick-client.ts";
+import { until } from "./until.ts";
 
 const TTL_SECONDS = 5;
 /** As in etcd's Go client. */
@@ -16,8 +19,10 @@ const PROBE_PAUSE_MS = 20;
 const PROBE_TIMEOUT_MS = 120_000;
 const NO_DELAY: Delay = { member: "", ms: 0, cpuMs: 0 };
 
-const { members, rootPassword }: BystanderPlan = JSON.parse(process.argv[2] as string);
+const { members, rootPassword, stream }: BystanderPlan = JSON.parse(process.argv[2] as string);
 let longest = NO_DELAY;
+/** The leases of the stream that have had no answer since this time are renewed at once. */
+let lastCheckAt = 0;
 const failedProbes = new Set<string>();
 const lostLeases = new Set<string>();
 const probes = new Map<Watched, Promise<void>>();
@@ -80,8 +85,47 @@ async function holdLease({ name, endpoint }: Watched): Promise<() => Promise<voi
   return renew;
 }
 
+/** Returns undefined while authentication is disabled. */
+async function rootTokenAt(endpoint: string): Promise<string | undefined> {
+  if (rootPassword === undefined) return undefined;
+  const client = new ApiClient(endpoint);
+  try {
+    return await client.login("root", rootPassword);
+  } catch (error) {
+    if (/authentication is not enabled/.test(`${error}`)) return undefined;
+    throw error;
+  } finally {
+    client.close();
+  }
+}
+
+async function keepRenewing(leases: LeaseStream): Promise<void> {
+  for (let sentAt = Date.now(); process.connected; await sleep(RETRY_MS)) {
+    try {
+      await leases.renew(Math.max(lastCheckAt, performance.now() - RENEW_MS));
+      sentAt = Date.now();
+    } catch (error) {
+      if (Date.now() > sentAt + PROBE_TIMEOUT_MS) throw error;
+    }
+  }
+}
+
+async function holdLeases(endpoint: string, count: number): Promise<LeaseStream> {
+  const leases = new LeaseStream(async () => connectQuickly(endpoint, await rootTokenAt(endpoint)));
+  void keepRenewing(leases);
+  await leases.grant(count, TTL_SECONDS);
+  return leases;
+}
+
+function renewAll(leases: LeaseStream): Promise<void> {
+  lastCheckAt = performance.now();
+  return until("each renewal on the stream is answered", () => leases.areAnsweredSince(lastCheckAt), PROBE_TIMEOUT_MS);
+}
+
 process.on("disconnect", () => process.exit());
 const renewals = await Promise.all(members.map(holdLease));
+const streamed = stream && (await holdLeases(stream.endpoint, stream.leases));
+if (streamed !== undefined) renewals.push(() => renewAll(streamed));
 // The first probe opens the connection.
 await Promise.all(members.map(probe));
 longest = NO_DELAY;
@@ -89,7 +133,12 @@ for (const member of members) void keepProbing(member);
 process.on("message", async (isLast: boolean) => {
   if (isLast) await Promise.all(renewals.map((renew) => renew()));
   await Promise.all(probes.values());
-  process.send?.({ longest, failedProbes: [...failedProbes], lostLeases: [...lostLeases] } satisfies Noticed);
+  process.send?.({
+    longest,
+    failedProbes: [...failedProbes],
+    lostLeases: [...lostLeases],
+    lostOnStream: streamed?.takeLost() ?? 0,
+  } satisfies Noticed);
   longest = NO_DELAY;
   failedProbes.clear();
   lostLeases.clear();

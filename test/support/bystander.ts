@@ -8,6 +8,8 @@ export type Watched = Pick<MemberProcess, "name" | "endpoint" | "pid">;
 export interface BystanderPlan {
   readonly members: readonly Watched[];
   readonly rootPassword: string | undefined;
+  /** Further leases, which are all renewed on one stream to this endpoint. */
+  readonly stream: { readonly endpoint: string; readonly leases: number } | undefined;
 }
 
 export interface Delay {
@@ -24,6 +26,8 @@ export interface Noticed {
   readonly failedProbes: readonly string[];
   /** The members through which a lease was renewed that has expired. */
   readonly lostLeases: readonly string[];
+  /** The number of leases of the stream that have expired. */
+  readonly lostOnStream: number;
 }
 
 export class Bystander {
@@ -37,9 +41,13 @@ export class Bystander {
   }
 
   /** Resolves when the leases are granted. */
-  static async start(watched: readonly Watched[], rootPassword?: string): Promise<Bystander> {
+  static async start(
+    watched: readonly Watched[],
+    rootPassword?: string,
+    stream?: BystanderPlan["stream"],
+  ): Promise<Bystander> {
     const members = watched.map(({ name, endpoint, pid }) => ({ name, endpoint, pid }));
-    const bystander = new Bystander({ members, rootPassword });
+    const bystander = new Bystander({ members, rootPassword, stream });
     await bystander.#message();
     return bystander;
   }

@@ -8,17 +8,20 @@ export class Relay {
   readonly #sockets = new Set<net.Socket>();
   /** Connections that lose all data, by the first bytes that their caller has sent. */
   isCut: (request: string) => boolean = () => false;
+  /** May be raised at any time. Lowering it would change the order of the data. */
+  delayMs: number;
 
   constructor(port: number, target: number, delayMs: number) {
+    this.delayMs = delayMs;
     this.#server = net.createServer({ noDelay: true }, (caller) => {
       const member = net.connect({ port: target, host: "127.0.0.1", noDelay: true });
       // The handshake of TCP takes a round trip before the caller can send.
       caller.pause();
-      setTimeout(() => caller.resume(), 2 * delayMs);
+      setTimeout(() => caller.resume(), 2 * this.delayMs);
       let request = "";
       caller.once("data", (data) => (request = data.toString("latin1")));
-      this.#pass(caller, member, delayMs, () => this.isCut(request));
-      this.#pass(member, caller, delayMs, () => this.isCut(request));
+      this.#pass(caller, member, () => this.isCut(request));
+      this.#pass(member, caller, () => this.isCut(request));
     });
     this.#server.listen(port, "127.0.0.1");
   }
@@ -34,16 +37,37 @@ export class Relay {
     this.reset();
   }
 
-  #pass(from: net.Socket, to: net.Socket, delayMs: number, isCut: () => boolean): void {
+  #pass(from: net.Socket, to: net.Socket, isCut: () => boolean): void {
     this.#sockets.add(from);
-    from.on("data", (data) => isCut() || setTimeout(() => to.destroyed || to.write(data), delayMs));
+    from.on("data", (data) => isCut() || setTimeout(() => to.destroyed || to.write(data), this.delayMs));
     // The other side learns of an error by the end of its connection.
     from.on("error", () => from.destroy());
     from.on("close", () => {
       this.#sockets.delete(from);
-      setTimeout(() => to.destroy(), delayMs);
+      setTimeout(() => to.destroy(), this.delayMs);
     });
   }
+}
+
+export interface Route {
+  readonly port: number;
+  readonly target: number;
+}
+
+/** Creates three members that reach each other only if each route has a relay. They are not started. */
+export async function createRelayedCluster(
+  flags: readonly string[],
+  binary?: string,
+): Promise<{ cluster: Cluster; routes: Route[] }> {
+  const ports = await freePorts(3);
+  const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+  const flagsOf = (place: Place, all: readonly Place[]): string[] => [
+    `--initial-cluster=${all.map(({ name }, i) => `${name}=${urls[i]}`).join()}`,
+    `--initial-advertise-peer-urls=${urls[all.indexOf(place)]}`,
+    ...flags,
+  ];
+  const cluster = await createCluster(3, flagsOf, binary);
+  return { cluster, routes: ports.map((port, i) => ({ port, target: cluster.member(i).peerPort })) };
 }
 
 /** Runs `use` with three members whose data takes `delayMs` from one to another. Clients reach them without delay. */
@@ -53,15 +77,8 @@ export async function withDistantCluster<T>(
   binary: string,
   use: (cluster: Cluster, relays: readonly Relay[]) => Promise<T>,
 ): Promise<T> {
-  const ports = await freePorts(3);
-  const urls = ports.map((port) => `http://127.0.0.1:${port}`);
-  const flagsOf = (place: Place, all: readonly Place[]): string[] => [
-    `--initial-cluster=${all.map(({ name }, i) => `${name}=${urls[i]}`).join()}`,
-    `--initial-advertise-peer-urls=${urls[all.indexOf(place)]}`,
-    ...flags,
-  ];
-  const cluster = await createCluster(3, flagsOf, binary);
-  const relays = ports.map((port, i) => new Relay(port, cluster.member(i).peerPort, delayMs));
+  const { cluster, routes } = await createRelayedCluster(flags, binary);
+  const relays = routes.map(({ port, target }) => new Relay(port, target, delayMs));
   try {
     return await use(await startAll(cluster), relays);
   } finally {
