@@ -5,10 +5,12 @@
  *          on disk only               | in memory
  *     applied <= applying <= min(commit, stable);  commit <= lastIndex;  stable <= writing <= lastIndex
  *
+ * After a start with many unapplied entries, the window begins with a backlog: entries that the driver reads on demand.
+ *
  * While a received snapshot is being written to disk, `applied` and `stable` are below `before.index`.
  *
  * Invariants:
- * - entries[i].index = before.index + 1 + i, and terms never decrease.
+ * - The indexes of the backlog and of `entries` are consecutive from before.index + 1, and terms never decrease.
  * - Entries up to `commit` are never replaced.
  * - The disk and the log agree up to `stable`, and will still agree whichever of the pending writes succeed.
  *
@@ -28,7 +30,16 @@
  */
 
 import { assert, fail } from "./assert.ts";
-import { type Digest, type Entry, entryBytes, type NodeId, type Restored } from "./types.ts";
+import { isInMemory } from "./entry-list.ts";
+import {
+  type Digest,
+  type Entry,
+  type EntryList,
+  entryBytes,
+  lazyEntries,
+  type NodeId,
+  type Restored,
+} from "./types.ts";
 
 /** A Persist that is in progress: the driver has not reported it as done yet. */
 export interface Write {
@@ -47,9 +58,20 @@ export interface Write {
   readonly commit: number;
 }
 
+/** The restored entries, if they are not in memory. Those from before.index + 1 to `last` are still part of the window. */
+interface Backlog {
+  readonly entries: EntryList;
+  /** The index of the first of `entries`. */
+  readonly first: number;
+  last: number;
+  /** The indexes of the membership changes, so that a search for them reads nothing. */
+  readonly changes: ReadonlySet<number>;
+}
+
 export interface Log {
   before: Restored["before"];
   readonly digestOf: (entry: Entry) => Digest;
+  backlog: Backlog | undefined;
   readonly entries: Entry[];
   commit: number;
   /** The first committed membership change whose commit index is not on disk yet, or 0. See commitInForce. */
@@ -82,15 +104,17 @@ export interface Log {
  */
 export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () => undefined): Log {
   const { before, entries, applied, hardState } = restored;
-  const last = before.index + entries.length;
-  const changes = entries.filter(({ type }) => type !== 0);
-  const commit = Math.max(hardState.commit, applied, changes.at(-2)?.index ?? 0);
-  let term = before.term;
-  for (const [offset, entry] of entries.entries()) {
-    assert(entry.index === before.index + 1 + offset, `restored log has a gap at ${entry.index}`);
-    assert(entry.term >= term, `restored log falls back to term ${entry.term} at ${entry.index}`);
-    term = entry.term;
+  const changes = new Set<number>();
+  let { index: last, term } = before;
+  let unappliedBytes = 0;
+  for (const entry of entries) {
+    if (entry.index !== last + 1) fail(`restored log has a gap at ${entry.index}`);
+    if (entry.term < term) fail(`restored log falls back to term ${entry.term} at ${entry.index}`);
+    if (entry.type !== 0) changes.add(entry.index);
+    if (entry.index > applied) unappliedBytes += entryBytes(entry);
+    ({ index: last, term } = entry);
   }
+  const commit = Math.max(hardState.commit, applied, [...changes].at(-2) ?? 0);
   assert(term <= hardState.term, `restored log ends in term ${term}, after the hard state's ${hardState.term}`);
   assert(applied >= before.index, `entries ${applied + 1} to ${before.index} are neither applied nor in memory`);
   assert(commit <= last, `the log ends at ${last}, before the commit index ${commit}`);
@@ -98,7 +122,8 @@ export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () =>
   return {
     before: { index: before.index, term: before.term, digest: before.digest },
     digestOf,
-    entries: [...entries],
+    backlog: isInMemory(entries) ? undefined : { entries, first: before.index + 1, last, changes },
+    entries: isInMemory(entries) ? [...entries] : [],
     commit,
     unsettledChange: 0,
     applying: applied,
@@ -106,22 +131,27 @@ export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () =>
     writing: last,
     stable: last,
     storedFrom: restored.storedFrom,
-    unappliedBytes: sumBytes(entries.slice(applied - before.index)),
+    unappliedBytes,
     writes: [],
   };
 }
 
+/** The index before `log.entries`. */
+function loadedAfter(log: Log): number {
+  return log.backlog?.last ?? log.before.index;
+}
+
 export function lastIndex(log: Log): number {
-  return log.before.index + log.entries.length;
+  return loadedAfter(log) + log.entries.length;
 }
 
 export function lastTerm(log: Log): number {
-  return log.entries.at(-1)?.term ?? log.before.term;
+  return findEntry(log, lastIndex(log))?.term ?? log.before.term;
 }
 
 /** Returns undefined for an index above the last entry or below the window. */
 export function termAt(log: Log, index: number): number | undefined {
-  return index === log.before.index ? log.before.term : log.entries[index - log.before.index - 1]?.term;
+  return index === log.before.index ? log.before.term : findEntry(log, index)?.term;
 }
 
 /** Also undefined for an index above the last entry or below the window. */
@@ -134,8 +164,15 @@ export function digestAt(log: Log, index: number): Digest {
   return log.before.digest;
 }
 
+function findEntry(log: Log, index: number): Entry | undefined {
+  const { backlog } = log;
+  if (index <= log.before.index) return undefined;
+  if (backlog !== undefined && index <= backlog.last) return backlog.entries.at(index - backlog.first);
+  return log.entries[index - loadedAfter(log) - 1];
+}
+
 function entryAt(log: Log, index: number): Entry {
-  return log.entries[index - log.before.index - 1] ?? fail(`entry ${index} is not in memory`);
+  return findEntry(log, index) ?? fail(`entry ${index} is not in memory`);
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -146,27 +183,39 @@ const NO_ENTRIES: readonly Entry[] = [];
 export function entriesBetween(log: Log, from: number, through: number, maxBytes: number): readonly Entry[] {
   if (from > through) return NO_ENTRIES;
   if (from <= log.before.index || through > lastIndex(log)) fail(`entries ${from} to ${through} are not in memory`);
-  let end = from;
-  let bytes = entryBytes(entryAt(log, from));
-  while (end < through) {
-    bytes += entryBytes(entryAt(log, end + 1));
-    if (bytes > maxBytes) break;
-    end++;
+  const entries: Entry[] = [];
+  let bytes = 0;
+  for (let index = from; index <= through; index++) {
+    const entry = entryAt(log, index);
+    bytes += entryBytes(entry);
+    if (bytes > maxBytes && index > from) break;
+    entries.push(entry);
   }
-  const offset = log.before.index + 1;
-  return log.entries.slice(from - offset, end + 1 - offset);
+  return entries;
 }
 
-function sumBytes(entries: readonly Entry[]): number {
+/** Returns the rest of the window. The list is valid only until the log changes. */
+export function entriesAfter(log: Log, index: number): EntryList {
+  if (index >= loadedAfter(log)) return log.entries.slice(index - loadedAfter(log));
+  return lazyEntries(lastIndex(log) - index, (offset) => entryAt(log, index + 1 + offset));
+}
+
+function sumBytes(entries: EntryList): number {
   let bytes = 0;
   for (const entry of entries) bytes += entryBytes(entry);
   return bytes;
 }
 
+function isConfChange(log: Log, index: number): boolean {
+  const { backlog } = log;
+  if (backlog !== undefined && index <= backlog.last) return backlog.changes.has(index);
+  return entryAt(log, index).type !== 0;
+}
+
 /** Returns the last membership change from `from` to `through`, or 0. Ignores entries below the window. */
 export function lastConfChangeBetween(log: Log, from: number, through: number): number {
   for (let index = through; index >= from && index > log.before.index; index--) {
-    if (entryAt(log, index).type !== 0) return index;
+    if (isConfChange(log, index)) return index;
   }
   return 0;
 }
@@ -206,7 +255,9 @@ export function merge(log: Log, entries: readonly Entry[]): void {
 
 function truncateFrom(log: Log, index: number): void {
   assert(index > log.commit, `entry ${index} is committed (up to ${log.commit}) and must not be replaced`);
-  log.unappliedBytes -= sumBytes(log.entries.splice(index - log.before.index - 1));
+  log.unappliedBytes -= sumBytes(entriesAfter(log, index - 1));
+  if (log.backlog !== undefined) log.backlog.last = Math.min(log.backlog.last, index - 1);
+  log.entries.length = index - 1 - loadedAfter(log);
   log.writing = Math.min(log.writing, index - 1);
   lowerStable(log, index - 1);
 }
@@ -224,7 +275,7 @@ export function commitTo(log: Log, index: number): void {
 }
 
 function firstConfChangeBetween(log: Log, from: number, through: number): number {
-  for (let index = from; index <= through; index++) if (entryAt(log, index).type !== 0) return index;
+  for (let index = from; index <= through; index++) if (isConfChange(log, index)) return index;
   return 0;
 }
 
@@ -250,6 +301,8 @@ export function commitInForce(log: Log): number {
 
 /** Returns the next entries to apply: committed, on disk, in force and not returned before. */
 export function nextCommitted(log: Log, maxBytes: number): readonly Entry[] {
+  // The driver keeps the entries until they are applied, so it gets one part of the backlog at a time.
+  if (log.applying > log.applied && log.applying < loadedAfter(log)) return NO_ENTRIES;
   const entries = entriesBetween(log, log.applying + 1, Math.min(commitInForce(log), log.stable), maxBytes);
   log.applying += entries.length;
   return entries;
@@ -280,7 +333,10 @@ export function trim(log: Log, index: number): void {
   assert(index <= log.applied, `trim to ${index} would lose entries that are not applied (${log.applied})`);
   if (index <= log.before.index) return;
   const before = { index, term: entryAt(log, index).term, digest: digestAt(log, index) };
-  log.entries.splice(0, index - log.before.index);
+  if (index >= loadedAfter(log)) {
+    log.entries.splice(0, index - loadedAfter(log));
+    log.backlog = undefined;
+  }
   log.before = before;
 }
 
@@ -289,6 +345,7 @@ export function resetToSnapshot(log: Log, index: number, term: number): void {
   assert(index > log.commit, `snapshot ${index} is behind the commit index ${log.commit}`);
   // The disk agrees with the leader's log only up to the commit index.
   lowerStable(log, log.commit);
+  log.backlog = undefined;
   log.entries.length = 0;
   log.unappliedBytes = 0;
   log.before = { index, term };

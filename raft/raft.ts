@@ -13,7 +13,7 @@
 
 import { assert, unreachable } from "./assert.ts";
 import { campaign, flushTransfer, hasLostEntries, leaderGone, tick, transferLeader } from "./election.ts";
-import { appliedTo, entriesBetween, isInstalling, lastIndex, lastTerm, nextCommitted, trim } from "./log.ts";
+import { appliedTo, entriesAfter, isInstalling, lastIndex, lastTerm, nextCommitted, trim } from "./log.ts";
 import { applyConfChange } from "./membership.ts";
 import { stepMessage } from "./messages.ts";
 import { nextPersist, onPersisted } from "./persist.ts";
@@ -25,7 +25,7 @@ import { flushAppends, onLogRead } from "./replication.ts";
 import { onSnapshotAvailable, onSnapshotReport } from "./snapshot.ts";
 import type { Raft } from "./state.ts";
 import { becomeFollower, progressOf } from "./state.ts";
-import type { ConfState, Entry, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
+import type { ConfState, EntryList, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
 export { confirmsLog, disputedIndex } from "./branches.ts";
@@ -165,11 +165,12 @@ export function windowStart(raft: Raft): number {
 /**
  * The entries that the state machine has not applied yet, committed or not. Undefined while a received snapshot is
  * being written to disk, because the log no longer has the entries between the state machine and the snapshot.
+ * The list is valid until the next step. It is known to fit into memory only on a leader for which `canPropose` is true.
  */
-export function unapplied(raft: Raft): readonly Entry[] | undefined {
+export function unapplied(raft: Raft): EntryList | undefined {
   const { log } = raft;
   if (isInstalling(log)) return undefined;
-  return entriesBetween(log, log.applied + 1, lastIndex(log), Number.POSITIVE_INFINITY);
+  return entriesAfter(log, log.applied);
 }
 
 export function lastTermOf({ log }: Raft): number {

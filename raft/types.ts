@@ -22,6 +22,24 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
+/** Consecutive entries. Unless the list is an array, it reads them on demand, and they may not fit into memory together. */
+export interface EntryList extends Iterable<Entry> {
+  readonly length: number;
+  /** A negative offset counts from the end. */
+  at(offset: number): Entry | undefined;
+}
+
+/** Returns a list that calls `read` for each access, with an offset from 0 to `length` - 1. */
+export function lazyEntries(length: number, read: (offset: number) => Entry): EntryList {
+  return {
+    length,
+    at: (offset) => (offset < -length || offset >= length ? undefined : read(offset < 0 ? length + offset : offset)),
+    *[Symbol.iterator]() {
+      for (let offset = 0; offset < length; offset++) yield read(offset);
+    },
+  };
+}
+
 /** The memory of an entry besides its data. The object and the view of its data take 160 bytes of heap, or 248 with their own buffer. */
 export const ENTRY_OVERHEAD_BYTES = 256;
 
@@ -293,7 +311,7 @@ export interface Restored {
   /** The cluster is known to have committed entries that this log lacks. */
   readonly isBehind?: boolean | undefined;
   /** The rest of the log, contiguous from before.index + 1. All of it is on disk. */
-  readonly entries: readonly Entry[];
+  readonly entries: EntryList;
   /** The first index that logReads can read from disk. before.index + 1 if the disk has nothing older. */
   readonly storedFrom: number;
 }

@@ -1,7 +1,8 @@
 import type { Backend } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
-import type { LogPoint, WalReplay } from "../../storage/wal/wal.ts";
-import { readWal } from "../../storage/wal/wal-look.ts";
+import { closing } from "../../storage/disk/files.ts";
+import type { LogPoint } from "../../storage/wal/wal.ts";
+import { type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
 import { applyWhole } from "../datadir/apply-whole.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
@@ -46,7 +47,8 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
       const file = await sourceDisk.open(etcd.database);
       if (file === undefined) throw new RestoreError(`open ${etcd.database}: no such file or directory`);
       await fillFrom(file, backend, deps).finally(() => file.close());
-      await applyLog(etcd, backend, config, deps);
+      const log = await readLogAfter(storedPoint(backend), etcd, config, deps);
+      await closing(log, () => applyLog(log, etcd, backend, config, deps));
       await warnIfRemoved(backend, etcd.walDir, deps);
     } catch (error) {
       // An etcd that was started meanwhile can make the file look damaged.
@@ -62,10 +64,15 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
  * commit index. etcd acknowledges a write before it stores the commit index, so these entries may have been
  * acknowledged. A new leader commits its whole log, too.
  */
-async function applyLog(etcd: EtcdDirectory, backend: Backend, config: Config, deps: SourceDeps): Promise<void> {
+async function applyLog(
+  log: ReadOnlyWal,
+  etcd: EtcdDirectory,
+  backend: Backend,
+  config: Config,
+  deps: SourceDeps,
+): Promise<void> {
   const { progress, signal } = deps;
-  const at = storedPoint(backend);
-  const log = await readLogAfter(at, etcd, config, deps);
+  const at = log.before;
   if (etcd.hasState) {
     progress.say(`Quorate has started on ${etcd.path}; what clients changed since then is imported as well`);
   }
@@ -83,7 +90,7 @@ async function applyLog(etcd: EtcdDirectory, backend: Backend, config: Config, d
       );
     }
   }
-  const unknown = log.entries.filter(({ index }) => index > log.hardState.commit).length;
+  const unknown = at.index + log.entries.length - Math.max(at.index, log.hardState.commit);
   progress.say(
     `the database was at entry ${at.index}; ${log.entries.length} more entries came from the log` +
       (unknown === 0 ? "" : `, ${unknown} of them after its last commit index`),
@@ -96,13 +103,14 @@ async function readLogAfter(
   etcd: EtcdDirectory,
   config: Config,
   { sourceDisk, progress }: SourceDeps,
-): Promise<Omit<WalReplay, "wal">> {
+): Promise<ReadOnlyWal> {
   const log = await readWal(sourceDisk, etcd.walDir, at, {
     segmentBytes: config.walSegmentBytes,
     onProgress: (done, total) => progress.at("reading the log", done, total),
   });
   if (log === undefined) throw new RestoreError(`there is no log of an etcd in ${etcd.walDir}: see --etcd-wal-dir`);
   if (log.start.index <= at.index) return log;
+  await log.close();
   throw new RestoreError(
     `the log in ${etcd.walDir} begins with a snapshot at entry ${log.start.index}, but ${etcd.database} is at entry ` +
       `${at.index}: ${adviceWithoutLog(etcd)}`,

@@ -1,4 +1,6 @@
 /** `quorate restore DATA-DIR --before-entry N`: a new cluster with the state before an entry that members cannot apply. */
+
+import { entriesFrom } from "../../raft/entry-list.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { ignoring } from "../../storage/is-error.ts";
@@ -49,7 +51,8 @@ export async function restoreBefore(
       );
       const machine = await restoreMachine(backend, config, progress.log);
       finishCompaction(machine);
-      for (const entry of entries.filter(({ index }) => index < before)) {
+      for (const entry of entries) {
+        if (entry.index >= before) break;
         signal.throwIfAborted();
         await applyWhole({ machine, backend }, entry, config.limits);
         finishCompaction(machine);
@@ -58,7 +61,7 @@ export async function restoreBefore(
         `the new cluster continues from revision ${machine.mvcc.currentRevision}. It loses the entries ${before} to ${last}, ` +
           `which stay in ${place.walDir}, and later ones that only other members have:`,
       );
-      for (const line of linesOf(entries.filter(({ index }) => index >= before))) progress.say(`  ${line}`);
+      for (const line of linesOf(entriesFrom(entries, before - applied - 1))) progress.say(`  ${line}`);
       const { history } = await readHistoryFile(disk, `${source}/member`);
       return history && descentOf(history, before - 1);
     }),
@@ -72,12 +75,16 @@ function descentOf({ id, descent }: History, index: number): string {
   return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });
 }
 
-function linesOf(lost: readonly Entry[]): string[] {
-  // Each election has appended an empty entry.
-  const requests = lost.filter(({ type, data }) => type !== ENTRY_NORMAL || data.length > 0);
-  const lines = requests.slice(0, LISTED_ENTRIES).map((entry) => {
+function linesOf(lost: Iterable<Entry>): string[] {
+  const lines: string[] = [];
+  let requests = 0;
+  for (const entry of lost) {
+    // Each election has appended an empty entry.
+    if (entry.type === ENTRY_NORMAL && entry.data.length === 0) continue;
+    requests++;
+    if (requests > LISTED_ENTRIES) continue;
     const { kind, user } = describeEntry(entry);
-    return `entry ${entry.index}: ${kind}, ${entry.data.length} bytes${user && `, user ${user}`}`;
-  });
-  return requests.length > lines.length ? [...lines, `and ${requests.length - lines.length} more`] : lines;
+    lines.push(`entry ${entry.index}: ${kind}, ${entry.data.length} bytes${user && `, user ${user}`}`);
+  }
+  return requests > lines.length ? [...lines, `and ${requests - lines.length} more`] : lines;
 }

@@ -3,11 +3,11 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
+import { closing } from "../../storage/disk/files.ts";
 import type { LockedFile } from "../../storage/disk/kernel-locks.ts";
 import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
-import type { WalReplay } from "../../storage/wal/wal.ts";
-import { readWal } from "../../storage/wal/wal-look.ts";
+import { type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
 import { applyWhole } from "../datadir/apply-whole.ts";
 import { stateToOpen } from "../datadir/install.ts";
@@ -18,7 +18,6 @@ import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
 
 export type StoppedDeps = Pick<MakeDeps, "disk" | "progress" | "signal">;
-type StoppedLog = Omit<WalReplay, "wal">;
 
 /** Changes from the log stay in memory up to this size, so that most logs need no temporary files. */
 const STAGED_BYTES = 16 << 20;
@@ -80,7 +79,7 @@ export function readStopped<T>(place: DataDirs, deps: StoppedDeps, work: (backen
 export async function openStopped<T>(
   place: DataDirs,
   deps: StoppedDeps,
-  work: (backend: Backend, log: StoppedLog) => Promise<T>,
+  work: (backend: Backend, log: ReadOnlyWal) => Promise<T>,
 ): Promise<T> {
   const { disk } = deps;
   await refuseRunningMember(place, disk);
@@ -89,7 +88,7 @@ export async function openStopped<T>(
     const backend = await inspectLevelBackend(path);
     if (backend === undefined) throw new RestoreError(`there is no state store in ${path}`);
     try {
-      return await work(backend, await readLog(place, backend, deps));
+      return await closing(await readLog(place, backend, deps), (log) => work(backend, log));
     } finally {
       await backend.close();
     }
@@ -105,7 +104,7 @@ async function readLog(
   place: DataDirs,
   backend: Backend,
   { disk, progress, signal }: StoppedDeps,
-): Promise<StoppedLog> {
+): Promise<ReadOnlyWal> {
   const { walDir } = place;
   const log = await readWal(disk, walDir, storedPoint(backend), {
     segmentBytes: configAt(place).walSegmentBytes,
@@ -125,7 +124,7 @@ async function readLog(
 async function applyLog(
   place: DataDirs,
   backend: Backend,
-  log: StoppedLog,
+  log: ReadOnlyWal,
   { progress, signal }: StoppedDeps,
 ): Promise<void> {
   if (log.entries.length === 0) return;

@@ -19,7 +19,7 @@ const defaults = {
   commitNewsMs: 3,
   /** Longest time that a leader collects proposals while it writes the entries before them. */
   gatherMs: 5,
-  /** Committed entries that Raft returns at a time. */
+  /** Committed entries that Raft returns at a time. If a start finds more entries to apply, it reads them in parts. */
   raftCommittedBytes: 1 << 20,
   /** The work after which a large entry can be interrupted. */
   applySliceWork: SLICE_WORK,

@@ -1,4 +1,5 @@
 import { must } from "../../raft/assert.ts";
+import { confChangesIn } from "../../raft/entry-list.ts";
 import type { Restored } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -111,7 +112,7 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
     held.wal = opened.wal;
     const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
     const { hardState, entries } = opened.restored;
-    const committed = entries.filter(({ index }) => index <= hardState.commit);
+    const committed = confChangesIn(entries).filter(({ index }) => index <= hardState.commit);
     const data: MemberData = {
       ...opened,
       memberId,
@@ -137,6 +138,7 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
 function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
   return {
     segmentBytes: config.walSegmentBytes,
+    loadedBytes: config.limits.raftCommittedBytes,
     onProgress: reportEvery(PROGRESS_LOG_BYTES, (read, total) =>
       deps.log.info({ "read-bytes": read, "of-bytes": total }, "reading the log"),
     ),
@@ -219,5 +221,5 @@ async function createLog(config: Config, deps: BootDeps, start: FirstStart): Pro
 /** Only the founding entries have term 1, because no leader is elected in this term. */
 function isFounding({ before, entries }: Restored): boolean {
   const isEmpty = before.index === 0 && entries.length === 0;
-  return !isEmpty && before.term <= 1 && entries.every(({ term }) => term === 1);
+  return !isEmpty && before.term <= 1 && (entries.at(-1)?.term ?? 1) === 1;
 }

@@ -9,6 +9,7 @@
  */
 import { closeSync, constants, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isInMemory } from "../../raft/entry-list.ts";
 import type { Entry } from "../../raft/types.ts";
 import { DiskError } from "../../storage/disk/node-disk.ts";
 import { BackendError } from "../../storage/store/errors.ts";
@@ -22,8 +23,11 @@ import { MARKS } from "./markers.ts";
 import type { MemberData } from "./member-data.ts";
 import { memberDirOf } from "./state-files.ts";
 
-/** The numbers in the file: the entry that is being applied or 0, the entry of the last death, and the deaths in it. */
-const [CURRENT, SUSPECT, DEATHS, NUMBERS] = [0, 1, 2, 3];
+/**
+ * The numbers in the file: the entry that is being applied or 0, the entry of the last death, the deaths in it, and 1 if the writer
+ * reads a long log in parts.
+ */
+const [CURRENT, SUSPECT, DEATHS, READS_IN_PARTS, NUMBERS] = [0, 1, 2, 3, 4];
 /** Log lines are written asynchronously, and the entry may end the process before that. */
 const REPORT_MS = 200;
 
@@ -43,15 +47,17 @@ export class EntryDeaths {
   static async open(config: Config, data: MemberData, log: Logger): Promise<EntryDeaths> {
     const self = new EntryDeaths(`${memberDirOf(config)}/${MARKS.applying}`, log);
     const found = self.#attempt(() => statSync(self.#path, { throwIfNoEntry: false }) && readFileSync(self.#path));
-    const { entries, applied } = data.restored;
+    const { entries, applied, before } = data.restored;
     const lastIndex = entries.at(-1)?.index ?? 0;
     if (lastIndex > applied) self.#notedUntil = lastIndex;
     if (found === undefined) return self;
     const numbers = new Float64Array(NUMBERS);
     found.copy(new Uint8Array(numbers.buffer));
-    const [current = 0, suspect = 0, earlier = 0] = numbers;
-    const entry = entries.find(({ index }) => index > applied && index === (current || suspect));
-    if (entry === undefined) {
+    const [current = 0, suspect = 0, earlier = 0, readsInParts = 0] = numbers;
+    const index = current || suspect;
+    const entry = Number.isInteger(index) && index > applied ? entries.at(index - before.index - 1) : undefined;
+    // Releases up to 0.4.0 have loaded a long log at once. They could then run out of memory in any entry.
+    if (entry === undefined || (readsInParts === 0 && !isInMemory(entries))) {
       self.#remove();
       return self;
     }
@@ -115,6 +121,7 @@ export class EntryDeaths {
   #write(): void {
     if (this.#hasEnded) return;
     this.#note[CURRENT] = this.#current;
+    this.#note[READS_IN_PARTS] = 1;
     this.#attempt(() => {
       this.#fd ??= openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       writeSync(this.#fd, this.#note, 0, this.#note.byteLength, 0);

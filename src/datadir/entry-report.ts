@@ -1,5 +1,6 @@
 /** Tells the operator which log entry has ended the member, and how to continue without it. */
 import { resolve } from "node:path";
+import { confChangesIn } from "../../raft/entry-list.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { hexId } from "../api/ids.ts";
 import { nameText } from "../api/key-text.ts";
@@ -40,7 +41,7 @@ export function reportDeaths(config: Config, data: MemberData, entry: Entry, dea
 /** The new directories are inside the old ones, which may be the only places where the member can write. A learner has no command. */
 function restoreCommand(config: Config, data: MemberData, before: number): string | undefined {
   const { memberId, machine, restored } = data;
-  const earlier = restored.entries.filter(({ index }) => index < before);
+  const earlier = confChangesIn(restored.entries).filter(({ index }) => index < before);
   const voters = membersAfter(machine.cluster, earlier, config.maxLearners)
     .members()
     .filter(({ isLearner }) => !isLearner);

@@ -25,6 +25,7 @@
  */
 
 import { ConfChangeType } from "../../proto/generated/raftpb.ts";
+import { concatEntries, confChangesIn } from "../../raft/entry-list.ts";
 import { ENTRY_CONF_CHANGE, type HardState } from "../../raft/types.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
@@ -99,7 +100,7 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
   await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
   await wal.append({ hardState, entries, mustSync: true });
   await writeOwnHistory(deps.disk, config, { history });
-  const all = { ...restored, hardState, entries: [...restored.entries, ...entries] };
+  const all = { ...restored, hardState, entries: concatEntries(restored.entries, entries) };
   return {
     ...opened,
     restored: all,
@@ -122,10 +123,11 @@ export function mustForce(config: Config, { memberId, machine, restored }: Membe
   if (config.forceNewCluster) return true;
   const { hardState, before, entries } = restored;
   let term = before.term;
-  for (const [place, entry] of entries.entries()) {
+  for (const entry of entries) {
     const isLeap = entry.type === ENTRY_CONF_CHANGE && entry.term >= term + TERM_LEAP;
     if (entry.index > hardState.commit && isLeap) {
-      const cluster = membersAfter(machine.cluster, entries.slice(0, place), config.maxLearners);
+      const earlier = confChangesIn(entries).filter(({ index }) => index < entry.index);
+      const cluster = membersAfter(machine.cluster, earlier, config.maxLearners);
       if (cluster.member(memberId) === undefined) return false;
       if (config.join) return true;
       throw new ConfigError(

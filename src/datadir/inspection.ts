@@ -1,6 +1,6 @@
 /** Reads the data directories of stopped members, and determines which has the most recent data. Changes nothing. */
 
-import { type HardState, NONE } from "../../raft/types.ts";
+import { ENTRY_CONF_CHANGE, type HardState, NONE } from "../../raft/types.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../storage/mvcc-walk.ts";
@@ -85,7 +85,9 @@ export async function inspectMember(place: DataDirs, deps: InspectionDeps): Prom
 async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps): Promise<Partial<Inspected>> {
   const store = await readStore(await stateToOpen(disk, place), openStore);
   const { state } = store;
-  const look = await lookAtWal(disk, place.walDir, store.applied?.index ?? NO_LIMIT);
+  const look = await lookAtWal(disk, place.walDir, store.applied?.index ?? NO_LIMIT, {
+    isKept: ({ type }) => type === ENTRY_CONF_CHANGE,
+  });
   if (look === undefined && state === undefined && store.damage === undefined) {
     const isLog = (await logFilesIn(disk, place.dataDir)).length > 0;
     return {

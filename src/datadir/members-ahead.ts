@@ -1,3 +1,4 @@
+import { confChangesIn } from "../../raft/entry-list.ts";
 import { ENTRY_CONF_CHANGE, type Entry } from "../../raft/types.ts";
 import { memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
 import { scratchStore } from "../../storage/store/memory-store.ts";
@@ -10,7 +11,7 @@ import type { Cluster, ClusterMember } from "../state/machine.ts";
  * Returns the membership after `entries`, which follow the applied ones. Uses the same rules as the state machine, but
  * does not apply the entries.
  */
-export function membersAfter(cluster: Cluster, entries: readonly Entry[], maxLearners: number): Cluster {
+export function membersAfter(cluster: Cluster, entries: Iterable<Entry>, maxLearners: number): Cluster {
   const ahead = scratchCluster(cluster.members(), cluster.removed(), maxLearners);
   for (const { type, data } of entries) if (type === ENTRY_CONF_CHANGE) applyConfChange(ahead, data);
   return ahead;
@@ -48,8 +49,8 @@ export interface MembershipFrom {
  * Returns all memberships that may be in force according to a log: the one before `entries`, and one after each change
  * in them. The member may not know yet which of the changes are committed.
  */
-export function membershipsOf(cluster: Cluster, entries: readonly Entry[], maxLearners: number): MembershipFrom[] {
-  const changes = entries.filter(({ type }) => type === ENTRY_CONF_CHANGE);
+export function membershipsOf(cluster: Cluster, entries: Iterable<Entry>, maxLearners: number): MembershipFrom[] {
+  const changes = confChangesIn(entries);
   const starts = [0, ...changes.map(({ index }) => index)];
   return starts.map((index, count) => ({
     index,

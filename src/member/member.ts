@@ -1,7 +1,6 @@
 import { decode } from "../../proto/codec.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
-import { unapplied } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { readDigest } from "../../storage/wal/wal-digest.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
@@ -18,7 +17,7 @@ import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
-import { LostDiskCheck } from "../replica/lost-disk-check.ts";
+import { LostDiskCheck, unappliedAnnouncements } from "../replica/lost-disk-check.ts";
 import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
 import { Replica, type ReplicaDeps } from "../replica/replica.ts";
@@ -294,7 +293,7 @@ function createLostDiskCheck(replica: Replica, data: MemberData, onFatal: Member
 /** The first members of the cluster. Their entries may not be applied yet. */
 function founders({ machine, restored }: MemberData): NodeId[] {
   const applied = machine.cluster.members().map(({ id }) => id);
-  return [...applied, ...restored.entries.map(({ data }) => decode(raftpb.ConfChange, data).nodeId)];
+  return [...applied, ...Array.from(restored.entries, ({ data }) => decode(raftpb.ConfChange, data).nodeId)];
 }
 
 function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: MemberDeps): Copies {
@@ -329,7 +328,7 @@ function routesOf(
     copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,
     cluster: members,
-    unapplied: () => unapplied(replica.raft),
+    unapplied: () => unappliedAnnouncements(replica.raft),
     leases: leases.requests,
     promote: async (id, caller, address) => {
       const limits = limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));

@@ -1,3 +1,4 @@
+import { entriesFrom } from "../../raft/entry-list.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import type { MemberData } from "../datadir/member-data.ts";
 import { decodeCommand } from "../state/entry.ts";
@@ -9,17 +10,16 @@ import { decodeCommand } from "../state/entry.ts";
  */
 export function replayCheck({ restored, machine, memberId }: MemberData): () => boolean {
   const { commit } = restored.hardState;
-  const needed = lastRestriction(restored.entries, commit) ?? commit;
+  let needed = commit;
+  for (const entry of entriesFrom(restored.entries, commit - restored.before.index)) {
+    if (isRestriction(entry)) needed = entry.index;
+  }
   return () => machine.appliedIndex >= needed && machine.cluster.member(memberId) !== undefined;
 }
 
-function lastRestriction(entries: readonly Entry[], after: number): number | undefined {
-  return entries.findLast(({ index, type, data }) => {
-    const command = index > after && type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-    if (command?.kind !== "command") return false;
-    const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = command.request;
-    return (
-      (authEnable ?? authUserDelete ?? authUserChangePassword ?? authUserRevokeRole ?? authRoleDelete) !== undefined
-    );
-  })?.index;
+function isRestriction({ type, data }: Entry): boolean {
+  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  if (command?.kind !== "command") return false;
+  const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = command.request;
+  return (authEnable ?? authUserDelete ?? authUserChangePassword ?? authUserRevokeRole ?? authRoleDelete) !== undefined;
 }

@@ -1,3 +1,4 @@
+import { type Raft, unapplied } from "../../raft/raft.ts";
 import { ENTRY_NORMAL, type Entry, type NodeId } from "../../raft/types.ts";
 import { hasRun, type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
@@ -6,7 +7,7 @@ import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { forDistance } from "../platform/network/distance.ts";
-import { decodeCommand } from "../state/entry.ts";
+import { decodeCommand, requestUnlessOnKeys } from "../state/entry.ts";
 import { Timers } from "./timers.ts";
 
 export interface LostDiskCheckDeps {
@@ -31,10 +32,10 @@ export interface LostDiskCheckDeps {
  */
 export function withAnnounced(
   members: readonly MemberRecord[],
-  unapplied: () => readonly Entry[] | undefined,
+  announcements: () => readonly Entry[] | undefined,
 ): readonly MemberRecord[] | undefined {
   if (members.every(hasRun)) return members;
-  const entries = unapplied();
+  const entries = announcements();
   if (entries === undefined) return undefined;
   const announced = new Map<bigint, readonly string[]>();
   for (const { type, data } of entries) {
@@ -43,6 +44,15 @@ export function withAnnounced(
     if (set !== undefined) announced.set(set.memberID, set.memberAttributes?.clientUrls ?? []);
   }
   return members.map((member) => (hasRun(member) ? member : { ...member, clientURLs: announced.get(member.id) ?? [] }));
+}
+
+/** Returns the entries that `withAnnounced` needs. All unapplied entries may not fit into memory. */
+export function unappliedAnnouncements(raft: Raft): readonly Entry[] | undefined {
+  const entries = unapplied(raft);
+  if (entries === undefined) return undefined;
+  const announcements: Entry[] = [];
+  for (const entry of entries) if (requestUnlessOnKeys(entry)?.clusterMemberAttrSet) announcements.push(entry);
+  return announcements;
 }
 
 const ASK_AGAIN_MS = 250;

@@ -123,7 +123,7 @@ export class WalIndex {
 }
 
 /** Returns the position of the last element whose index is not above `index`, or -1. */
-function lastUpTo(sorted: readonly { readonly index: number }[], index: number): number {
+export function lastUpTo(sorted: readonly { readonly index: number }[], index: number): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {

@@ -16,12 +16,13 @@ import { assert } from "../../raft/assert.ts";
 import type { HardState } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import type { LogPoint, Wal, WalBatch, WalEntries, WalMetadata, WalOptions, WalReplay } from "./wal.ts";
+import { Backlog } from "./wal-backlog.ts";
 import { batchBound, checkBatch, needsSync, writeBatch } from "./wal-batch.ts";
 import { WalIndex } from "./wal-index.ts";
 import { matchWithStore, replaySegments } from "./wal-look.ts";
 import { WalReader } from "./wal-reader.ts";
 import { CRC_FRAME_BYTES, RecordWriter } from "./wal-record.ts";
-import { type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
+import { firstBytes, type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
 import { PREPARED_NAME, prepareSegment, type SegmentName, segmentPath, segmentsAmong } from "./wal-segment.ts";
 
 /** Size of the batches that are written together. A single batch may be larger. */
@@ -73,7 +74,7 @@ export async function createWal(
 
 /**
  * Returns undefined if there is no log in the directory. `keepAfter` is the last entry that the state store has applied,
- * or {0,0}. Later entries are returned in memory. Throws WalDamagedError if the log is damaged, ends before this entry,
+ * or {0,0}. Later entries are in the result. Throws WalDamagedError if the log is damaged, ends before this entry,
  * starts after it, or has another entry at its index.
  */
 export async function openWal(
@@ -86,14 +87,15 @@ export async function openWal(
   const segments = segmentsAmong(directory, names);
   if (segments.length === 0) return undefined;
 
-  const replay = new Replay(keepAfter.index);
+  const replay = new Replay(keepAfter.index, firstBytes(options.loadedBytes));
   const { file, size, end } = await replaySegments(disk, segments, replay, options);
   try {
     const content = replay.checkedContent();
     const replayed = matchWithStore(directory, content, keepAfter, end.tornBytes);
     const offset = await mendEnd(disk, directory, names, file, size, end, options);
     const state = { ...content, segments, file, offset, headEnd: 0, crc: end.crc, startSegment: end.startSegment };
-    return { ...replayed, wal: new Log(disk, directory, options, state) };
+    const backlog = await Backlog.open(disk, segments, content, end);
+    return { ...replayed, entries: backlog.entries, wal: new Log(disk, directory, options, { ...state, backlog }) };
   } catch (error) {
     await Promise.allSettled([file.close()]);
     throw error;
@@ -159,6 +161,7 @@ interface LogState
   readonly segments: readonly SegmentName[];
   readonly startSegment: number;
   readonly crc: number;
+  readonly backlog?: Backlog;
 }
 
 interface Waiting {
@@ -176,6 +179,7 @@ class Log implements Wal {
   readonly #metadataBytes: Buffer;
   readonly #index: WalIndex;
   readonly #reader: WalReader;
+  readonly #backlog: Backlog | undefined;
   readonly #writer: RecordWriter;
   readonly #segments: SegmentName[];
   /** The segment with the newest snapshot after which the log restarts. Earlier segments are no longer needed. */
@@ -208,6 +212,7 @@ class Log implements Wal {
     this.#tail = { segment: segments.at(-1) as SegmentName, file, offset, headEnd, synced: true, marked: true };
     this.#segments = [...segments];
     this.#startSegment = state.startSegment;
+    this.#backlog = state.backlog;
     this.#writer = new RecordWriter(state.crc);
     this.#reader = new WalReader(disk, state.index, (sequence) => this.#segments.find((s) => s.sequence === sequence));
     this.#prepareFrom = options.segmentBytes / 2;
@@ -263,7 +268,10 @@ class Log implements Wal {
       const first = this.#index.firstIn(kept.sequence);
       if (first !== undefined && first > this.#index.first) this.#index.cut(first);
       this.#segments.splice(0, count);
-      for (const { sequence } of removed) await this.#reader.forget(sequence);
+      for (const { sequence } of removed) {
+        await this.#reader.forget(sequence);
+        await this.#backlog?.forget(sequence);
+      }
     });
     this.#first = Math.max(this.#first, this.#index.first);
     // Sync each removal before the next one. A log with a missing segment in between would be refused.
@@ -291,7 +299,12 @@ class Log implements Wal {
     if (this.#closed) return;
     this.#closed = true;
     await this.#draining;
-    const results = await Promise.allSettled([this.#reader.close(), this.#tail.file.close(), this.#dropPrepared()]);
+    const results = await Promise.allSettled([
+      this.#reader.close(),
+      this.#backlog?.close(),
+      this.#tail.file.close(),
+      this.#dropPrepared(),
+    ]);
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 

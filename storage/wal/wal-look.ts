@@ -1,12 +1,15 @@
 /** Reads a log without changing it. */
-import type * as raftpb from "../../proto/generated/raftpb.ts";
+
 import { assert } from "../../raft/assert.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import { closing } from "../disk/files.ts";
 import { type LogPoint, WalDamagedError, type WalOptions, type WalReplay } from "./wal.ts";
+import { Backlog } from "./wal-backlog.ts";
 import type { WalIndex } from "./wal-index.ts";
-import { type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
+import { type EntryFilter, firstBytes, type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
 import { foreign, type Mismatch, openSegment, reportingDamage, type SegmentName, segmentsIn } from "./wal-segment.ts";
+
+export type ReadOnlyWal = Omit<WalReplay, "wal"> & { close(): Promise<void> };
 
 /**
  * Like `openWal`, but changes nothing, not even a torn write at the end. For a log that another program wrote. Nothing
@@ -17,28 +20,31 @@ export async function readWal(
   directory: string,
   keepAfter: LogPoint,
   options: WalOptions,
-): Promise<Omit<WalReplay, "wal"> | undefined> {
+): Promise<ReadOnlyWal | undefined> {
   const segments = await segmentsIn(disk, directory);
   if (segments.length === 0) return undefined;
-  const replay = new Replay(keepAfter.index);
+  const replay = new Replay(keepAfter.index, firstBytes(options.loadedBytes));
   const { file, end } = await replaySegments(disk, segments, replay, options);
   await file.close();
-  return matchWithStore(directory, replay.checkedContent(), keepAfter, end.tornBytes);
+  const content = replay.checkedContent();
+  const matched = matchWithStore(directory, content, keepAfter, end.tornBytes);
+  const backlog = await Backlog.open(disk, segments, content, end);
+  return { ...matched, entries: backlog.entries, close: () => backlog.close() };
 }
 
-/** Returns what follows the entry `applied`. Throws WalDamagedError if the log does not belong to that state store. */
+/** Returns how the log continues from `applied`. Throws WalDamagedError if the log does not belong to that state store. */
 export function matchWithStore(
   directory: string,
   content: LogContent,
   applied: LogPoint,
   tornBytes: number,
-): Omit<WalReplay, "wal"> {
+): Omit<WalReplay, "wal" | "entries"> {
   const mismatch = mismatchOf(content.index, applied, tornBytes);
   if (mismatch !== undefined) throw foreign(directory, mismatch);
-  const { hardState, start, entries, before } = content;
+  const { hardState, start, before } = content;
   // If the log was cut directly after this entry, only the state store knows its term.
   assert(before.term !== undefined || before.index === applied.index, `the term of entry ${before.index} is not known`);
-  return { hardState, start, before: { index: before.index, term: before.term ?? applied.term }, entries, tornBytes };
+  return { hardState, start, before: { index: before.index, term: before.term ?? applied.term }, tornBytes };
 }
 
 /**
@@ -66,16 +72,16 @@ export interface WalLook {
 }
 
 /**
- * Only reads. Nothing may write to the log meanwhile. The result contains the entries after `keepAfter`, without their
- * data if `isDataKept` returns false.
+ * Only reads. Nothing may write to the log meanwhile. The result contains the entries after `keepAfter` for which
+ * `isKept` returns true.
  */
 export async function lookAtWal(
   disk: Disk,
   directory: string,
   keepAfter: number,
-  options: Pick<WalOptions, "onProgress"> & { readonly isDataKept?: (entry: raftpb.Entry) => boolean } = {},
+  options: Pick<WalOptions, "onProgress"> & { readonly isKept?: EntryFilter } = {},
 ): Promise<WalLook | undefined> {
-  const replay = new Replay(keepAfter, options.isDataKept);
+  const replay = new Replay(keepAfter, options.isKept);
   try {
     const segments = await segmentsIn(disk, directory);
     if (segments.length === 0) return undefined;

@@ -1,13 +1,10 @@
-import { decode } from "../../proto/codec.ts";
-import * as raftpb from "../../proto/generated/raftpb.ts";
 import { assert } from "../../raft/assert.ts";
-import { type Entry, type EntryType, entryBytes } from "../../raft/types.ts";
+import { type Entry, entryBytes } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import type { WalEntries } from "./wal.ts";
+import { EntryCursor } from "./wal-cursor.ts";
 import type { WalIndex } from "./wal-index.ts";
-import { ENTRY, parseFrame } from "./wal-record.ts";
-import { damaged, openSegment, reportingDamage, type SegmentName, Window } from "./wal-segment.ts";
-import { checksum } from "./wal-tail.ts";
+import { openSegment, reportingDamage, type SegmentName, Window } from "./wal-segment.ts";
 
 const CHUNK_BYTES = 128 * 1024;
 const MAX_OPEN_FILES = 4;
@@ -74,31 +71,18 @@ export class WalReader {
         chunkBytes: CHUNK_BYTES,
         keep: true,
       });
-      let { offset, crc } = place;
-      for (let index = pointIndex; index <= stop; ) {
-        const at = offset - window.start;
-        const bytes = window.bytes;
-        const frame = parseFrame(bytes, at, window.length);
-        if (frame.kind === "short" && offset + frame.bytes <= window.size) {
-          await window.load(offset, frame.bytes);
+      const cursor = new EntryCursor(segment.path, place, pointIndex);
+      while (cursor.index <= stop) {
+        const entry = cursor.next(window);
+        if (typeof entry === "number") {
+          await window.load(cursor.offset, entry);
           continue;
         }
-        if (frame.kind !== "record" || checksum(bytes, frame, crc) !== frame.crc) {
-          throw damaged(segment.path, offset, undefined, `entry ${index} was to be read from here`);
-        }
-        crc = frame.crc;
-        offset += frame.end - at;
-        if (frame.type !== ENTRY) continue;
-        const entry = decode(raftpb.Entry, bytes.subarray(frame.dataStart, frame.dataEnd));
-        if (entry.index !== index || entry.term !== this.#index.termAt(index)) {
-          const what = `found entry ${entry.index} of term ${entry.term} in place of ${index}`;
-          throw damaged(segment.path, offset, 0, what);
-        }
-        index++;
+        if (entry.term !== this.#index.termAt(entry.index)) throw cursor.misplaced(entry, entry.index);
         if (entry.index < next) continue;
         if (entries.length > 0 && entryBytes(entry) > room) return entries;
         room -= entryBytes(entry);
-        entries.push({ type: entry.type as EntryType, term: entry.term, index: entry.index, data: entry.data });
+        entries.push(entry);
       }
     }
     return entries;

@@ -15,7 +15,7 @@ import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { must } from "../../raft/assert.ts";
-import type { Entry, EntryType, HardState } from "../../raft/types.ts";
+import { type Entry, type EntryType, entryBytes, type HardState } from "../../raft/types.ts";
 import type { LogPoint, WalMetadata } from "./wal.ts";
 import { type Place, WalIndex } from "./wal-index.ts";
 import { CRC, ENTRY, type Frame, HARD_STATE, METADATA, parseFrame, type RecordFrame, SNAPSHOT } from "./wal-record.ts";
@@ -24,7 +24,8 @@ import { damaged, endOfContent, type Reads, type SegmentName, Window } from "./w
 import { checksum, expectedAt, judgeTail, mendRecord, SECTOR_BYTES, type Tail } from "./wal-tail.ts";
 
 const CHUNK_BYTES = 1 << 20;
-const NO_DATA = Buffer.alloc(0);
+/** The default of `WalOptions.loadedBytes`. */
+const LOADED_BYTES = 1 << 20;
 
 export interface LogContent {
   readonly metadata: WalMetadata;
@@ -34,6 +35,7 @@ export interface LogContent {
   readonly index: WalIndex;
   /** The term is unknown if the log was cut here. */
   readonly before: { readonly index: number; readonly term: number | undefined };
+  /** The entries after `before` that the replay has kept. */
   readonly entries: readonly Entry[];
   readonly snapshots: readonly LogPoint[];
 }
@@ -52,10 +54,21 @@ export interface SegmentEnd {
   readonly mends: readonly { readonly offset: number; readonly bytes: Buffer }[];
 }
 
+export type EntryFilter = (entry: raftpb.Entry) => boolean;
+
+/** Returns a filter that accepts entries until they take `maxBytes` of memory. */
+export function firstBytes(maxBytes = LOADED_BYTES): EntryFilter {
+  let bytes = 0;
+  return (entry) => {
+    bytes += entryBytes(entry);
+    return bytes <= maxBytes;
+  };
+}
+
 /** Collects the content of all segments of a log. */
 export class Replay {
   readonly #keepAfter: number;
-  readonly #isDataKept: (entry: raftpb.Entry) => boolean;
+  readonly #isKept: EntryFilter;
   #metadataBytes: Buffer | undefined;
   #metadata: WalMetadata = { nodeID: 0n, clusterID: 0n };
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
@@ -67,10 +80,10 @@ export class Replay {
   /** The rolling checksum. Undefined until the first file provides its start. */
   #crc: number | undefined;
 
-  /** Entries after `keepAfter` are kept in memory, but without their data if `isDataKept` returns false. */
-  constructor(keepAfter: number, isDataKept: (entry: raftpb.Entry) => boolean = () => true) {
+  /** Entries after `keepAfter` are kept in memory if `isKept` returns true. */
+  constructor(keepAfter: number, isKept: EntryFilter = () => true) {
     this.#keepAfter = keepAfter;
-    this.#isDataKept = isDataKept;
+    this.#isKept = isKept;
   }
 
   /** The newest snapshot of another member. */
@@ -213,11 +226,9 @@ export class Replay {
       return `entry ${index} of term ${term} follows term ${termBefore}`;
     log.append(index, term, place);
     // Keep the entries before this one. The others are replaced.
-    const kept = index - 1 - Math.max(this.#keepAfter, log.first - 1);
-    if (kept < this.#entries.length) this.#entries.length = Math.max(kept, 0);
-    if (index > this.#keepAfter) {
-      const data = this.#isDataKept(entry) ? Buffer.from(entry.data) : NO_DATA;
-      this.#entries.push({ type: entry.type as EntryType, term, index, data });
+    while ((this.#entries.at(-1)?.index ?? -1) >= index) this.#entries.pop();
+    if (index > this.#keepAfter && this.#isKept(entry)) {
+      this.#entries.push({ type: entry.type as EntryType, term, index, data: Buffer.from(entry.data) });
     }
     return undefined;
   }

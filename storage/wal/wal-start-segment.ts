@@ -16,9 +16,10 @@ import type { SnapshotMetadata } from "../../raft/types.ts";
 import type { Disk } from "../disk/disk.ts";
 import { closing } from "../disk/files.ts";
 import type { WalOptions } from "./wal.ts";
+import { Backlog } from "./wal-backlog.ts";
 import { replaySegments } from "./wal-look.ts";
 import { RecordWriter } from "./wal-record.ts";
-import { Replay } from "./wal-replay.ts";
+import { firstBytes, Replay } from "./wal-replay.ts";
 import { PREPARED_NAME, prepareSegment, segmentPath, segmentsIn } from "./wal-segment.ts";
 
 /**
@@ -32,10 +33,11 @@ export async function addStartSegment(
   options: WalOptions,
 ): Promise<void> {
   const segments = await segmentsIn(disk, directory);
-  const replay = new Replay(index);
+  const replay = new Replay(index, firstBytes(options.loadedBytes));
   const { file: last, end } = await replaySegments(disk, segments, replay, options);
   await last.close();
-  const { metadataBytes, hardState, entries, index: log } = replay.checkedContent();
+  const content = replay.checkedContent();
+  const { metadataBytes, hardState, index: log } = content;
   assert(end.tornBytes === 0 && index <= log.last, `entry ${index} in a log that ends at ${log.last}`);
 
   const writer = new RecordWriter(end.crc);
@@ -45,7 +47,9 @@ export async function addStartSegment(
   writer.hardState({ ...hardState, commit: Math.max(hardState.commit, index) });
   const snapshot = { index, term, confState: raftpb.ConfState.create(confState) };
   writer.snapshot(encode(walpb.Snapshot, walpb.Snapshot.create(snapshot)));
-  for (const entry of entries) writer.entry(entry);
+  await closing(await Backlog.open(disk, segments, content, end), async ({ entries }) => {
+    for (const entry of entries) writer.entry(entry);
+  });
   writer.seed();
 
   await closing(await prepareSegment(disk, directory, options.segmentBytes), async (file) => {

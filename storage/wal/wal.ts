@@ -1,4 +1,4 @@
-import type { Entry, HardState } from "../../raft/types.ts";
+import type { Entry, EntryList, HardState } from "../../raft/types.ts";
 
 /**
  * The write-ahead log. It contains the persistent state of Raft: this member's entries, term and vote. The format
@@ -25,6 +25,8 @@ export interface WalBatch {
 
 export interface WalOptions {
   readonly segmentBytes: number;
+  /** If the entries after the state store take more memory than this, they stay on the disk (wal-backlog.ts). */
+  readonly loadedBytes?: number;
   /** Called when a sync starts. The returned function is called when it has succeeded. */
   readonly onSync?: () => () => void;
   /** Called after records were written, with their size. */
@@ -76,8 +78,8 @@ export interface WalReplay {
   readonly start: LogPoint;
   /** The entry before `entries`. */
   readonly before: LogPoint;
-  /** All entries after `keepAfter.index`. */
-  readonly entries: readonly Entry[];
+  /** All entries after `keepAfter.index`. They can be read until the log is closed, or cut after them. */
+  readonly entries: EntryList;
   /** The size of a torn write at the end that was removed. 0 if there was none. */
   readonly tornBytes: number;
 }

@@ -208,7 +208,7 @@ test("a joining member starts with an empty log, and keeps the ids that the clus
   await second.wal.append(batch(entries(1, 3, 5), state(5, 2)));
   await release(second);
   const third = await start(joining);
-  expect(third.restored.entries.map(({ index }) => index)).toEqual([1, 2, 3]);
+  expect([...third.restored.entries].map(({ index }) => index)).toEqual([1, 2, 3]);
 });
 
 test.each([

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
+import { ENTRY_NORMAL, type Entry, type EntryList, lazyEntries } from "../../raft/types.ts";
 import { configOf } from "../../src/cli/command-line.ts";
 import { EntryDeaths } from "../../src/datadir/entry-deaths.ts";
 import type { MemberData } from "../../src/datadir/member-data.ts";
@@ -26,12 +26,12 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const entryAt = (index: number): Entry => ({ index, term: 2, type: ENTRY_NORMAL, data: Buffer.alloc(0) });
 
 /** Starts with three entries in the log, and begins to apply the entry `last`. */
-async function runInto(last: number): Promise<EntryDeaths> {
+async function runInto(last: number, entries: EntryList = [1, 2, 3].map(entryAt)): Promise<EntryDeaths> {
   const note = (level: string) => (fields: object) =>
     logged.push(`${level} ${Reflect.get(fields, "entry-index") ?? "-"}`);
   const log = { ...silent, info: note("info"), warn: note("warn"), error: note("error") };
   const data = {
-    restored: { applied: 0, entries: [1, 2, 3].map(entryAt) },
+    restored: { applied: 0, before: { index: 0 }, entries },
     machine: { cluster: scratchCluster([], [], 1) },
   };
   const part = await EntryDeaths.open(configOf({ "data-dir": folder }), data as unknown as MemberData, log);
@@ -73,4 +73,15 @@ test("a file that is damaged or cannot be used does not stop the member", async 
   mkdirSync(path);
   await runInto(5);
   expect(logged).toEqual(["warn -"]);
+});
+
+test("deaths of a release that has loaded a long log at once do not count against an entry", async () => {
+  const long = lazyEntries(3, (offset) => entryAt(1 + offset));
+  writeFileSync(path, Float64Array.of(2, 2, 5));
+  kill(await runInto(2, long));
+  expect(logged).toEqual([]);
+  (await runInto(0, long)).stop();
+  writeFileSync(path, Float64Array.of(2, 2, 5));
+  (await runInto(0)).stop();
+  expect(logged).toEqual(["warn 2", "error 2"]);
 });

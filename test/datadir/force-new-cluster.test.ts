@@ -148,7 +148,7 @@ describe("--force-new-cluster", () => {
       const booted = await force();
       expect([booted.memberId, booted.clusterId]).toEqual([memberId, clusterId]);
       expect(booted.restored.hardState).toEqual({ term: 1_003, vote: memberId, commit: 22 });
-      expect(booted.restored.entries.slice(-2)).toMatchObject([
+      expect([...booted.restored.entries].slice(-2)).toMatchObject([
         { type: ENTRY_CONF_CHANGE, term: 1_003, index: 21 },
         { type: ENTRY_CONF_CHANGE, term: 1_003, index: 22 },
       ]);
@@ -236,7 +236,7 @@ describe("--force-new-cluster", () => {
   test("a member that joined later and crashes while it receives these entries starts as usual", async () => {
     const { restored: founded } = await ran(5);
     const whole = await force();
-    const written = whole.restored.entries;
+    const written = [...whole.restored.entries];
     await release(whole);
     const booted = await join(8n, false);
     expect(booted.memberId).toBe(8n);
@@ -266,7 +266,7 @@ describe("--force-new-cluster", () => {
       }
       const forced = await forceOn(survivor);
       expect(membersOf(forced)).toEqual([memberId]);
-      expect(indexesOf(forced.restored.entries.slice(0, 15))).toEqual(range(6, 20));
+      expect(indexesOf([...forced.restored.entries].slice(0, 15))).toEqual(range(6, 20));
       lead(forced);
     }
   });
@@ -274,7 +274,7 @@ describe("--force-new-cluster", () => {
   test.for(["the flag", "--join"])("a torn write is refused without %s, which completes it", async (flag) => {
     const { memberId } = await ran(5);
     const whole = await force();
-    const written = whole.restored.entries.slice(-2);
+    const written = [...whole.restored.entries].slice(-2);
     await release(whole);
     // A torn write leaves an entry without the hard state after it.
     disk = new MemoryDisk();

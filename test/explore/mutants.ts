@@ -39,7 +39,7 @@ const own: readonly Mistake[] = [
   {
     name: "torn-write-hides-a-committed-change",
     file: "raft/log.ts",
-    from: ", changes.at(-2)?.index ?? 0);",
+    from: ", [...changes].at(-2) ?? 0);",
     to: ");",
   },
   {

@@ -6,6 +6,7 @@
 
 import { crc32 } from "node:zlib";
 import { assert, must } from "../../raft/assert.ts";
+import { entriesFrom } from "../../raft/entry-list.ts";
 import { entriesBetween, type Log } from "../../raft/log.ts";
 import {
   bindsProposals,
@@ -75,6 +76,8 @@ export class Member {
   autoPersist = true;
   autoApply = true;
   autoRead = true;
+  /** Whether a start gives the core its entries as a backlog. */
+  hasBacklog = false;
   /** Followers hear of a commit at once. */
   autoTell = true;
   /** While it is set, inputs are collected without a Ready, as a driver does during a turn. */
@@ -200,13 +203,14 @@ export function start(cluster: Cluster, member: Member, isBehind = false): void 
   member.image = disk.image;
   member.offered = undefined;
   const at = Math.max(disk.image.index, disk.start.index);
+  const entries = disk.entries.filter((entry) => entry.index > at);
   member.raft = createRaft(member.config, {
     hardState: disk.hardState,
     confState: disk.image.conf,
     applied: at,
     isBehind,
     before: { index: at, term: termOnDisk(disk, at), digest: digestOnDisk(member, at) },
-    entries: disk.entries.filter((entry) => entry.index > at),
+    entries: member.hasBacklog ? entriesFrom(entries, 0) : entries,
     storedFrom: disk.start.index + 1,
   });
   if (disk.start.index > 0) offerSnapshot(cluster, member, disk.start.index);

@@ -37,8 +37,10 @@ const expectations: Readonly<Record<string, Expectation>> = {
   log: (session, [name, ...points]) =>
     equal(points.join(" "), raftOf(session, name).log.entries.map(pointOf).join(" ")),
   /** unapplied n1 2@1 3@2: the entries that n1's state machine lacks. unapplied n1 unknown */
-  unapplied: (session, [name, ...points]) =>
-    equal(unapplied(raftOf(session, name))?.map(pointOf).join(" ") ?? "unknown", points.join(" ")),
+  unapplied: (session, [name, ...points]) => {
+    const entries = unapplied(raftOf(session, name));
+    equal(entries === undefined ? "unknown" : Array.from(entries, pointOf).join(" "), points.join(" "));
+  },
   /** lost n1 3: n1 has acknowledged the entries up to 3, and lost the last of them. lost n1 none */
   lost: (session, [name, through = ""]) =>
     equal(String(lostEntries(raftOf(session, name))?.acknowledged ?? "none"), through),

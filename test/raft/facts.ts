@@ -7,7 +7,7 @@
  */
 
 import { must } from "../../raft/assert.ts";
-import { isInstalling, type Log, lastIndex, termAt } from "../../raft/log.ts";
+import { entriesAfter, isInstalling, type Log, lastIndex, termAt } from "../../raft/log.ts";
 import type { Entry } from "../../raft/types.ts";
 import { entryBytes } from "../../raft/types.ts";
 import { check, type Fact } from "./checker.ts";
@@ -54,7 +54,7 @@ export function* factsOfMember(member: Member): Generator<Fact> {
   const { log, term } = raft;
   const by = nameOf(member.id);
   checkIndexes(by, log);
-  for (const entry of log.entries) {
+  for (const entry of windowOf(log)) {
     if (entry.index > disk.start.index && entry.index <= log.stable) checkOnDisk(member, entry, "relies on");
   }
   const { voters } = member.image.conf;
@@ -64,7 +64,7 @@ export function* factsOfMember(member: Member): Generator<Fact> {
   );
   if (raft.role === "leader") {
     check(raft.voters.includes(raft.id), () => `${by} leads term ${term}, but is no voter`);
-    const terms = [log.before, ...log.entries].map((entry) => entry.term);
+    const terms = [log.before, ...windowOf(log)].map((entry) => entry.term);
     yield { kind: "leads", by, term, from: log.before.index, terms };
   }
   yield* newlyCommitted(member);
@@ -73,10 +73,14 @@ export function* factsOfMember(member: Member): Generator<Fact> {
 function* newlyCommitted(member: Member): Generator<Fact> {
   const { log, term: inTerm } = must(member.raft, "it runs");
   for (let index = Math.max(member.seenCommit, log.before.index) + 1; index <= log.commit; index++) {
-    const entry = must(log.entries[index - log.before.index - 1], `entry ${index} is in the window`);
+    const entry = must(entriesAfter(log, index - 1).at(0), `entry ${index} is in the window`);
     yield { kind: "committed", by: nameOf(member.id), index, term: entry.term, entry: showEntry(entry), inTerm };
   }
   member.seenCommit = log.commit;
+}
+
+function windowOf(log: Log): readonly Entry[] {
+  return log.backlog === undefined ? log.entries : [...entriesAfter(log, log.before.index)];
 }
 
 function checkOnDisk({ id, disk }: Member, { index, term }: Entry, verb: string): void {
@@ -90,6 +94,6 @@ function checkIndexes(by: string, log: Log): void {
     applied <= applying && applying <= commit && commit <= lastIndex(log),
     () => `${by} has applied=${applied} applying=${applying} commit=${commit} last=${lastIndex(log)}`,
   );
-  const bytes = log.entries.reduce((sum, entry) => sum + (entry.index > applied ? entryBytes(entry) : 0), 0);
+  const bytes = windowOf(log).reduce((sum, entry) => sum + (entry.index > applied ? entryBytes(entry) : 0), 0);
   check(unappliedBytes === bytes, () => `${by} counts ${unappliedBytes} bytes to apply instead of ${bytes}`);
 }

@@ -81,6 +81,7 @@ function createWorld(seed: number, size: number): World {
     const blank = blankDisk({ voters: bootstrap ? [] : voters, learners: [] });
     const disk = bootstrap && voters.includes(id) ? bootstrapDisk(voters) : blank;
     const member = addMember(cluster, { ...common, id }, disk);
+    member.hasBacklog = random(2) === 0;
     return Object.assign(member, { autoPersist: false, autoApply: false, autoRead: false, autoTell: random(2) === 0 });
   });
   return { cluster, checker, members, random, changesMembers, answered, counter: 0 };

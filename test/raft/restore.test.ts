@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type Raft, status, step, takeReady } from "../../raft/raft.ts";
-import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry, type EntryType } from "../../raft/types.ts";
+import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Entry, type EntryType, lazyEntries } from "../../raft/types.ts";
 import { newRaft } from "./setup.ts";
 
 const entry = (index: number, type: EntryType): Entry => ({ index, term: 2, type, data: new Uint8Array(0) });
@@ -45,4 +45,26 @@ test("a commit index that puts a change in force is synced, unlike others", () =
   };
   expect(synced(ENTRY_CONF_CHANGE)).toBe(true);
   expect(synced(ENTRY_NORMAL)).toBe(false);
+});
+
+test("a backlog is handed out in parts, and a campaign does not read it", () => {
+  let reads = 0;
+  const entries = lazyEntries(10_000, (offset) => {
+    reads++;
+    return entry(1 + offset, ENTRY_NORMAL);
+  });
+  const raft = newRaft({ hardState: { term: 2, vote: 0n, commit: 10_000 }, entries }, { maxCommittedBytes: 256_000 });
+  for (let index = 1_000; index <= 10_000; index += 1_000) {
+    expect(takeReady(raft)?.committed).toHaveLength(1_000);
+    expect(takeReady(raft)).toBeUndefined();
+    step(raft, { kind: "applied", index });
+  }
+  step(raft, { kind: "trim", index: 10_000 });
+  expect(raft.log.backlog).toBeUndefined();
+
+  const candidate = newRaft({ hardState: { term: 2, vote: 0n, commit: 10_000 }, entries }, { digestOf: () => 1 });
+  reads = 0;
+  step(candidate, { kind: "campaign" });
+  expect(status(candidate).role).toBe("precandidate");
+  expect(reads).toBeLessThan(10);
 });

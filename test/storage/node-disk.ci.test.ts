@@ -215,7 +215,7 @@ describe("a log that etcd wrote", () => {
     expect(replay.tornBytes).toBe(0);
     expect(replay.start).toEqual({ index: 0, term: 0 });
     expect(replay.hardState.commit).toBe(replay.wal.lastIndex);
-    const puts = replay.entries.filter(({ data }) => Buffer.from(data).includes("key"));
+    const puts = [...replay.entries].filter(({ data }) => Buffer.from(data).includes("key"));
     expect(puts).toHaveLength(20);
     const { term } = replay.hardState;
     const hardState = { ...replay.hardState, commit: replay.wal.lastIndex };
@@ -230,8 +230,8 @@ describe("a log that etcd wrote", () => {
     });
     const again = await openWal(nodeDisk, directory, { index: last, term }, options);
     expect(again?.before).toEqual({ index: last, term });
-    expect(again?.entries[0]).toMatchObject({ index: last + 1, term });
-    expect(again?.entries.some(({ data }) => Buffer.from(data).includes("after"))).toBe(true);
+    expect(again?.entries.at(0)).toMatchObject({ index: last + 1, term });
+    expect([...(again?.entries ?? [])].some(({ data }) => Buffer.from(data).includes("after"))).toBe(true);
     await again?.wal.close();
   });
 });

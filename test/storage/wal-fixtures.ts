@@ -45,18 +45,21 @@ export function state(term: number, commit: number, vote = 0n): HardState {
 
 export const NOTHING_APPLIED = { index: 0, term: 0 };
 
+type LoadedReplay = Omit<WalReplay, "entries"> & { readonly entries: readonly Entry[] };
+
+/** Reads the entries in parts, as for a long log. */
 export async function open(
   disk: Disk,
   options: WalOptions = SMALL,
   keepAfter: LogPoint = NOTHING_APPLIED,
-): Promise<WalReplay> {
-  const replay = await openWal(disk, WAL, keepAfter, options);
+): Promise<LoadedReplay> {
+  const replay = await openWal(disk, WAL, keepAfter, { loadedBytes: 0, ...options });
   if (replay === undefined) throw new Error("no WAL");
-  return replay;
+  return { ...replay, entries: [...replay.entries] };
 }
 
 /** Opens the log after a power failure that loses all unsynced data. */
-export function openAfterCrash(disk: MemoryDisk, applied: LogPoint = NOTHING_APPLIED): Promise<WalReplay> {
+export function openAfterCrash(disk: MemoryDisk, applied: LogPoint = NOTHING_APPLIED): Promise<LoadedReplay> {
   const survivor = disk.crash(() => 0);
   return open(survivor, SMALL, applied);
 }
@@ -94,7 +97,7 @@ export function summary(replay: Pick<WalReplay, "hardState" | "entries">): unkno
   const { term, vote, commit } = replay.hardState;
   return {
     hardState: `${term} ${vote} ${commit}`,
-    entries: replay.entries.map((e) => `${e.index}@${e.term} ${e.type} ${Buffer.from(e.data).toString("hex")}`),
+    entries: Array.from(replay.entries, (e) => `${e.index}@${e.term} ${e.type} ${Buffer.from(e.data).toString("hex")}`),
   };
 }
 

@@ -60,7 +60,7 @@ export interface EtcdMember extends WalMetadata {
   readonly log: InspectedLog;
   /** The cluster after the entry `applied`. */
   readonly cluster: Cluster;
-  /** The entries after `applied`. Those that change only keys and leases have no data. */
+  /** The entries after `applied`, without those that change only keys and leases. */
   readonly later: readonly Entry[];
   readonly listed: KnownCluster;
   readonly isAuthEnabled: boolean;
@@ -222,7 +222,7 @@ async function readReceived(disk: Disk, main: DatabaseHead, snapshot: LogPoint):
 /** Also returns the last entry in the database, which must be in the log. */
 async function readLog({ walDir }: DataDirs, { disk, onProgress }: EtcdReaderDeps, head: DatabaseHead, after: number) {
   const look = await lookAtWal(disk, walDir, after, {
-    isDataKept: (entry) => !isKeyValueEntry(entry),
+    isKept: (entry) => !isKeyValueEntry(entry),
     onProgress: (done, total) => onProgress?.("reading the log", done, total),
   });
   if (look?.damage !== undefined) throw new ObstacleError(look.damage.message);

@@ -20,7 +20,7 @@ export function refuseNewerCluster({ version }: ClusterVersion): void {
  * Throws if --etcd-version is below the cluster version, unless a downgrade to it is in progress. `entries` follow the
  * applied ones. They may contain a change of the version or a downgrade of which the state store does not know yet.
  */
-export function refuseLowerVersion({ etcdVersion }: Config, cluster: ClusterVersion, entries: readonly Entry[]): void {
+export function refuseLowerVersion({ etcdVersion }: Config, cluster: ClusterVersion, entries: Iterable<Entry>): void {
   if (etcdVersion === undefined) return;
   let { version, downgrade } = cluster;
   for (const { type, data } of entries) {

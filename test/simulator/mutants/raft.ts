@@ -225,8 +225,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "replaced-bytes-still-counted",
     file: "raft/log.ts",
-    from: `log.unappliedBytes -= sumBytes(log.entries.splice(index - log.before.index - 1));`,
-    to: `log.entries.splice(index - log.before.index - 1);`,
+    from: `log.unappliedBytes -= sumBytes(entriesAfter(log, index - 1));`,
+    to: "",
     why:
       "Each replaced entry reduces the limit permanently. At some point this member, as leader, accepts no " +
       "proposals.",

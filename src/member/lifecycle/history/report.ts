@@ -1,6 +1,5 @@
 /** What a member tells another one about its history: `GET /quorate/history`. */
-import { digestAt, termAt } from "../../../../raft/log.ts";
-import { unapplied } from "../../../../raft/raft.ts";
+import { digestAt, entriesBetween, isInstalling, lastIndex, termAt } from "../../../../raft/log.ts";
 import type { Restored } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
@@ -9,7 +8,7 @@ import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
-import { withAnnounced } from "../../../replica/lost-disk-check.ts";
+import { unappliedAnnouncements, withAnnounced } from "../../../replica/lost-disk-check.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Position } from "../../upkeep/store-comparison.ts";
 
@@ -37,7 +36,7 @@ export interface Report extends Position {
 
 export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
   if (cluster.isRemoved(id)) return "removed";
-  const member = withAnnounced(cluster.members(), () => unapplied(raft))?.find((each) => each.id === id);
+  const member = withAnnounced(cluster.members(), () => unappliedAnnouncements(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
   return hasRun(member) ? "has run" : "not started";
 }
@@ -46,7 +45,9 @@ export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint):
 export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: number): Promise<Fingerprint[]> {
   const from = Math.max(around - SPAN, wal.firstIndex);
   const through = Math.min(around + SPAN, machine.appliedIndex);
-  const later = unapplied(raft)?.filter(({ index }) => Math.abs(index - around) <= SPAN) ?? [];
+  const { log } = raft;
+  const [first, last] = [Math.max(around - SPAN, log.applied + 1), Math.min(around + SPAN, lastIndex(log))];
+  const later = isInstalling(log) ? [] : entriesBetween(log, first, last, Number.POSITIVE_INFINITY);
   const stored = from <= through ? await readIntact(wal, from, through, SAMPLE_BYTES) : [];
   return [...stored, ...later].map(({ index, term, data }) => [index, term, crc32c(data)]);
 }
