@@ -18,7 +18,7 @@ export const DEFAULT_PEER_LIMITS = {
   probeIntervalMs: 4_000,
   /** Messages that wait on one stream, as in etcd. */
   streamQueueMessages: 4_096,
-  /** Size of these messages. A single larger message is accepted if the queue is empty. */
+  /** Size of these messages, or of those that wait for a POST. A single larger message is accepted if the queue is empty. */
   streamQueueBytes: LARGEST_SHARES.peerQueueBytes,
   /** Size of one write. It must be possible within the write timeout. */
   writeChunkBytes: MIB,

@@ -5,6 +5,7 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { Entry, EntryType, Message, NodeId, Proposal, Snapshot } from "../../raft/types.ts";
 import { contentFault, entryFault } from "../../storage/wal/wal-rules.ts";
+import { MAX_MESSAGE_ENTRIES } from "./message-size.ts";
 
 const CAMPAIGN_TRANSFER = Buffer.from("CampaignTransfer", "latin1");
 const NO_ENTRIES: readonly raftpb.Entry[] = [];
@@ -145,7 +146,7 @@ function wireSnapshot(snapshot: Snapshot): raftpb.Snapshot {
 
 /** Throws DecodeError if the bytes are not a message, or one that no correct member sends. */
 export function decodeMessage(bytes: Uint8Array): Message {
-  return fromWire(decode(raftpb.Message, bytes));
+  return fromWire(decode(raftpb.Message, bytes, MAX_MESSAGE_ENTRIES));
 }
 
 /** The writer of a `message` stream sends these while it has no messages. */

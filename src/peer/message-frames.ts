@@ -5,6 +5,7 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
 import { FrameAssembler, type FrameDecoder, type FrameEncoder, readUint64, writeUint64 } from "./frames.ts";
 import { fromWire, isLinkHeartbeat, toWire } from "./message-codec.ts";
+import { MAX_MESSAGE_ENTRIES } from "./message-size.ts";
 
 const LENGTH_BYTES = 8;
 
@@ -34,7 +35,7 @@ export function messageDecoder(maxBytes: number): FrameDecoder {
   return {
     push: (chunk: Buffer, into: Message[]): void =>
       assembler.push(chunk, (frame) => {
-        const message = decode(raftpb.Message, frame.subarray(LENGTH_BYTES));
+        const message = decode(raftpb.Message, frame.subarray(LENGTH_BYTES), MAX_MESSAGE_ENTRIES);
         if (!isLinkHeartbeat(message)) into.push(fromWire(message));
       }),
   };

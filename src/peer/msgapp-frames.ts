@@ -24,6 +24,7 @@ import {
   writeUint64,
 } from "./frames.ts";
 import { type Append, checkedAppend, decodeMessage, toWire } from "./message-codec.ts";
+import { MAX_MESSAGE_ENTRIES } from "./message-size.ts";
 
 const LINK_HEARTBEAT = 0;
 const ENTRIES = 1;
@@ -152,7 +153,12 @@ function layout(maxBytes: number): FrameLayout {
         if (type !== ENTRIES && type !== FULL) throw new DecodeError(`peer stream: unknown frame type ${type}`);
         if (available < HEAD_BYTES) return HEAD_BYTES;
         if (type === FULL) return HEAD_BYTES + readUint64(bytes, start + 1, maxBytes, "message length");
-        left = readUint64(bytes, start + 1, Math.floor(maxBytes / NUMBER_BYTES), "entry count");
+        left = readUint64(
+          bytes,
+          start + 1,
+          Math.min(MAX_MESSAGE_ENTRIES, Math.floor(maxBytes / NUMBER_BYTES)),
+          "entry count",
+        );
         walked = HEAD_BYTES;
       }
       for (; left > 0; left--) {

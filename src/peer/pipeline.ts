@@ -4,6 +4,7 @@ import type { Message } from "../../raft/types.ts";
 import { provesRemoval, requestHeaders } from "./headers.ts";
 import { describe, type PeerHttpClient } from "./http-client.ts";
 import { toWire } from "./message-codec.ts";
+import { messageBytes } from "./message-size.ts";
 import type { DialerOptions } from "./stream-dialer.ts";
 
 export interface PipelineOptions extends Pick<DialerOptions, "limits" | "identity" | "urls"> {
@@ -22,6 +23,7 @@ export interface PipelineOptions extends Pick<DialerOptions, "limits" | "identit
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #queue: Message[] = [];
+  #queuedBytes = 0;
   #inFlight = 0;
   #closed = false;
 
@@ -37,7 +39,9 @@ export class Pipeline {
       void this.#sendFrom(message);
       return true;
     }
-    if (this.#queue.length >= this.#options.limits.pipelineQueueMessages) return false;
+    const { pipelineQueueMessages, streamQueueBytes } = this.#options.limits;
+    if (this.#queue.length >= pipelineQueueMessages || this.#queuedBytes >= streamQueueBytes) return false;
+    this.#queuedBytes += messageBytes(message);
     this.#queue.push(message);
     return true;
   }
@@ -48,9 +52,15 @@ export class Pipeline {
     this.#queue.length = 0;
   }
 
+  #take(): Message | undefined {
+    const message = this.#queue.shift();
+    if (message !== undefined) this.#queuedBytes -= messageBytes(message);
+    return message;
+  }
+
   async #sendFrom(first: Message): Promise<void> {
     const { urls, onFailure } = this.#options;
-    for (let message: Message | undefined = first; message !== undefined; message = this.#queue.shift()) {
+    for (let message: Message | undefined = first; message !== undefined; message = this.#take()) {
       const url = urls.current();
       const failure = await this.#post(url, message);
       if (this.#closed) return;

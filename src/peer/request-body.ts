@@ -11,6 +11,9 @@ export interface Refusal {
 
 const TOO_LARGE: Refusal = { status: 413, text: "Request Entity Too Large" };
 
+/** The memory of a buffer besides its bytes. A sender can split a body into chunks of one byte. */
+const CHUNK_OVERHEAD_BYTES = 512;
+
 /** Receives request bodies. Limits the size and time of each body, and the total size of all that are being received. */
 export class BodyReceiver {
   readonly #env: Env;
@@ -32,7 +35,7 @@ export class BodyReceiver {
       const timer = this.#env.setTimer(() => refuse({ status: 408, text: "Request Timeout" }), bodyTimeoutMs);
       const settle = (result?: Buffer | Refusal): void => {
         timer.cancel();
-        this.#receivingBytes -= size;
+        this.#receivingBytes -= size + chunks.length * CHUNK_OVERHEAD_BYTES;
         request.off("data", onData).off("end", onEnd).off("close", onClose);
         resolve(result);
       };
@@ -42,7 +45,7 @@ export class BodyReceiver {
       };
       const onData = (chunk: Buffer): void => {
         size += chunk.length;
-        this.#receivingBytes += chunk.length;
+        this.#receivingBytes += chunk.length + CHUNK_OVERHEAD_BYTES;
         chunks.push(chunk);
         if (size > maxBytes) refuse(TOO_LARGE);
         else if (this.#receivingBytes > receivingBytes)

@@ -7,6 +7,7 @@ import { microtask } from "../platform/microtask.ts";
 import { asChunk, CHUNK_HEAD_BYTES, CHUNK_TAIL_BYTES } from "./chunk-writing.ts";
 import type { FrameEncoder } from "./frames.ts";
 import type { PeerLimits } from "./limits.ts";
+import { messageBytes } from "./message-size.ts";
 
 export interface WriterHooks {
   onWritten(bytes: number): void;
@@ -60,7 +61,7 @@ export class StreamWriter {
 
   /** Returns false if the message was dropped. */
   enqueue(message: Message): boolean {
-    const bytes = roughBytes(message);
+    const bytes = messageBytes(message);
     const full =
       this.#queue.length >= this.#limits.streamQueueMessages ||
       (this.#queue.length > 0 && this.#queuedBytes + bytes > this.#limits.streamQueueBytes);
@@ -118,7 +119,7 @@ export class StreamWriter {
     let count = 0;
     let bytes = 0;
     for (const message of this.#queue) {
-      const more = roughBytes(message);
+      const more = messageBytes(message);
       if (count > 0 && bytes + more > this.#limits.writeChunkBytes) break;
       bytes += more;
       count++;
@@ -174,28 +175,5 @@ export class StreamWriter {
     if (this.#closed) return;
     this.close();
     this.#hooks.onClose(reason);
-  }
-}
-
-const MESSAGE_BYTES = 64;
-const ENTRY_BYTES = 32;
-
-/** An estimate for the limits. Not below the encoded size of a typical message. */
-function roughBytes(message: Message): number {
-  switch (message.type) {
-    case "MsgApp":
-    case "MsgProp": {
-      let bytes = MESSAGE_BYTES;
-      for (const entry of message.entries) bytes += ENTRY_BYTES + entry.data.length;
-      return bytes;
-    }
-    case "MsgHeartbeat":
-    case "MsgHeartbeatResp":
-      return MESSAGE_BYTES + message.context.length;
-    case "MsgReadIndex":
-    case "MsgReadIndexResp":
-      return MESSAGE_BYTES + message.id.length;
-    default:
-      return MESSAGE_BYTES;
   }
 }

@@ -1,6 +1,7 @@
 import { assert } from "../../raft/assert.ts";
 import { bindsProposals, canPropose, isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
 import type { Digest, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
+import { entryBytes } from "../../raft/types.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { digestAfter, readDigest } from "../../storage/wal/wal-digest.ts";
 import { errors } from "../api/errors.ts";
@@ -263,9 +264,14 @@ export class Node {
     // A leader that lags in applying takes no proposals. The write window of a follower opens when the follower has applied, so a
     // faster follower would leave the leader ever further behind, and the leases with it.
     const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
+    let waitingBytes = 0;
     for (const input of inputs) {
-      if (isLagging && input.kind === "message" && input.message.type === "MsgProp") this.#inputs.push(input);
-      else if (input.kind !== "message") step(raft, input);
+      if (isLagging && input.kind === "message" && input.message.type === "MsgProp") {
+        // Raft would drop further proposals anyway, when it gets all of them at once.
+        if (waitingBytes >= this.#limits.raftUncommittedBytes) continue;
+        for (const entry of input.message.entries) waitingBytes += entryBytes(entry);
+        this.#inputs.push(input);
+      } else if (input.kind !== "message") step(raft, input);
       else if (!refuses?.(input.message)) {
         step(raft, input);
         this.#spare.received(input.message);

@@ -3,6 +3,7 @@ import { DecodeError } from "../../proto/codec.ts";
 import type { Message } from "../../raft/types.ts";
 import type { FrameDecoder } from "../../src/peer/frames.ts";
 import { messageDecoder, messageEncoder } from "../../src/peer/message-frames.ts";
+import { MAX_MESSAGE_ENTRIES } from "../../src/peer/message-size.ts";
 import { msgAppDecoder, msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
 import { createRandom } from "../support/random.ts";
 import { append, heartbeat } from "./harness.ts";
@@ -188,4 +189,13 @@ describe("the msgapp codec", () => {
   ])("refuses %s", (_, hex) => {
     expect(() => decodeIn(msgAppDecoder(1024 * 1024, 2n, 1n), [Buffer.from(hex, "hex")])).toThrow(DecodeError);
   });
+});
+
+it("no stream accepts a message with so many entries that they would fill the heap", () => {
+  const crowded = append(2n, 1n, 1, MAX_MESSAGE_ENTRIES + 1, 0);
+  const decodeAppends = (...messages: Message[]) =>
+    decodeIn(msgAppDecoder(MAX, 2n, 1n), [msgAppEncoder().encode(messages)]);
+  expect(() => decodeIn(messageDecoder(MAX), [messageEncoder().encode([crowded])])).toThrow("too many");
+  expect(() => decodeAppends(crowded)).toThrow("too many");
+  expect(() => decodeAppends(append(2n, 1n, 0, 1, 0), crowded)).toThrow("entry count");
 });

@@ -89,6 +89,15 @@ describe("a member is not harmed by a client that sends", () => {
     expect((await call(member.port, "POST", "/raft", senderHeaders(2n, 1n), third)).status).toBe(204);
   });
 
+  it("a body in so many chunks that they would fill the memory", async () => {
+    const member = await openMember(1n, { limits: { receivingBytes: 5_000 } });
+    const head = requestHead("POST /raft", { ...senderHeaders(2n, 1n), "Transfer-Encoding": "chunked" });
+    const sender = connect(member.port, head + "1\r\nx\r\n".repeat(100));
+    await until(() => sender.ended, "it is refused");
+    expect(sender.text).toMatch(/^HTTP\/1\.1 503 /);
+    await alive(member);
+  });
+
   it("requests for the leader without being a member, whose votes and appends are still accepted", async () => {
     const member = await openMember(1n);
     const post = (message: Message) =>

@@ -200,6 +200,17 @@ describe("a message that cannot be sent", () => {
     expect(indexes(b.received)).toEqual([0]);
   });
 
+  it("is dropped if the queue has too many empty entries, with a stream and without", async () => {
+    const limits = { streamQueueBytes: 10_000 };
+    const appends = range(7).map((i) => append(1n, 2n, 40 * i, 40, 0));
+    const [a] = await pair({ limits });
+    a.transport.send(appends);
+    expect(a.transport.traffic(2n)?.sentFailures).toBe(6);
+    const alone = await dialling(undefined, { limits });
+    alone.transport.send(appends);
+    expect(alone.transport.traffic(2n)?.sentFailures).toBe(2);
+  });
+
   it("is dropped if the member is down, without blocking", async () => {
     const a = await dialling();
     a.transport.send(range(200).map((i) => heartbeat(1n, 2n, i)));
