@@ -9,7 +9,7 @@ import { joinCluster, loseDisk, readiness } from "../e2e/join-cluster.ts";
 import { reconnecting } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";
-import { releasedCommand } from "../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
 import { until } from "../support/until.ts";
 import { archived } from "./disaster.ts";
 import { directoryPlace, scratch } from "./places.ts";
@@ -256,11 +256,11 @@ test("the archive has no token, and a revision has the users that followed it", 
   expect((await place.restore()).stdout).toContain("2 keys");
 });
 
-test(
-  "a cluster of 0.3.0 continues its archive through a rolling upgrade, with leaders of both versions",
+test.for(["b888c1cc", LAST_RELEASE] as const)(
+  "a cluster of %s continues its archive through a rolling upgrade, with leaders of both versions",
   SLOW,
-  async () => {
-    const [place, released] = [await openPlace(), releasedCommand("b888c1cc")];
+  async (release) => {
+    const [place, released] = [await openPlace(), releasedCommand(release)];
     const cluster = await started(3, place.flags, released);
     const revisions = [await put(cluster, "before")];
     for (const former of [...cluster.members]) {

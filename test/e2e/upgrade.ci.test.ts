@@ -23,6 +23,8 @@ test("a cluster upgrades from the last release under writes, heals across versio
     const former = cluster.members.find(({ name }) => name === `m${position + 1}`) as MemberProcess;
     await load.progress(100);
     await former.kill("SIGTERM");
+    // Both versions must compute the same digests of the log.
+    expect(former.log).not.toContain("contradicts the log");
     await damage?.(former);
     const next = cluster.replace(former, former.variant([], binary));
     await cluster.start([next]);

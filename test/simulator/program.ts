@@ -51,7 +51,7 @@ function configOf(words: readonly string[], plan: Plan): Config {
 /** The content of the bundle of a released version (released/bundle.ts). */
 export interface ReleasedProgram {
   readonly program: Program;
-  readonly setLimits: (limits: Limits) => void;
+  readonly setLimits?: (limits: Limits) => void;
 }
 
 /** Leaves out what the first release does not have: growth from restored data, users, and the remaining time of leases in the log. */

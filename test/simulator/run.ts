@@ -76,7 +76,7 @@ export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<Ru
   const plan =
     options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false, archive: undefined };
   const before = process.cpuUsage();
-  options.released?.setLimits(limitsOfPlan(plan));
+  options.released?.setLimits?.(limitsOfPlan(plan));
   const run = new Run(plan, await prepareFounders(plan), options);
   const { world, history, counts } = run.simulation;
   await world.run();
