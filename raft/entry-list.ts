@@ -17,11 +17,9 @@ export function concatEntries(first: EntryList, second: readonly Entry[]): Entry
   return lazyEntries(first.length + second.length, read);
 }
 
-export function confChangesIn(entries: Iterable<Entry>): Entry[] {
+export function confChangesIn(entries: EntryList): readonly Entry[] {
+  if (entries.confChanges !== undefined) return entries.confChanges;
   const changes: Entry[] = [];
-  for (const entry of entries) {
-    // The data may be a view of a large buffer.
-    if (entry.type === ENTRY_CONF_CHANGE) changes.push({ ...entry, data: Uint8Array.from(entry.data) });
-  }
+  for (const entry of entries) if (entry.type === ENTRY_CONF_CHANGE) changes.push(entry);
   return changes;
 }

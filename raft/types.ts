@@ -25,6 +25,8 @@ export interface Entry {
 /** Consecutive entries. Unless the list is an array, it reads them on demand, and they may not fit into memory together. */
 export interface EntryList extends Iterable<Entry> {
   readonly length: number;
+  /** The membership changes among them, if they are known without a read. */
+  readonly confChanges?: readonly Entry[];
   /** A negative offset counts from the end. */
   at(offset: number): Entry | undefined;
 }

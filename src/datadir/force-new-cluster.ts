@@ -26,7 +26,7 @@
 
 import { ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { concatEntries, confChangesIn } from "../../raft/entry-list.ts";
-import { ENTRY_CONF_CHANGE, type HardState } from "../../raft/types.ts";
+import type { Entry, HardState } from "../../raft/types.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";
 import { hexId } from "../api/ids.ts";
@@ -122,12 +122,13 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
 export function mustForce(config: Config, { memberId, machine, restored }: MemberData): boolean {
   if (config.forceNewCluster) return true;
   const { hardState, before, entries } = restored;
-  let term = before.term;
-  for (const entry of entries) {
-    const isLeap = entry.type === ENTRY_CONF_CHANGE && entry.term >= term + TERM_LEAP;
+  const changes = confChangesIn(entries);
+  for (const [place, entry] of changes.entries()) {
+    const offset = entry.index - before.index - 1;
+    const previous = offset === 0 ? before : (entries.at(offset - 1) as Entry);
+    const isLeap = entry.term >= previous.term + TERM_LEAP;
     if (entry.index > hardState.commit && isLeap) {
-      const earlier = confChangesIn(entries).filter(({ index }) => index < entry.index);
-      const cluster = membersAfter(machine.cluster, earlier, config.maxLearners);
+      const cluster = membersAfter(machine.cluster, changes.slice(0, place), config.maxLearners);
       if (cluster.member(memberId) === undefined) return false;
       if (config.join) return true;
       throw new ConfigError(
@@ -135,7 +136,6 @@ export function mustForce(config: Config, { memberId, machine, restored }: Membe
           "this member with --force-new-cluster again to complete it; nothing was changed",
       );
     }
-    ({ term } = entry);
   }
   return false;
 }

@@ -1,5 +1,5 @@
 import { confChangesIn } from "../../raft/entry-list.ts";
-import { ENTRY_CONF_CHANGE, type Entry } from "../../raft/types.ts";
+import type { EntryList } from "../../raft/types.ts";
 import { memberKey, REMOVED_MEMBER } from "../../storage/schema.ts";
 import { scratchStore } from "../../storage/store/memory-store.ts";
 import { memberJson } from "../../storage/stored-json.ts";
@@ -11,9 +11,9 @@ import type { Cluster, ClusterMember } from "../state/machine.ts";
  * Returns the membership after `entries`, which follow the applied ones. Uses the same rules as the state machine, but
  * does not apply the entries.
  */
-export function membersAfter(cluster: Cluster, entries: Iterable<Entry>, maxLearners: number): Cluster {
+export function membersAfter(cluster: Cluster, entries: EntryList, maxLearners: number): Cluster {
   const ahead = scratchCluster(cluster.members(), cluster.removed(), maxLearners);
-  for (const { type, data } of entries) if (type === ENTRY_CONF_CHANGE) applyConfChange(ahead, data);
+  for (const { data } of confChangesIn(entries)) applyConfChange(ahead, data);
   return ahead;
 }
 
@@ -49,7 +49,7 @@ export interface MembershipFrom {
  * Returns all memberships that may be in force according to a log: the one before `entries`, and one after each change
  * in them. The member may not know yet which of the changes are committed.
  */
-export function membershipsOf(cluster: Cluster, entries: Iterable<Entry>, maxLearners: number): MembershipFrom[] {
+export function membershipsOf(cluster: Cluster, entries: EntryList, maxLearners: number): MembershipFrom[] {
   const changes = confChangesIn(entries);
   const starts = [0, ...changes.map(({ index }) => index)];
   return starts.map((index, count) => ({

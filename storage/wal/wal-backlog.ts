@@ -5,7 +5,7 @@
  * never overwritten, so appends to the log do not change the list.
  */
 import { must } from "../../raft/assert.ts";
-import { type Entry, type EntryList, lazyEntries } from "../../raft/types.ts";
+import { ENTRY_CONF_CHANGE, type Entry, type EntryList, entryBytes, lazyEntries } from "../../raft/types.ts";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import { EntryCursor } from "./wal-cursor.ts";
 import { lastUpTo, type Place } from "./wal-index.ts";
@@ -13,8 +13,8 @@ import type { LogContent, SegmentEnd } from "./wal-replay.ts";
 import { asDamage, damaged, openSegment, type SegmentName } from "./wal-segment.ts";
 
 const CHUNK_BYTES = 64 << 10;
-/** Raft reads at the applied index, at the end of the log, and where its followers are. */
-const CACHED_PARTS = 4;
+/** Raft reads a megabyte of entries again when they are applied. It also reads at the end of the log, and for its followers. */
+const CACHED_BYTES = 3 << 20;
 
 /** The entries from one point of the log's index up to the next. */
 interface Part {
@@ -34,8 +34,9 @@ export class Backlog {
   readonly #parts: Part[] = [];
   readonly #segments = new Map<number, OpenSegment>();
   /** The part that was read last is first. */
-  #cached: (Part & { readonly entries: readonly Entry[] })[] = [];
+  #cached: (Part & { readonly entries: readonly Entry[]; readonly bytes: number })[] = [];
 
+  /** `content` must have kept all membership changes. */
   static async open(disk: Disk, names: readonly SegmentName[], content: LogContent, end: SegmentEnd): Promise<Backlog> {
     const self = new Backlog(content);
     const needed = new Set(self.#parts.map(({ place }) => place.segment));
@@ -65,7 +66,8 @@ export class Backlog {
       this.#parts.push({ place, index: from, until });
       next = until;
     }
-    this.entries = lazyEntries(length, (offset) => this.#entryAt(before.index + 1 + offset));
+    const confChanges = entries.filter(({ type }) => type === ENTRY_CONF_CHANGE);
+    this.entries = { ...lazyEntries(length, (offset) => this.#entryAt(before.index + 1 + offset)), confChanges };
   }
 
   /** Closes the file of a segment that will be removed. */
@@ -86,7 +88,13 @@ export class Backlog {
     }
     const part = this.#parts[lastUpTo(this.#parts, index)] as Part;
     const entries = this.#read(part);
-    this.#cached = [{ ...part, entries }, ...this.#cached.slice(0, CACHED_PARTS - 1)];
+    let room = CACHED_BYTES;
+    const kept = this.#cached.filter(({ bytes }) => {
+      room -= bytes;
+      return room >= 0;
+    });
+    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), CHUNK_BYTES);
+    this.#cached = [{ ...part, entries, bytes }, ...kept];
     return entries[index - part.index] as Entry;
   }
 

@@ -15,7 +15,7 @@ import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { must } from "../../raft/assert.ts";
-import { type Entry, type EntryType, entryBytes, type HardState } from "../../raft/types.ts";
+import { ENTRY_CONF_CHANGE, type Entry, type EntryType, entryBytes, type HardState } from "../../raft/types.ts";
 import type { LogPoint, WalMetadata } from "./wal.ts";
 import { type Place, WalIndex } from "./wal-index.ts";
 import { CRC, ENTRY, type Frame, HARD_STATE, METADATA, parseFrame, type RecordFrame, SNAPSHOT } from "./wal-record.ts";
@@ -56,12 +56,12 @@ export interface SegmentEnd {
 
 export type EntryFilter = (entry: raftpb.Entry) => boolean;
 
-/** Returns a filter that accepts entries until they take `maxBytes` of memory. */
+/** Returns a filter that accepts entries until they take `maxBytes` of memory, and then only membership changes. */
 export function firstBytes(maxBytes = LOADED_BYTES): EntryFilter {
   let bytes = 0;
   return (entry) => {
     bytes += entryBytes(entry);
-    return bytes <= maxBytes;
+    return bytes <= maxBytes || entry.type === ENTRY_CONF_CHANGE;
   };
 }
 

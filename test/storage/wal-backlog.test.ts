@@ -36,3 +36,13 @@ test("damage after the start is noticed", async () => {
   await closing(file, () => file.write(Buffer.from("damage"), 1_000));
   expect(() => [...log.entries]).toThrow(WalDamagedError);
 });
+
+test("a long log knows its membership changes, without the replaced ones", async () => {
+  const { disk, wal } = await newLog();
+  const written = entries(2, 50, 1).map((entry) => (entry.index % 20 === 0 ? { ...entry, type: 1 as const } : entry));
+  await wal.append(batch(written));
+  await wal.append(batch(entries(30, 30, 2), state(2, 1)));
+  await wal.close();
+  const replay = await openWal(disk, WAL, { index: 1, term: 1 }, { ...SMALL, loadedBytes: 1_000 });
+  expect(replay?.entries.confChanges).toEqual([written[18]]);
+});
