@@ -57,7 +57,7 @@ export class Backlog {
 
   private constructor({ before, index, entries }: LogContent) {
     const length = index.last - before.index;
-    if (entries.length === length) {
+    if (entries.length >= length) {
       this.entries = entries;
       return;
     }

@@ -1,6 +1,6 @@
 /** The kinds of files that releases have written since 0.3.0. See test/fixtures/released. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, renameSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -108,13 +108,13 @@ test("the log of 132d54b1 has the digests that its seals name", async () => {
   for (const seal of seals) expect(digests.get(Number.parseInt(seal, 10))).toBe(seal.split("_")[3]);
 });
 
-test("the seals of 132d54b1 are checked", SLOW, async () => {
+test("the seals of 132d54b1 show that the last object is missing", SLOW, async () => {
   const directory = extracted("132d54b1");
   const verify = ["archive", "verify", `file://${directory}/archive`];
   expect(await printed(...verify)).toContain("82 of them compared");
-  const seal = sealsIn(directory).at(-1) as string;
-  renameSync(seal, seal.replace(/_[0-9a-f]{32}_/, `_${"1".repeat(32)}_`));
-  expect(await run(quorate, verify)).toMatchObject({ code: 1, stderr: expect.stringContaining("seal") });
+  const logs = `${directory}/archive/${FIXTURES[1].history}/log`;
+  rmSync(`${logs}/${readdirSync(logs).sort().at(-1)}`);
+  expect(await run(quorate, verify)).toMatchObject({ code: 1, stderr: expect.stringContaining("revision 76") });
 });
 
 test(

@@ -146,7 +146,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "replay-keeps-replaced-entries",
     file: "storage/wal/wal-replay.ts",
-    from: `    if (kept < this.#entries.length) this.#entries.length = Math.max(kept, 0);\n`,
+    from: `    while ((this.#entries.at(-1)?.index ?? -1) >= index) this.#entries.pop();\n`,
     to: "",
     why: "Entries that a later leader replaced return at the start.",
     seenBy: ["member", "log-matching"],
