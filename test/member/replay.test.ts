@@ -17,6 +17,6 @@ test.each([
   const request = InternalRaftRequest.create({ header: RequestHeader.create({}), ...command });
   const entries = [{ index: 6, term: 2, type: ENTRY_NORMAL, data: encode(InternalRaftRequest, request) }];
   const machine = { appliedIndex, cluster: { member: () => (isMember ? {} : undefined) } };
-  const data = { restored: { hardState: { commit: 5 }, entries }, machine, memberId: 1n };
+  const data = { restored: { hardState: { commit: 5 }, before: { index: 5 }, entries }, machine, memberId: 1n };
   expect(replayCheck(data as unknown as MemberData)()).toBe(expected);
 });

@@ -210,8 +210,8 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: "log-reads-unchecked",
-    file: "storage/wal/wal-reader.ts",
-    from: `if (frame.kind !== "record" || checksum(bytes, frame, crc) !== frame.crc) {`,
+    file: "storage/wal/wal-cursor.ts",
+    from: `if (frame.kind !== "record" || checksum(bytes, frame, this.#crc) !== frame.crc) {`,
     to: `if (frame.kind !== "record") {`,
     why: "A bit flip on the leader's disk gets into the log of a follower that is far behind.",
     seenBy: ["log-matching", "state-hash"],
