@@ -23,7 +23,7 @@ const MAX_REQUESTS = 120;
  * The pause before a batch, for each batch that is in flight. A near leader answers sooner, so it gets one batch at a time.
  * A distant leader or a lost request delays the next batch only a little.
  */
-const PAUSE_MS = 4;
+const PAUSE_MS = 15;
 
 /**
  * Forwards the waiting renewals of a follower in one request. A leader that does not know such batches gets a request for each

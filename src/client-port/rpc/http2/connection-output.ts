@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import type { Env, Timer } from "../../../platform/env.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Http2Limits } from "./limits.ts";
@@ -26,11 +27,13 @@ export class ConnectionOutput implements StreamHost {
   readonly #socket: Socket;
   readonly #client: ClientAccount;
   readonly #streams: StreamTable;
+  readonly #env: Env;
   readonly #limits: Http2Limits;
   readonly #requestFlush: () => void;
   /** Payloads of the client's PINGs that are not acknowledged yet. */
   #pings: Buffer[] = [];
   #isFlushRequested = false;
+  #flushTimer: Timer | undefined;
   /** The part of the client's `held.unsentBytes` that is in the socket. */
   #inSocketBytes = 0;
   /** The last GOAWAY is written: nothing else is sent. */
@@ -42,12 +45,13 @@ export class ConnectionOutput implements StreamHost {
     socket: Socket,
     client: ClientAccount,
     streams: StreamTable,
-    { pool, limits }: ServerContext,
+    { env, pool, limits }: ServerContext,
     requestFlush: () => void,
   ) {
     this.#socket = socket;
     this.#client = client;
     this.#streams = streams;
+    this.#env = env;
     this.#limits = limits;
     this.#requestFlush = requestFlush;
     this.writer = new FrameWriter(socket, pool);
@@ -63,6 +67,14 @@ export class ConnectionOutput implements StreamHost {
   wrote(): void {
     this.sentSincePing = true;
     this.flushSoon();
+  }
+
+  wroteUnhurried(): void {
+    this.sentSincePing = true;
+    this.#flushTimer ??= this.#env.setTimer(() => {
+      this.#flushTimer = undefined;
+      this.flushSoon();
+    }, this.#limits.keepAliveEndDelayMs);
   }
 
   waits(stream: Http2Stream): void {
@@ -211,6 +223,7 @@ export class ConnectionOutput implements StreamHost {
   close(): void {
     this.#isClosed = true;
     this.#isEnded = true;
+    this.#flushTimer?.cancel();
     this.writer.close();
     this.#client.countUnsent(-this.#inSocketBytes);
     this.#inSocketBytes = 0;

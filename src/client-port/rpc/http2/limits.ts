@@ -88,6 +88,11 @@ export const DEFAULT_HTTP2_LIMITS = {
    * The longest time that the acknowledgement of a PING waits (client-pings.ts). Clients that check their connection allow seconds.
    */
   pingAckDelayMs: 100,
+  /**
+   * The longest time that the normal end of a keep-alive stream waits for other output. Clients that open a stream for each
+   * renewal do not wait for that end, and sending it at once would add a third to the writes of a cluster.
+   */
+  keepAliveEndDelayMs: 10,
   /** The time for the client to read the last GOAWAY before the connection is closed. */
   lingerMs: 500,
   /**

@@ -1,4 +1,5 @@
 import { Code } from "../../../api/errors.ts";
+import { STREAM_COSTS } from "../stream-share.ts";
 import type { FrameWriter } from "./frame-writer.ts";
 import { Flag, FrameType, INITIAL, MAX_WINDOW, refundOf } from "./protocol.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
@@ -39,6 +40,8 @@ export interface StreamHost {
   readonly isClear: boolean;
   /** Called when a frame was written. */
   wrote(): void;
+  /** Like `wrote`, but the frame may wait a moment for other frames. */
+  wroteUnhurried(): void;
   /** Called when a stream has queued data that its own window allows to send. */
   waits(stream: Http2Stream): void;
   countQueued(bytes: number): void;
@@ -249,7 +252,8 @@ export class Http2Stream {
       writer.headers(headers.trailersOnly(ending.code, ending.message, ending.isRefusal), this.id, true);
     else if (ending.code === Code.OK) writer.headers(headers.okTrailers(), this.id, true);
     else writer.headers(headers.errorTrailers(ending.code, ending.message), this.id, true);
-    this.#host.wrote();
+    if (ending === OK && this.cost === STREAM_COSTS.keepAlive) this.#host.wroteUnhurried();
+    else this.#host.wrote();
     this.#host.answered(this);
   }
 }

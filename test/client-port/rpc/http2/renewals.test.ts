@@ -9,6 +9,7 @@ import { cancel, connectFrames, data, frame, headers, message, request, requestB
 const renewing = stream(rpcs.LeaseLeaseKeepAlive, (responses) => ({
   ...IGNORE_REQUESTS,
   request: () => responses.send(LeaseKeepAliveResponse.create({ TTL: 10 })),
+  halfClosed: () => responses.end(),
 }));
 const open = (streamId: number): Buffer => headers(streamId, requestBlock(rpcs.LeaseLeaseKeepAlive.path));
 const renewal = (streamId: number): Buffer => data(streamId, message(Buffer.alloc(0)));
@@ -45,4 +46,14 @@ test("a client may cancel any number of keep-alive streams after their response,
   client.send(...[21, 23, 25].flatMap((id) => [open(id), cancel(id)]));
   await client.until(() => client.isClosed);
   expect(client.goaway?.code).toBe(ErrorCode.enhanceYourCalm);
+});
+
+test("the end of a keep-alive stream is sent although no other output follows", async () => {
+  const { client } = await connectFrames([renewing]);
+  for (const id of [1, 3]) {
+    client.send(open(id), renewal(id));
+    await client.until(() => client.of(FrameType.data, id).length > 0);
+    client.send(data(id, Buffer.alloc(0), Flag.endStream));
+    expect(await client.statusOf(id)).toBe("0");
+  }
 });
