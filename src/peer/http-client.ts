@@ -1,5 +1,6 @@
 import * as http from "node:http";
 import type { Env } from "../platform/env.ts";
+import { CallConnection } from "./call-connection.ts";
 import { DialerAgent, type PeerDialer, requestPlace } from "./dialer.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "./transport.ts";
 
@@ -33,6 +34,8 @@ export class PeerHttpClient {
   readonly #cancels = new Set<(error: PeerCallError) => void>();
   /** By URL: the number of connections that stay open although their first call has timed out. */
   readonly #overdue = new Map<string, number>();
+  /** By URL: one more connection, for frequent calls. While it is in use, they take the other connections. */
+  readonly #frequent = new Map<string, CallConnection>();
   #closed = false;
 
   constructor(env: Env, maxResponseBytes: number, dialer: PeerDialer, sockets: SocketLimits) {
@@ -51,6 +54,8 @@ export class PeerHttpClient {
 
   /** Resolves with any HTTP status. Rejects with PeerCallError if there is no response. */
   async call(url: string, options: CallOptions): Promise<PeerResponse> {
+    const connection = options.isFrequent === true && !this.#closed ? this.#frequentTo(url) : undefined;
+    if (connection?.isFree) return await connection.call(options, options.maxResponseBytes ?? this.#maxResponseBytes);
     const deadline = this.#env.now() + options.timeoutMs;
     try {
       return await this.#once(url, options, options.timeoutMs);
@@ -83,7 +88,17 @@ export class PeerHttpClient {
   close(): void {
     this.#closed = true;
     for (const cancel of [...this.#cancels]) cancel(new PeerCallError("the peer transport is closed", true));
+    for (const connection of this.#frequent.values()) connection.close("the peer transport is closed");
     this.#agent.destroy();
+  }
+
+  #frequentTo(url: string): CallConnection {
+    let connection = this.#frequent.get(url);
+    if (connection === undefined) {
+      connection = new CallConnection(this.#env, this.#dialer, url, () => this.#frequent.delete(url));
+      this.#frequent.set(url, connection);
+    }
+    return connection;
   }
 
   #once(url: string, options: CallOptions, timeoutMs: number): Promise<PeerResponse> {

@@ -50,7 +50,7 @@ export const DEFAULT_PEER_LIMITS = {
   /**
    * Connections to each other member for calls on behalf of clients. A call uses a connection until its response, so
    * without a limit one client could use up the open files of this member and of the leader. 128 are enough for 2,500
-   * lease renewals per second with a latency of 50 ms, and the leader can accept as many from six other members.
+   * single renewals per second with a latency of 50 ms, and the leader can accept as many from six other members.
    */
   callSockets: 128,
   /**

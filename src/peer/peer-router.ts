@@ -113,6 +113,7 @@ export class RequestRouter {
       response.setHeader("Content-Type", what.contentType ?? TEXT);
       response.setHeader("X-Content-Type-Options", "nosniff");
     }
+    if (what.status !== 204) response.setHeader("Content-Length", length);
     if (request.complete) {
       response.writeHead(what.status, what.headers);
       response.end(what.body);
@@ -121,7 +122,6 @@ export class RequestRouter {
     // The rest of the body is not needed. But closing a connection with unread data resets it, and the sender would
     // lose the response if it had not read it yet. So it gets some time.
     response.setHeader("Connection", "close");
-    if (what.status !== 204) response.setHeader("Content-Length", length);
     response.writeHead(what.status, what.headers);
     response.flushHeaders();
     if (length > 0) response.write(what.body);

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { DecodeError } from "../../proto/codec.ts";
-import { assert, must } from "../../raft/assert.ts";
+import { must } from "../../raft/assert.ts";
 import type { Address } from "../platform/network/address.ts";
-import { ChunkedBody } from "./chunked-body.ts";
 import type { PeerDialer } from "./dialer.ts";
+import { BodyReader, catchDecodeError, requestHead } from "./http-message.ts";
 import { HeadReader, type ResponseHead } from "./response-head.ts";
 
 export interface BodyHooks {
@@ -46,7 +46,7 @@ export class StreamGet {
   constructor(options: GetOptions) {
     const { address, dialer, path, headers, onConnect } = options;
     this.#options = options;
-    const head = requestHead(address, path, headers);
+    const head = requestHead("GET", address, path, { Connection: "close", ...headers });
     const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
     const callback = (length: number): boolean => {
       this.#received(buffer.subarray(0, length));
@@ -104,58 +104,4 @@ export class StreamGet {
     if (this.#bodyHooks !== undefined) this.#bodyHooks.onEnd(error);
     else this.#options.onFailure(must(error, "a response without a head cannot be complete"));
   }
-}
-
-/** Reads a body with any of the three ways to mark its end. */
-class BodyReader {
-  readonly #chunks: ChunkedBody | undefined;
-  #left: number;
-  readonly mayEnd: boolean;
-
-  constructor({ body }: ResponseHead) {
-    this.#chunks = body === "chunked" ? new ChunkedBody() : undefined;
-    this.#left = body === "chunked" ? 0 : body;
-    this.mayEnd = body === Number.POSITIVE_INFINITY;
-  }
-
-  get ended(): boolean {
-    return this.#chunks === undefined ? this.#left === 0 : this.#chunks.ended;
-  }
-
-  /** Appends views of `piece`. */
-  push(piece: Buffer, into: Buffer[]): void {
-    if (this.#chunks !== undefined) {
-      this.#chunks.push(piece, into);
-      return;
-    }
-    const data = piece.subarray(0, Math.min(piece.length, this.#left));
-    this.#left -= data.length;
-    if (data.length > 0) into.push(data);
-  }
-}
-
-function catchDecodeError<T>(read: () => T): T | DecodeError {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof DecodeError) return error;
-    throw error;
-  }
-}
-
-function requestHead(address: Address, path: string, headers: Readonly<Record<string, string>>): string {
-  const fields = { Host: hostHeader(address), Connection: "close", ...headers };
-  const lines = [`GET ${path} HTTP/1.1`, ...Object.entries(fields).map(([field, value]) => `${field}: ${value}`)];
-  assert(
-    lines.every((line) => /^[\t\x20-\x7e]*$/.test(line)),
-    "a line of a request's head is text",
-  );
-  return `${lines.join("\r\n")}\r\n\r\n`;
-}
-
-function hostHeader(address: Address): string {
-  if (address.kind === "unix") return "localhost";
-  const { host, port } = address;
-  const name = host.includes(":") ? `[${host}]` : host;
-  return port === 80 ? name : `${name}:${port}`;
 }

@@ -42,6 +42,8 @@ export interface PeerRequest {
   /** A longer body makes the call fail. The default is `responseBytes` in limits.ts. */
   readonly maxResponseBytes?: number;
   readonly signal?: AbortSignal;
+  /** The call may use a cheaper client (call-connection.ts), which ignores `signal` and repeats nothing. */
+  readonly isFrequent?: boolean;
 }
 
 export interface PeerResponse {

@@ -3,7 +3,13 @@ import type { SoftState } from "../../../raft/types.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import { type HttpHeaders, PeerCallError, type PeerResponse, type PeerTransport } from "../../peer/transport.ts";
+import {
+  type HttpHeaders,
+  PeerCallError,
+  type PeerRequest,
+  type PeerResponse,
+  type PeerTransport,
+} from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 
 export interface LeaderCallsDeps {
@@ -37,7 +43,12 @@ export class LeaderCalls {
   }
 
   /** The request confirms the leader only for the requests of clients that this member has received before this call. */
-  post(path: string, body: Buffer, end: number): Promise<PeerResponse> {
+  post(
+    path: string,
+    body: Buffer,
+    end: number,
+    options: Pick<PeerRequest, "isFrequent" | "maxResponseBytes"> = {},
+  ): Promise<PeerResponse> {
     const { env, transport, memberId, softState } = this.#deps;
     const { leader, term } = softState();
     const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
@@ -46,7 +57,7 @@ export class LeaderCalls {
     return new Promise((resolve, reject) => {
       this.#waits.add(reject);
       void transport
-        .request(leader, { method: "POST", path, headers, body, timeoutMs })
+        .request(leader, { method: "POST", path, headers, body, timeoutMs, ...options })
         .then(resolve, reject)
         .finally(() => this.#waits.delete(reject));
     });

@@ -24,6 +24,8 @@ const MAX_REQUESTS = 120;
  * A distant leader or a lost request delays the next batch only a little.
  */
 const PAUSE_MS = 15;
+/** The response to a full batch has half of this size. */
+const BATCH_CALL = { isFrequent: true, maxResponseBytes: 64 << 10 };
 
 /**
  * Forwards the waiting renewals of a follower in one request. A leader that does not know such batches gets a request for each
@@ -111,7 +113,8 @@ export class RenewalForwarder {
   async #sendBatch(renewals: readonly Forwarded[]): Promise<void> {
     const { term } = this.#deps.softState();
     const lastEnd = renewals.reduce((last, { end }) => Math.max(last, end), Number.NEGATIVE_INFINITY);
-    const answer = await this.#calls.post(RENEWALS_PATH, encodeBatch(renewals.map(({ id }) => id)), lastEnd);
+    const body = encodeBatch(renewals.map(({ id }) => id));
+    const answer = await this.#calls.post(RENEWALS_PATH, body, lastEnd, BATCH_CALL);
     if (answer.status === 404) {
       this.#termWithoutBatches = term;
       for (const renewal of renewals) this.add(renewal);
