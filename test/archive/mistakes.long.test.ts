@@ -271,8 +271,12 @@ test.for(["b888c1cc", LAST_RELEASE] as const)(
         revisions.push(await put(cluster, `key ${revisions.length}`));
       }
     }
+    // Running members pass on the last verification, which the release may have made.
+    await Promise.all(cluster.members.map((member) => member.kill("SIGKILL")));
+    const earlierLogs = cluster.members.map(({ log }) => log);
+    await cluster.start();
     await until("a verification", () => cluster.members.some(({ log }) => log.includes(VERIFIED)));
-    for (const { log } of cluster.members)
+    for (const log of [...earlierLogs, ...cluster.members.map((member) => member.log)])
       expect(log).not.toMatch(/has a gap|archive has failed|another cluster has written/);
     expect(await place.histories()).toMatchObject([
       { spans: [{ from: { revision: 1 }, to: { revision: revisions.at(-1) } }] },
