@@ -22,10 +22,10 @@ test("consecutive seeds have each shape with and without authentication, and eac
   expect(drawPlan(100)).toEqual(plans[0]);
 });
 
-test("any twelve consecutive seeds have each condition, the hot key and deletions three times, and the conditions meet in every way", () => {
+test("any eight consecutive seeds have each condition, the hot key and deletions three times, and the conditions meet in every way", () => {
   const plans = Array.from({ length: 400 }, (_, seed) => drawPlan(seed));
   for (let first = 0; first < 30; first++) {
-    const drawn = plans.slice(first, first + 12).flatMap(({ shapes, conditions }) => [...shapes, ...conditions]);
+    const drawn = plans.slice(first, first + 8).flatMap(({ shapes, conditions }) => [...shapes, ...conditions]);
     const timesOf = (...names: string[]): number => drawn.filter((name) => names.includes(name)).length;
     for (const name of [...CONDITION_NAMES, "hot-key"]) expect(timesOf(name), name).toBeGreaterThanOrEqual(3);
     expect(timesOf("recreated", "deleted")).toBeGreaterThanOrEqual(3);

@@ -16,9 +16,9 @@ interface Cycle {
 
 /** docs/stress.md describes them. */
 const CONDITIONS = {
-  absence: { period: 7, at: [0, 3] },
+  absence: { period: 7, at: [0, 2, 4] },
   distance: { period: 5, at: [1, 4] },
-  "large-budget": { period: 11, at: [1, 5, 9] },
+  "large-budget": { period: 11, at: [0, 2, 4, 6, 9] },
   overlap: { period: 4, at: [0, 1] },
 } satisfies Record<string, Cycle>;
 export type Condition = keyof typeof CONDITIONS;
@@ -61,7 +61,7 @@ const SEQUENCES: readonly (readonly MethodName[])[] = [
   ["ElectionCampaign", "ElectionProclaim", "ElectionResign"],
   ["LockLock", "LockUnlock"],
 ];
-/** Methods with many options are drawn several times, except with the large budget, where each request takes much longer. */
+/** Methods with many options are drawn several times, except under the conditions that make each request slow. */
 const TIMES: Partial<Record<MethodName, number>> = {
   KVRange: 10,
   KVTxn: 10,
@@ -117,6 +117,6 @@ export function drawPlan(seed: number, conditions: readonly Condition[] = dueAt(
   const shapes = KEY_SHAPES.includes(first) ? [first] : [first, random.pick(KEY_SHAPES)];
   if (!(first in CROWD_SHAPES) && random.chance(0.3)) shapes.push(random.pick(["watchers", "streams"]));
   shapes.push(...dueAt(seed, ADDED_SHAPES));
-  const steps = drawSteps(random, conditions.includes("large-budget") ? {} : TIMES);
+  const steps = drawSteps(random, conditions.includes("large-budget") || conditions.includes("distance") ? {} : TIMES);
   return { seed, shapes, conditions, hasAuth: seed % 2 === 1, steps };
 }

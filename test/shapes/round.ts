@@ -25,8 +25,9 @@ import { fill, putKeys, quotaShareOf, STORED_SHAPES, TINY_WRITES, type Writer } 
 
 /** The rest of the memory quota is for the requests. Under the alarm NOSPACE, most writes would do nothing. */
 const QUOTA_SHARE = 0.9;
-/** Some shapes would take many minutes to fill the large budget. */
-const LARGE_FILL_MS = 20_000;
+/** Filling the large budget would take minutes. It ends after this time, if it has more than the small budget can hold. */
+const LARGE_FILL = { ms: 20_000, leastShare: 0.1 };
+const WHOLE_FILL = { ms: Infinity, leastShare: QUOTA_SHARE };
 const STREAM_LEASES = 2_000;
 const DENIED = /permission denied|user name is empty|invalid auth token|user name not found/;
 const READ_WRITE = 2;
@@ -150,15 +151,16 @@ export class Round {
     const { conditions } = this.#plan;
     const { size } = this.#options;
     if (conditions.includes("absence")) {
-      const goal = { quotaShare: QUOTA_SHARE, size, ms: Infinity };
+      const goal = { quotaShare: QUOTA_SHARE, size, ...WHOLE_FILL };
       await this.#checked("the tiny writes while a follower is away", true, () => fill(TINY_WRITES, writer, goal));
     }
     const shapes = this.#planned(STORED_SHAPES);
     const used = await quotaShareOf(writer.member);
-    const ms = conditions.includes("large-budget") ? LARGE_FILL_MS / shapes.length : Infinity;
+    const { ms, leastShare } = conditions.includes("large-budget") ? LARGE_FILL : WHOLE_FILL;
     for (const [i, [name, shape]] of shapes.entries()) {
-      const quotaShare = used + ((size * QUOTA_SHARE - used) * (i + 1)) / shapes.length;
-      await this.#checked(`the shape ${name}`, true, () => fill(shape, writer, { quotaShare, size, ms }));
+      const partOf = (share: number): number => used + ((size * share - used) * (i + 1)) / shapes.length;
+      const goal = { quotaShare: partOf(QUOTA_SHARE), leastShare: partOf(leastShare), size, ms: ms / shapes.length };
+      await this.#checked(`the shape ${name}`, true, () => fill(shape, writer, goal));
     }
   }
 

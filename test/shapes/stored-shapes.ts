@@ -1,8 +1,10 @@
 /** The shapes of the replicated state. */
 import { randomBytes } from "node:crypto";
 import { status } from "@grpc/grpc-js";
+import { call } from "../../bench/call.ts";
 import type { Connection } from "../../bench/connection.ts";
-import { Compare } from "../../proto/generated/etcdserverpb.ts";
+import { encode } from "../../proto/codec.ts";
+import { Compare, PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient, ServiceError } from "../support/client.ts";
 import type { MemberProcess } from "../support/cluster.ts";
@@ -21,7 +23,7 @@ import {
   USER,
 } from "./contents.ts";
 
-export interface StoredShape {
+interface StoredShape {
   /** Adds one item. Many tiny items need `connection`, which is faster than `client`. */
   readonly add: (client: ApiClient, item: number, connection: Connection) => Promise<unknown>;
   /** The items that are added at the same time. */
@@ -43,13 +45,14 @@ const TOGGLE = {
   success: RECREATED_KEYS.map((key) => putOp(key)),
   failure: RECREATED_KEYS.map((key) => deleteOp(key)),
 };
+const TINY_PUT = encode(PutRequest, PutRequest.create({ key: "t" }));
 const BATCHES_PER_DELETE = 200;
 
 /** The smallest entries, which a member misses while it is away. They are four hours of 40 puts a second. */
 export const TINY_WRITES: StoredShape = {
   parallel: 1_000,
   most: 600_000,
-  add: (_, item, connection) => callQuickly(connection, rpcs.KVPut, { key: `t${item % 100}` }),
+  add: (_, __, connection) => call(connection, rpcs.KVPut.path, TINY_PUT),
 };
 
 export const STORED_SHAPES = {
@@ -80,7 +83,7 @@ export const STORED_SHAPES = {
     parallel: 128,
     add: (client, item) => client.unary(rpcs.LeaseLeaseGrant, { ID: BigInt(1_000 + item), TTL: LONG_TTL }, PATIENCE),
   },
-  recreated: { parallel: 250, add: (_, __, connection) => callQuickly(connection, rpcs.KVTxn, TOGGLE) },
+  recreated: { parallel: 250, most: 40_000, add: (_, __, connection) => callQuickly(connection, rpcs.KVTxn, TOGGLE) },
   /** The keys are written in no order, so the previous values of a delete are scattered over the files. */
   deleted: {
     parallel: 4,
@@ -110,8 +113,9 @@ interface Goal {
   readonly quotaShare: number;
   /** The part of `StoredShape.most`. */
   readonly size: number;
-  /** The filling also ends after this time. */
+  /** The filling also ends after this time, but not before it has reached `leastShare`. */
   readonly ms: number;
+  readonly leastShare: number;
 }
 
 /** A member, and two connections to it. */
@@ -135,7 +139,7 @@ export async function fill(shape: StoredShape, { member, client, connection }: W
   const end = performance.now() + goal.ms;
   let [items, share] = [0, 0];
   try {
-    while (items < most && share < goal.quotaShare && performance.now() < end) {
+    while (items < most && share < (performance.now() < end ? goal.quotaShare : goal.leastShare)) {
       await inParallel(shape.parallel, async () => {
         for (let i = 0; i < ITEMS_PER_LOOK && items < most; i++) await shape.add(client, items++, connection);
       });
