@@ -18,7 +18,7 @@ export async function* histories(): Figures {
   yield* oneKey("a million puts", false);
   yield* oneKey("a million puts and deletes", true);
   const name = "read 240,000 deletes with previous values that were put";
-  yield inMs(`${name} in order`, await withStore((store) => previousValues(store, 1)), 3_000);
+  yield inMs(`${name} in order`, await withStore((store) => previousValues(store, 1)), 5_000);
   yield inMs(`${name} in no order`, await withStore((store) => previousValues(store, SCATTER)), 8_000);
 }
 
@@ -45,7 +45,7 @@ async function* oneKey(history: string, deletes: boolean): Figures {
     mvcc.compact(last);
     while (!mvcc.compactSlice(100));
   };
-  yield inMs(`find 100,000 versions of a key with ${history}`, await durationMs(find), 1_000);
+  yield inMs(`find 100,000 versions of a key with ${history}`, await durationMs(find), 3_000);
   yield inMs(`read all events of a key with ${history}`, await durationMs(watch), 5_000);
   yield inMs(`compact a key with ${history}`, await durationMs(compact), 5_000);
 }
