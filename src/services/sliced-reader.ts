@@ -249,7 +249,7 @@ export class SlicedReader {
     return this.#pinned(oldest, context, async (job, share) => {
       const responses: RangeResponse[] = [];
       for (const selection of selections) {
-        if (job.isSpent || selection.isDistant) await job.nextSlice();
+        if (job.isSpent) await job.nextSlice();
         const first = this.selectNow(selection, job);
         const range = { request: selection.request, result: await this.#select(selection, first, job, share) };
         const kvs: Uint8Array[] = [];

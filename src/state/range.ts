@@ -31,11 +31,6 @@ export interface RangeResult {
   readonly revision: number;
 }
 
-/**
- * A key that is deleted and created again and again has a list of generations, through which a read of an old revision walks. A
- * range that goes back this many revisions may take a whole slice for one key.
- */
-const DISTANT_REVISIONS = 1_024;
 /** A slice may sort for longer than it visits keys, because a large sort would otherwise need too many turns. */
 const SORT_SHARE = 8;
 
@@ -110,11 +105,6 @@ export class RangeSelection {
   /** The work of all slices so far. */
   get work(): number {
     return this.#meter.total;
-  }
-
-  /** Whether `work` may be far too low. */
-  get isDistant(): boolean {
-    return this.#mvcc.currentRevision - this.revision > DISTANT_REVISIONS;
   }
 
   /** Visits about `maxEntries` more keys of the index, and continues to sort. Returns undefined if work remains. */
@@ -193,7 +183,6 @@ export function* rangeResponse(
     const { work } = selection;
     result = selection.advance(meter.keysLeft);
     meter.visited(selection.work - work);
-    if (selection.isDistant) meter.endSlice();
     if (!answer.expectPairs(isCut ? Math.min(request.limit, selection.selected) : selection.selected)) return undefined;
   }
   const { count, revision } = result;

@@ -57,7 +57,7 @@ export class Meter {
     return Math.max(1, Math.floor(this.#sliceEnd - this.#total));
   }
 
-  /** For work that may be large but cannot be counted. */
+  /** For a slice that has taken much longer than its work says. */
   endSlice(): void {
     this.#sliceEnd = this.#total;
   }
