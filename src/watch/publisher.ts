@@ -1,12 +1,15 @@
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { assert } from "../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { Meter, type Sliced } from "../platform/scheduling/meter.ts";
+import { ITEM_WORK, Meter, type Sliced } from "../platform/scheduling/meter.ts";
 import { Audience } from "./audience.ts";
 import { type CollectLimits, collect, type EventBatch, shareOne } from "./batches.ts";
 import { contains, type RangeSet } from "./range-set.ts";
 import { headerOf } from "./responses.ts";
 import type { StreamState, Watcher } from "./stream.ts";
+
+/** A response is queued, encoded and sent. */
+export const RESPONSE_WORK = 3 * ITEM_WORK;
 
 export interface PublishLimits extends CollectLimits {
   readonly sliceWork: number;
@@ -132,7 +135,7 @@ export class Publisher {
       for (const watcher of group) {
         const lacksRevision = watcher.state === "synced" && watcher.next <= header.revision;
         if (lacksRevision && audience.passesFilters(watcher)) give(watcher);
-        meter.passed(1);
+        meter.charge(RESPONSE_WORK);
         if (meter.isSpent) yield* this.#pause(meter);
       }
     }
@@ -141,7 +144,7 @@ export class Publisher {
     for (const stream of this.#progressRequests) {
       this.#progressRequests.delete(stream);
       hub.answerProgress(stream);
-      meter.passed(1);
+      meter.charge(RESPONSE_WORK);
       if (meter.isSpent) yield* this.#pause(meter);
     }
     this.unfinished = undefined;

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
+import { RESPONSE_WORK } from "../../src/watch/publisher.ts";
 import { brief, createBench, empty } from "./harness.ts";
 
 /** A slice queues a revision for ten of the hundred watchers. Each has its own stream. */
 function crowd(rangeEndOf = (_: number): string => "") {
-  const bench = createBench({ sliceWork: 10 * ITEM_WORK, eventWatchers: 10, revisionMatches: 50 });
+  const bench = createBench({ sliceWork: 10 * RESPONSE_WORK, eventWatchers: 10, revisionMatches: 50 });
   const clients = Array.from({ length: 100 }, (_, i) =>
     bench.open({ key: "k", rangeEnd: rangeEndOf(i), progressNotify: true }),
   );
