@@ -81,7 +81,7 @@ export class SlicedReader {
     this.#mvcc = server.state.mvcc;
     this.#leases = server.state.leases;
     this.#lane = env.scheduler.lanes.reads;
-    this.#fetcher = new RowFetcher(server, this.#lane, batchLimits(sliceWork));
+    this.#fetcher = new RowFetcher(server, env.scheduler.lanes.fetches, batchLimits(sliceWork));
     this.#sliceWork = sliceWork;
     this.#budget = budget;
   }

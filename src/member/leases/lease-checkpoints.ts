@@ -1,7 +1,8 @@
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
+import { Job } from "../../platform/scheduling/job.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { nextTurn, Timers } from "../../replica/timers.ts";
+import { Timers } from "../../replica/timers.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 
@@ -45,8 +46,9 @@ export class LeaseCheckpoints {
     if (!machine.cluster.isAtLeast(3, 6)) return;
     const { leaseCheckpointSeconds, leaseCheckpointsPerEntry } = config.limits;
     const ids: bigint[] = [];
-    for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds)) {
-      if (id === undefined) await nextTurn(this.#env);
+    const job = new Job(this.#env.scheduler.lanes.leases);
+    for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds, job)) {
+      if (id === undefined) await job.nextSlice();
       else ids.push(id);
       if (this.#timers.isStopped) return;
       if (ids.length >= leaseCheckpointsPerEntry) await this.#propose(ids.splice(0));

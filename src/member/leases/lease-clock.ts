@@ -5,15 +5,15 @@ import type { Limits } from "../../config/limits.ts";
 import { DueQueue } from "../../platform/due-queue.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
+import { Job } from "../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
-import { nextTurn } from "../../replica/timers.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
-  readonly env: Pick<Env, "now" | "setTimer" | "nextTurn">;
+  readonly env: Pick<Env, "now" | "setTimer" | "scheduler">;
   readonly leases: Leases;
   readonly electionMs: number;
   /** The shortest time-to-live on this leader. It is not part of the replicated state, because members may differ. */
@@ -55,8 +55,6 @@ interface Group {
 /** With at least this many leases, a new leader spreads their expiry over time (L-9). */
 const SPREAD_FROM = 1000;
 const SPREAD_PER_SECOND = 750;
-/** Leases whose deadlines a new leader starts in one turn of the event loop, or that a scan looks at. */
-const LEASES_PER_TURN = 1_000;
 
 /**
  * Tracks the expiry of leases. Only the leader does that (L-8, L-9). Deadlines are not replicated. The exception is a
@@ -127,24 +125,17 @@ export class LeaseClock {
     this.#queue = new DueQueue();
     const spread = leases.size >= SPREAD_FROM ? new ExpirySpread(SPREAD_PER_SECOND) : undefined;
     this.#start = { electedAt: env.now(), ids: leases.unsortedIds(), spread };
-    this.#startSome(this.#start);
+    void new Job(env.scheduler.lanes.leases).run((meter) => this.#startAll(meter));
     this.#scheduleScan();
   }
 
-  #startSome(start: Start): void {
-    if (this.#start !== start) return;
-    this.#startNext(start, LEASES_PER_TURN);
-    if (this.#start === start) this.#deps.env.nextTurn(() => this.#startSome(start));
-  }
-
-  #startNext(start: Start, leases: number): void {
-    for (let i = 0; i < leases; i++) {
-      const next = start.ids.next();
-      if (next.done) {
-        this.#start = undefined;
-        return;
-      }
-      this.#deadlineOf(next.value);
+  *#startAll(meter: Meter): Sliced<void> {
+    while (this.#start !== undefined) {
+      const next = this.#start.ids.next();
+      if (next.done) this.#start = undefined;
+      else this.#deadlineOf(next.value);
+      meter.visited(0);
+      if (meter.isSpent) yield;
     }
   }
 
@@ -351,10 +342,7 @@ export class LeaseClock {
 
   /** The ids of all leases, those that expire first at the start (L-7). Undefined while this member does not lead. */
   *idsByExpiry(meter: Meter): Sliced<readonly bigint[] | undefined> {
-    while (this.#start !== undefined) {
-      this.#startNext(this.#start, LEASES_PER_TURN);
-      yield;
-    }
+    yield* this.#startAll(meter);
     if (this.#deadlines === undefined) return undefined;
     const sorted = yield* sortInSlices([...this.#deadlines.values()], (a, b) => a.expiresAt - b.expiresAt, meter);
     return sorted.map(({ id }) => id);
@@ -369,12 +357,12 @@ export class LeaseClock {
 
   /**
    * Yields the leases that have lost more than `seconds` since their last renewal or checkpoint. Yields undefined where
-   * the caller should continue in the next turn of the event loop.
+   * the meter is spent.
    */
-  *withoutCheckpoint(seconds: number): Generator<bigint | undefined, void, undefined> {
-    let seen = 0;
+  *withoutCheckpoint(seconds: number, meter: Meter): Generator<bigint | undefined, void, undefined> {
     for (const id of this.#deadlines?.keys() ?? []) {
-      if (++seen % LEASES_PER_TURN === 0) yield undefined;
+      meter.visited(0);
+      if (meter.isSpent) yield undefined;
       if (this.#lostSeconds(id) >= seconds) yield id;
     }
   }
@@ -409,7 +397,7 @@ export class LeaseClock {
     // A scan that waits for its confirmation has already moved its leases back in the queue.
     while (this.#scanning || this.#revoking > 0 || isDue()) {
       await this.#scan();
-      await nextTurn(this.#deps.env);
+      await this.#deps.env.scheduler.lanes.leases.next();
     }
   }
 
@@ -431,7 +419,8 @@ export class LeaseClock {
       const seen = this.#deadlines;
       const due: bigint[] = [];
       const now = this.#deps.env.now();
-      while (!this.#findDue(now, due)) await nextTurn(this.#deps.env);
+      const job = new Job(this.#deps.env.scheduler.lanes.leases);
+      while (!this.#findDue(now, due, job)) await job.nextSlice();
       if (due.length === 0 || seen === undefined) return;
       try {
         await this.#deps.confirmLeadership();
@@ -456,11 +445,12 @@ export class LeaseClock {
   }
 
   /**
-   * Adds leases to `due` that have expired at `now`. Returns false if the search must continue in the next turn, because
+   * Adds leases to `due` that have expired at `now`. Returns false if the search must continue in the next slice, because
    * many leases were renewed since they were queued.
    */
-  #findDue(now: number, due: bigint[]): boolean {
-    for (let seen = 0; seen < LEASES_PER_TURN; seen++) {
+  #findDue(now: number, due: bigint[], meter: Meter): boolean {
+    while (!meter.isSpent) {
+      meter.visited(0);
       const first = this.#queue.first;
       if (first === undefined || first.at > now || due.length >= this.#deps.limits.leaseExpiriesPerScan) return true;
       const at = Math.max(first.expiresAt, first.retryAt);

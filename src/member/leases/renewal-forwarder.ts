@@ -67,7 +67,7 @@ export class RenewalForwarder {
       return;
     }
     this.#isScheduled = true;
-    env.nextTurn(() => this.#sendWaiting());
+    env.scheduler.first(() => this.#sendWaiting());
   }
 
   #sendWaiting(): void {

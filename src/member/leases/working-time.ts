@@ -4,7 +4,7 @@ import type { Env } from "../../platform/env.ts";
  * A clock that stands still while the member cannot answer renewals, for example during SIGSTOP or the migration of a virtual
  * machine. Renewals then wait unread. If no other member took over, their leases must not expire when this one goes on.
  */
-export class WorkingTime implements Pick<Env, "now" | "setTimer" | "nextTurn"> {
+export class WorkingTime implements Pick<Env, "now" | "setTimer" | "scheduler"> {
   readonly #clock: Env;
   readonly #env: Env;
   readonly #allowedMs: number;
@@ -33,7 +33,9 @@ export class WorkingTime implements Pick<Env, "now" | "setTimer" | "nextTurn"> {
 
   setTimer: Env["setTimer"] = (callback, delayMs) => this.#clock.setTimer(callback, delayMs);
 
-  nextTurn: Env["nextTurn"] = (callback) => this.#clock.nextTurn(callback);
+  get scheduler(): Env["scheduler"] {
+    return this.#env.scheduler;
+  }
 
   #excessAt(now: number): number {
     return Math.max(0, now - this.#awakeAt - this.#allowedMs);

@@ -12,6 +12,8 @@ const SHARES = {
   apply: 1 / 3,
   /** Ranges, trials of transactions, and lists. */
   reads: 1 / 6,
+  /** Fetching values for ranges. Only two fetches run at a time, so they must not wait behind a crowd of reads. */
+  fetches: 1 / 10,
   /** Converting between messages and JSON. */
   json: 1 / 6,
   /** Checking, notifying and removing watchers. */
@@ -19,7 +21,7 @@ const SHARES = {
   /** Reading past events and large revisions for watchers. */
   history: 0,
   /** Starting the clocks of leases, and looking for expiries and checkpoints. */
-  leases: 0,
+  leases: 1 / 30,
   compaction: 0,
   flushes: 0,
   /** Walks through a store: hashes, snapshots, defragmentation, and the replay of an archive. */
@@ -51,6 +53,12 @@ interface LaneState {
   readonly waiting: (() => void)[];
 }
 
+interface RunningSlice {
+  readonly lane: LaneState;
+  readonly since: number;
+  readonly usedBefore: number;
+}
+
 interface EventLoop {
   now(): number;
   /** Callbacks must run in the order of these calls. Promises must settle between two callbacks. */
@@ -60,7 +68,8 @@ interface EventLoop {
 /**
  * Shares the event loop between all long work. After the I/O events of a turn, it does the following:
  *
- * 1. It runs the callbacks of `first`, whatever the budget. They send heartbeats, and confirm reads and renewals.
+ * 1. It runs the callbacks of `first`, whatever the budget. They send heartbeats, and confirm reads and renewals. The
+ *    callback of the replica then applies entries, within the share of that lane.
  * 2. It gives each lane with waiting jobs one slice, until the budget of the turn is used. The lane that has waited longest
  *    begins, and gets its slice even if no budget is left. So no job starves.
  *
@@ -78,7 +87,7 @@ export class Scheduler {
   #hasServed = false;
   /** The callbacks of the event loop that are booked for this turn. Each of these slots ends one slice and may begin the next. */
   #slots = 0;
-  #running: { readonly lane: LaneState; readonly since: number; readonly usedBefore: number } | undefined;
+  #running: RunningSlice | undefined;
 
   constructor(loop: EventLoop, turnWork = TURN_WORK) {
     this.#loop = loop;
@@ -95,12 +104,14 @@ export class Scheduler {
 
   /**
    * Whether the running job has had the time of a slice, and the turn has no budget left. A job that has to keep up with
-   * clients may do several slices until then. A job that waits for a slow disk must then end its slice early.
+   * clients may do several slices until then. A job that waits for a slow disk must then end its slice early. Outside a
+   * slice from `later` or `next`, it is always late.
    */
   readonly isLate = (): boolean => {
     if (this.#running === undefined) return true;
-    const work = workIn(this.#loop.now() - this.#running.since);
-    return work >= SLICE_WORK && this.#used + work >= this.#turnWork;
+    const unreported = this.#unreported(this.#running);
+    const { lane, usedBefore } = this.#running;
+    return lane.used - usedBefore + unreported >= SLICE_WORK && this.#used + unreported >= this.#turnWork;
   };
 
   #createLane(room: number): Lane {
@@ -163,14 +174,17 @@ export class Scheduler {
   }
 
   /** A slice costs what it has reported or the time that it took, whichever is more. */
+  #unreported({ lane, since, usedBefore }: RunningSlice): number {
+    return Math.max(0, workIn(this.#loop.now() - since) - (lane.used - usedBefore));
+  }
+
   #endSlice(): void {
     if (this.#running === undefined) return;
-    const { lane, since, usedBefore } = this.#running;
+    const unreported = this.#unreported(this.#running);
+    const { lane, usedBefore } = this.#running;
     this.#running = undefined;
-    const reported = lane.used - usedBefore;
-    const unreported = Math.max(0, workIn(this.#loop.now() - since) - reported);
-    lane.served += reported + unreported;
     lane.used += unreported;
+    lane.served += lane.used - usedBefore;
     this.#used += unreported;
   }
 

@@ -3,6 +3,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
+import { Meter } from "../../../src/platform/scheduling/meter.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { unsliced } from "../../support/slices.ts";
 import { gate, track } from "../fakes.ts";
@@ -275,7 +276,7 @@ test("L-9: a new leader counts every lease from its election, plus an election t
 describe("with many leases", () => {
   const MANY = 20_000;
   /** The leases that a turn may look at. */
-  const PER_TURN = 1_000;
+  const PER_TURN = 1_024;
 
   function elect(count: number, ttlSeconds: number): void {
     for (let id = 1; id <= count; id++) leases.grant(BigInt(id), ttlSeconds);
@@ -337,7 +338,7 @@ test("L-7: the leader lists leases by expiry; other members do not know the orde
 });
 
 describe("L-10: checkpoints for the next leader", () => {
-  const due = () => [...clock.withoutCheckpoint(300)].filter((id) => id !== undefined);
+  const due = () => [...clock.withoutCheckpoint(300, new Meter())].filter((id) => id !== undefined);
   const checkpoints = () => clock.createCheckpoints(due(), 300);
 
   test("contain leases that were not renewed for a while, and no time is lost", async () => {
