@@ -7,6 +7,7 @@ import type { Config } from "../../config/config.ts";
 import { askMembers, assignedId, type Found, OPENING, resolvedUrls } from "../../datadir/join.ts";
 import type { MemberData } from "../../datadir/member-data.ts";
 import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
+import { stateText } from "../../platform/metrics/member-state.ts";
 import { type Report, reportIn } from "./history/report.ts";
 import type { Host } from "./host.ts";
 import type { Identity, Inspection } from "./inspect.ts";
@@ -17,6 +18,7 @@ export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
 const OPENING_ROUNDS = 120;
 /** Peers may name any number of URLs. */
 export const MAX_URLS = 128;
+const WAITING = stateText({ name: "waiting" });
 
 export interface MemberList extends Found {
   readonly url: string;
@@ -90,10 +92,12 @@ export class Surveyor {
     const timeoutMs = ASK_MS[finding.kind === "intact" ? "intact" : isAdded ? "added" : "other"];
     const resolves = finding.kind === "damaged" || (finding.kind === "empty" && config.heal && !config.join);
     this.#quietRounds++;
+    let isPeerWaiting = false;
     const ask = async (url: string): Promise<MemberList | string> => {
       const found = await askMembers(url, timeoutMs, deps);
       if ("error" in found) {
-        if (found.isBusy) this.#quietRounds = 0;
+        if (found.error.startsWith(WAITING)) isPeerWaiting = true;
+        else if (found.isBusy) this.#quietRounds = 0;
         if (isAdded) deps.log.warn({ url, error: found.error }, "failed to get cluster response");
         else deps.log.debug({ url, error: found.error }, "could not ask a peer for its members");
         return `${url}: ${found.error}`;
@@ -110,8 +114,12 @@ export class Surveyor {
       return { ...list, hasForcedOut: report?.history?.origin === "forced" && report.standing === "removed" };
     };
     const answers = await Promise.all([...this.urls].map(ask));
+    const lists = answers.filter((answer) => typeof answer !== "string");
+    // If the cluster answers, a peer that waits to join is not awaited. That peer may wait for this member, or be this
+    // member at an updated URL.
+    if (isPeerWaiting && lists.length === 0) this.#quietRounds = 0;
     return {
-      lists: answers.filter((answer) => typeof answer !== "string"),
+      lists,
       failures: answers.filter((answer) => typeof answer === "string"),
       quietRounds: this.#quietRounds,
       isPeerOpening:

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import type { Config } from "../../../src/config/config.ts";
+import type { Host } from "../../../src/member/lifecycle/host.ts";
+import type { Inspection } from "../../../src/member/lifecycle/inspect.ts";
+import { Surveyor } from "../../../src/member/lifecycle/survey.ts";
+import { type StateName, stateText } from "../../../src/platform/metrics/member-state.ts";
+import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { silent } from "../../support/silent-logger.ts";
+
+const LIST = {
+  status: 200,
+  headers: { "x-etcd-cluster-id": "1" },
+  body: Buffer.from('[{"id":1,"peerURLs":["http://a:1"]}]'),
+};
+const busy = (name: StateName) => ({ status: 503, headers: {}, body: Buffer.from(stateText({ name })) });
+
+async function quietRounds(a: object, b: object): Promise<number> {
+  const askPeer = async (url: string) => (url === "http://a:1" ? a : b);
+  const surveyor = new Surveyor({ askPeer, log: silent, observer: new Observer() } as unknown as Host);
+  const config = { initialCluster: [], advertisePeerUrls: ["http://c:1"] } as unknown as Config;
+  const empty = { finding: { kind: "empty" } } as Inspection;
+  return (await surveyor.survey(config, empty, ["http://a:1", "http://b:1"])).quietRounds;
+}
+
+test("a peer that waits to join is awaited only while no member gives a list", async () => {
+  expect(await quietRounds(LIST, busy("waiting"))).toBe(1);
+  expect(await quietRounds(LIST, busy("healing"))).toBe(0);
+  expect(await quietRounds(busy("waiting"), busy("waiting"))).toBe(0);
+});
