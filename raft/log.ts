@@ -66,6 +66,8 @@ interface Backlog {
   last: number;
   /** The indexes of the membership changes, so that a search for them reads nothing. */
   readonly changes: ReadonlySet<number>;
+  /** The indexes of the entries for which `RaftConfig.isMarked` is true. */
+  readonly marked: readonly number[];
 }
 
 export interface Log {
@@ -102,15 +104,21 @@ export interface Log {
  *   index are in one write, but a power failure can leave only the entry. The member would then count votes by a
  *   membership that is two changes old.
  */
-export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () => undefined): Log {
+export function restoreLog(
+  restored: Restored,
+  digestOf: Log["digestOf"] = () => undefined,
+  isMarked?: (entry: Entry) => boolean,
+): Log {
   const { before, entries, applied, hardState } = restored;
   const changes = new Set<number>();
+  const marked: number[] = [];
   let { index: last, term } = before;
   let unappliedBytes = 0;
   for (const entry of entries) {
     if (entry.index !== last + 1) fail(`restored log has a gap at ${entry.index}`);
     if (entry.term < term) fail(`restored log falls back to term ${entry.term} at ${entry.index}`);
     if (entry.type !== 0) changes.add(entry.index);
+    if (isMarked?.(entry)) marked.push(entry.index);
     if (entry.index > applied) unappliedBytes += entryBytes(entry);
     ({ index: last, term } = entry);
   }
@@ -122,7 +130,7 @@ export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () =>
   return {
     before: { index: before.index, term: before.term, digest: before.digest },
     digestOf,
-    backlog: isInMemory(entries) ? undefined : { entries, first: before.index + 1, last, changes },
+    backlog: isInMemory(entries) ? undefined : { entries, first: before.index + 1, last, changes, marked },
     entries: isInMemory(entries) ? [...entries] : [],
     commit,
     unsettledChange: 0,
@@ -137,7 +145,7 @@ export function restoreLog(restored: Restored, digestOf: Log["digestOf"] = () =>
 }
 
 /** The index before `log.entries`. */
-function loadedAfter(log: Log): number {
+export function loadedAfter(log: Log): number {
   return log.backlog?.last ?? log.before.index;
 }
 
@@ -198,6 +206,13 @@ export function entriesBetween(log: Log, from: number, through: number, maxBytes
 export function entriesAfter(log: Log, index: number): EntryList {
   if (index >= loadedAfter(log)) return log.entries.slice(index - loadedAfter(log));
   return lazyEntries(lastIndex(log) - index, (offset) => entryAt(log, index + 1 + offset));
+}
+
+/** Like `entriesAfter`, but only the marked entries. Reads no other entry of the backlog. */
+export function markedAfter(log: Log, index: number, isMarked?: (entry: Entry) => boolean): readonly Entry[] {
+  const stored = log.backlog?.marked.filter((at) => at > index && at <= loadedAfter(log)) ?? [];
+  const loaded = log.entries.filter((entry) => entry.index > index && isMarked?.(entry));
+  return [...stored.map((at) => entryAt(log, at)), ...loaded];
 }
 
 function sumBytes(entries: EntryList): number {

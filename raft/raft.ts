@@ -13,7 +13,7 @@
 
 import { assert, unreachable } from "./assert.ts";
 import { campaign, flushTransfer, hasLostEntries, leaderGone, tick, transferLeader } from "./election.ts";
-import { appliedTo, entriesAfter, isInstalling, lastIndex, lastTerm, nextCommitted, trim } from "./log.ts";
+import { appliedTo, entriesAfter, isInstalling, lastIndex, lastTerm, markedAfter, nextCommitted, trim } from "./log.ts";
 import { applyConfChange } from "./membership.ts";
 import { stepMessage } from "./messages.ts";
 import { nextPersist, onPersisted } from "./persist.ts";
@@ -25,7 +25,7 @@ import { flushAppends, onLogRead } from "./replication.ts";
 import { onSnapshotAvailable, onSnapshotReport } from "./snapshot.ts";
 import type { Raft } from "./state.ts";
 import { becomeFollower, progressOf } from "./state.ts";
-import type { ConfState, EntryList, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
+import type { ConfState, Entry, EntryList, HardState, Input, NodeId, Ready, SoftState } from "./types.ts";
 import { NONE } from "./types.ts";
 
 export { confirmsLog, disputedIndex } from "./branches.ts";
@@ -171,6 +171,11 @@ export function unapplied(raft: Raft): EntryList | undefined {
   const { log } = raft;
   if (isInstalling(log)) return undefined;
   return entriesAfter(log, log.applied);
+}
+
+/** Like `unapplied`, but only the entries for which `RaftConfig.isMarked` is true. It is fast also with a long log on disk. */
+export function unappliedMarked({ log, config }: Raft): readonly Entry[] | undefined {
+  return isInstalling(log) ? undefined : markedAfter(log, log.applied, config.isMarked);
 }
 
 export function lastTermOf({ log }: Raft): number {

@@ -137,7 +137,7 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     vote: hardState.vote,
     role: "follower",
     leader: NONE,
-    log: restoreLog(restored, config.digestOf),
+    log: restoreLog(restored, config.digestOf, config.isMarked),
     isBehind: restored.isBehind ?? false,
     voters: ascending(confState.voters),
     learners: ascending(confState.learners),

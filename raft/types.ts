@@ -293,6 +293,8 @@ export interface RaftConfig {
   readonly maxUncommittedBytes: number;
   /** Returns the digest of a log that ends with this entry, or undefined if the entry is no command. */
   readonly digestOf?: (entry: Entry) => Digest;
+  /** Selects the rare entries that `unappliedMarked` returns. */
+  readonly isMarked?: (entry: Entry) => boolean;
   /** Returns an integer in [0, n). It is the only source of randomness, and used for election timeouts. */
   readonly random: (n: number) => number;
 }

@@ -1,6 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
+import { unappliedMarked } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { readDigest } from "../../storage/wal/wal-digest.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
@@ -17,7 +18,7 @@ import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
-import { LostDiskCheck, unappliedAnnouncements } from "../replica/lost-disk-check.ts";
+import { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
 import { Replica, type ReplicaDeps } from "../replica/replica.ts";
@@ -328,7 +329,7 @@ function routesOf(
     copies: (path) => copies.handle(path),
     clusterId: replica.clusterId,
     cluster: members,
-    unapplied: () => unappliedAnnouncements(replica.raft),
+    announcements: () => unappliedMarked(replica.raft),
     leases: leases.requests,
     promote: async (id, caller, address) => {
       const limits = limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));

@@ -32,8 +32,8 @@ import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-com
 export interface PeerRouteDeps {
   readonly clusterId: bigint;
   readonly cluster: Cluster;
-  /** See `unapplied` in raft/raft.ts. */
-  readonly unapplied: () => readonly Entry[] | undefined;
+  /** The unapplied entries in which members announce their client URLs. Undefined while a snapshot is being installed. */
+  readonly announcements: () => readonly Entry[] | undefined;
   readonly leases: LeaseRequests;
   /** Promotes a learner, if the caller may do it. Rejects with notLeader if this member does not lead. */
   readonly promote: (id: bigint, caller: Credentials, address: string) => Promise<readonly Member[]>;
@@ -117,8 +117,8 @@ function wrongMethod(allow: string): PeerHttpAnswer {
   return { ...text(405, "Method Not Allowed"), headers: { Allow: allow } };
 }
 
-function membersAnswer({ cluster, unapplied, clusterId }: PeerRouteDeps): PeerHttpAnswer {
-  const members = withAnnounced(cluster.members(), unapplied);
+function membersAnswer({ cluster, announcements, clusterId }: PeerRouteDeps): PeerHttpAnswer {
+  const members = withAnnounced(cluster.members(), announcements);
   // The member restarts from the snapshot in a moment. Members that join or start ask again, or ask another one.
   if (members === undefined) return text(503, "the member is installing a snapshot");
   return json(`[${members.map(memberJson).join(",")}]`, { "X-Etcd-Cluster-ID": hexId(clusterId) });

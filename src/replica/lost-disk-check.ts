@@ -1,4 +1,3 @@
-import { type Raft, unapplied } from "../../raft/raft.ts";
 import { ENTRY_NORMAL, type Entry, type NodeId } from "../../raft/types.ts";
 import { hasRun, type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
@@ -7,7 +6,7 @@ import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { forDistance } from "../platform/network/distance.ts";
-import { decodeCommand, requestUnlessOnKeys } from "../state/entry.ts";
+import { decodeCommand, isKeyValueEntry } from "../state/entry.ts";
 import { Timers } from "./timers.ts";
 
 export interface LostDiskCheckDeps {
@@ -38,21 +37,22 @@ export function withAnnounced(
   const entries = announcements();
   if (entries === undefined) return undefined;
   const announced = new Map<bigint, readonly string[]>();
-  for (const { type, data } of entries) {
-    const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-    const set = command?.kind === "command" ? command.request.clusterMemberAttrSet : undefined;
+  for (const entry of entries) {
+    const set = announcementIn(entry);
     if (set !== undefined) announced.set(set.memberID, set.memberAttributes?.clientUrls ?? []);
   }
   return members.map((member) => (hasRun(member) ? member : { ...member, clientURLs: announced.get(member.id) ?? [] }));
 }
 
-/** Returns the entries that `withAnnounced` needs. All unapplied entries may not fit into memory. */
-export function unappliedAnnouncements(raft: Raft): readonly Entry[] | undefined {
-  const entries = unapplied(raft);
-  if (entries === undefined) return undefined;
-  const announcements: Entry[] = [];
-  for (const entry of entries) if (requestUnlessOnKeys(entry)?.clusterMemberAttrSet) announcements.push(entry);
-  return announcements;
+/** Raft marks these entries, so that `unappliedMarked` returns the announcements for `withAnnounced`. */
+export function isAnnouncement(entry: Entry): boolean {
+  return announcementIn(entry) !== undefined;
+}
+
+function announcementIn(entry: Entry) {
+  if (entry.type !== ENTRY_NORMAL || isKeyValueEntry(entry)) return undefined;
+  const command = decodeCommand(entry.data);
+  return command.kind === "command" ? command.request.clusterMemberAttrSet : undefined;
 }
 
 const ASK_AGAIN_MS = 250;

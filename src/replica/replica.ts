@@ -33,6 +33,7 @@ import type { Command } from "../state/command.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
 import { Disputes } from "./disputes.ts";
 import { LatencyWarnings } from "./latency-warnings.ts";
+import { isAnnouncement } from "./lost-disk-check.ts";
 import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
 import { type Guard, Proposals } from "./proposals.ts";
@@ -400,6 +401,7 @@ function raftConfigOf(config: Config, id: bigint, env: Env): RaftConfig {
     maxCommittedBytes: limits.raftCommittedBytes,
     maxUncommittedBytes: limits.raftUncommittedBytes,
     digestOf,
+    isMarked: isAnnouncement,
     random: (n) => env.random(n),
   };
 }

@@ -32,7 +32,7 @@ test("hashkv serves members of this cluster, and callers that do not send a clus
 
 test("the member list is refused while a snapshot replaces entries that may announce a member", async () => {
   const list = async (members: readonly MemberRecord[], isInstalling: boolean) => {
-    const deps = { cluster: { members: () => members }, unapplied: () => (isInstalling ? undefined : []) };
+    const deps = { cluster: { members: () => members }, announcements: () => (isInstalling ? undefined : []) };
     return (await serve(deps, "GET", "/members"))[0];
   };
   expect(await list([SILENT], false)).toBe(200);

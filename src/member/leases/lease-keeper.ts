@@ -72,7 +72,8 @@ export class LeaseKeeper implements Part {
       memberId: replica.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
-      changeIndex: (id) => changes.indexOf(id),
+      // A member that does not lead refuses the request, so it need not search its log.
+      changeIndex: (id) => (this.clock.leading ? changes.indexOf(id) : commitIndex(raft)),
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),
     });

@@ -1,4 +1,5 @@
-import { commitIndex, type Raft, unapplied } from "../../../raft/raft.ts";
+import { entriesBetween, loadedAfter } from "../../../raft/log.ts";
+import { commitIndex, type Raft } from "../../../raft/raft.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 
 /**
@@ -25,16 +26,19 @@ export class UnappliedChanges {
     return this.#indexes.get(id) ?? applied;
   }
 
-  /** Returns false if the log does not have the entries. */
+  /**
+   * Returns false if the entries are not in memory: a snapshot has replaced them, or they are a backlog on disk. A leader
+   * applies its backlog before it answers any renewal, so a search in the backlog would gain nothing.
+   */
   #scan(applied: number, commit: number): boolean {
-    const entries = unapplied(this.#raft);
-    if (entries === undefined) return false;
+    const { log } = this.#raft;
+    const from = Math.max(applied, this.#scannedIndex) + 1;
+    if (from <= loadedAfter(log)) return false;
     for (const [id, index] of this.#indexes) {
       if (index > applied) break;
       this.#indexes.delete(id);
     }
-    for (const entry of entries) {
-      if (entry.index <= this.#scannedIndex || entry.index > commit) continue;
+    for (const entry of entriesBetween(log, from, commit, Number.POSITIVE_INFINITY)) {
       const request = requestUnlessOnKeys(entry);
       const id = (request?.leaseGrant ?? request?.leaseRevoke)?.ID;
       if (id === undefined) continue;

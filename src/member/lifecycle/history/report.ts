@@ -1,5 +1,6 @@
 /** What a member tells another one about its history: `GET /quorate/history`. */
 import { digestAt, entriesBetween, isInstalling, lastIndex, termAt } from "../../../../raft/log.ts";
+import { unappliedMarked } from "../../../../raft/raft.ts";
 import type { Restored } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
@@ -8,7 +9,7 @@ import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
-import { unappliedAnnouncements, withAnnounced } from "../../../replica/lost-disk-check.ts";
+import { withAnnounced } from "../../../replica/lost-disk-check.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Position } from "../../upkeep/store-comparison.ts";
 
@@ -36,7 +37,7 @@ export interface Report extends Position {
 
 export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
   if (cluster.isRemoved(id)) return "removed";
-  const member = withAnnounced(cluster.members(), () => unappliedAnnouncements(raft))?.find((each) => each.id === id);
+  const member = withAnnounced(cluster.members(), () => unappliedMarked(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
   return hasRun(member) ? "has run" : "not started";
 }
