@@ -20,6 +20,9 @@ const UPKEEP = Symbol("upkeep");
 const isUpkeep = ({ put, txn, deleteRange, leaseGrant, leaseRevoke }: Command): boolean =>
   (put ?? txn ?? deleteRange ?? leaseGrant ?? leaseRevoke) === undefined;
 
+/** The memory of a waiting command besides its bytes: its objects, promises and timer. */
+const WAITING_OVERHEAD_BYTES = 2_048;
+
 /** Submits the commands of clients. Checks the quota before a command is proposed, and again before the response. */
 export class ClientWrites {
   readonly #env: Env;
@@ -62,10 +65,12 @@ export class ClientWrites {
       do await withLimits(this.#env, this.#upkeep.quota.waitForRoom(costs, since), call);
       while (!this.#submitIfRoom(command, call, submission, caller));
     };
-    this.#waitingBytes += costs;
+    // The costs for the quota leave out parts of a command, such as its comparisons.
+    const bytes = sizeInternalRaftRequest(command) + WAITING_OVERHEAD_BYTES;
+    this.#waitingBytes += bytes;
     admitted()
       .finally(() => {
-        this.#waitingBytes -= costs;
+        this.#waitingBytes -= bytes;
       })
       .catch((error: unknown) => waiter.fail(error));
   };
@@ -76,11 +81,11 @@ export class ClientWrites {
     const bytes = sizeInternalRaftRequest(command);
     if (bytes > config.maxRequestBytes) throw errors.requestTooLarge;
     if (this.#waitingBytes > config.limits.pendingProposalBytes) throw errors.tooManyRequests;
-    this.#waitingBytes += bytes;
+    this.#waitingBytes += bytes + WAITING_OVERHEAD_BYTES;
     reads
       .barrier(call)
       .finally(() => {
-        this.#waitingBytes -= bytes;
+        this.#waitingBytes -= bytes + WAITING_OVERHEAD_BYTES;
       })
       .then(() => {
         if (this.#access.proposerOf(command, call) !== undefined) return this.submit(command, call, waiter);

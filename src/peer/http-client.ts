@@ -194,7 +194,8 @@ export function collect(
   maxBytes: number,
   done: (body: Buffer | undefined) => void,
 ): void {
-  const chunks: Buffer[] = [];
+  // A list of chunks would take far more memory than `maxBytes` if each chunk had one byte.
+  let buffer = Buffer.alloc(0);
   let size = 0;
   let finished = false;
   const finish = (body: Buffer | undefined): void => {
@@ -205,14 +206,14 @@ export function collect(
   message.on("data", (chunk: Buffer) => {
     size += chunk.length;
     if (size <= maxBytes) {
-      chunks.push(chunk);
+      if (size > buffer.length) buffer = Buffer.concat([buffer], Math.min(maxBytes, Math.max(size, 2 * buffer.length)));
+      chunk.copy(buffer, size - chunk.length);
       return;
     }
-    chunks.length = 0;
     finish(undefined);
     message.destroy();
   });
-  message.on("end", () => finish(Buffer.concat(chunks)));
+  message.on("end", () => finish(buffer.subarray(0, size)));
   message.on("error", () => finish(undefined));
   message.on("close", () => finish(undefined));
 }

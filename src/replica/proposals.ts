@@ -70,6 +70,11 @@ export class Proposals {
   #held: Pending[] = [];
   #bytes = 0;
   #heapBytes = 0;
+  /**
+   * The bytes of slabs that refused proposals have used. An accepted entry keeps its whole slab in memory. So new entries
+   * get buffers of their own until as many bytes have been submitted.
+   */
+  #wastedBytes = 0;
   #copiedBytes = 0;
   /** Size of the proposals that were passed to Raft and are not applied. */
   #submittedBytes = 0;
@@ -143,7 +148,7 @@ export class Proposals {
   ): void {
     this.#checkOpen(callLimits);
     const id = this.nextId();
-    const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller);
+    const data = encodeCommand(command, id, this.#options.maxRequestBytes, caller, this.#wastedBytes === 0);
     if (data === undefined) throw errors.requestTooLarge;
     callLimits.proposalListener?.proposed(id);
     const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
@@ -253,6 +258,7 @@ export class Proposals {
       pending.isBound = isBound;
       bytes += size;
       this.#submittedBytes += size;
+      this.#wastedBytes = Math.max(0, this.#wastedBytes - size);
       batch.push(pending.proposal);
     }
     this.#held = taken === this.#held.length ? [] : this.#held.slice(taken);
@@ -325,6 +331,8 @@ export class Proposals {
     this.#copiedBytes -= pending.copiedBytes;
     this.#queue.ended(pending);
     if (pending.term === 0) {
+      const { data } = pending.proposal;
+      if (data.length < data.buffer.byteLength) this.#wastedBytes += data.length;
       pending.limits.proposalListener?.withdrawn();
       return;
     }

@@ -109,13 +109,14 @@ export function encodeCommand(
   requestId: bigint,
   maxBytes: number,
   caller = ANONYMOUS,
+  usesSlab = true,
 ): Buffer | undefined {
   const size = sizeInternalRaftRequest(command);
   const header = { ID: requestId, username: caller.user, authRevision: caller.revision };
   const headerBytes = sizeRequestHeader(header);
   const total = size + HEADER_TAG.length + sizeDelimited(headerBytes);
   if (total > maxBytes) return undefined;
-  const out = entrySlabs.allocate(total);
+  const out = usesSlab ? entrySlabs.allocate(total) : Buffer.allocUnsafeSlow(total);
   let at = writeInternalRaftRequest(command, out, 0);
   out[at++] = HEADER_TAG[0] as number;
   out[at++] = HEADER_TAG[1] as number;

@@ -61,6 +61,8 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
 
 const READ_REPORT_BYTES = 2 << 20;
 const LOADED_ROWS = 1_000;
+/** The memory of a staged row of the table besides its bytes: a string, a buffer and a place in a map. */
+const ROW_OVERHEAD_BYTES = 200;
 /** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
 const SPARE_BYTES = 16 << 20;
 /** What frees nothing must leave all the room that the log may need: key files, and a rewrite whose originals a snapshot keeps. */
@@ -218,7 +220,7 @@ export class SegmentStore implements Backend {
   put(bucket: Bucket, key: string, value: Uint8Array): void {
     if (bucket === "key") this.#files.segments.append(key, value);
     else this.#currentTable().stage(rowOf(bucket, key), value);
-    this.#stagedBytes += key.length + value.length + 1;
+    this.#stagedBytes += key.length + value.length + (bucket === "key" ? 1 : ROW_OVERHEAD_BYTES);
   }
 
   putAppliedIndex(index: number): void {
@@ -233,7 +235,7 @@ export class SegmentStore implements Backend {
   }
 
   delete(bucket: Bucket, key: string): void {
-    this.#stagedBytes += bucket === "key" ? 1 : key.length + 1;
+    this.#stagedBytes += bucket === "key" ? 1 : key.length + ROW_OVERHEAD_BYTES;
     if (bucket !== "key") {
       this.#currentTable().stage(rowOf(bucket, key), null);
     } else if (isRevisionKey(key)) {

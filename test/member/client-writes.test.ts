@@ -81,3 +81,15 @@ test("a caller without a login is refused only after the member has caught up, a
   expect(served.fail).not.toHaveBeenCalled();
   expect(replica.proposals.propose).toHaveBeenCalledOnce();
 });
+
+test("tiny commands that wait for room count with their memory", () => {
+  const replica = { config: { limits: { pendingProposalBytes: 10_000 } } };
+  const writes = open(
+    new FakeEnv(),
+    replica,
+    () => false,
+    () => gate(),
+  );
+  for (let i = 0; i < 5; i++) put(writes);
+  expect(() => put(writes)).toThrow(errors.tooManyRequests);
+});

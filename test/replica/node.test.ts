@@ -42,7 +42,7 @@ const ANY_VERSION = { mod: { main: 2, sub: 0 } } as KeyVersion;
 beforeEach(() => begin({ confState: { voters: [1n], learners: [] } }));
 
 /** Resolves when the member leads, and has applied its first entry. */
-async function begin(restored: Partial<Restored>): Promise<void> {
+async function begin(restored: Partial<Restored>, limits = DEFAULT_LIMITS): Promise<void> {
   env = new FakeEnv();
   faults = [];
   applied = [];
@@ -115,7 +115,7 @@ async function begin(restored: Partial<Restored>): Promise<void> {
       onReplaced: () => replaced++,
       onFatal: (error) => faults.push(error),
     },
-    { heartbeatMs: 100, backendFlushMs: 100, windowEntries: 100, limits: DEFAULT_LIMITS },
+    { heartbeatMs: 100, backendFlushMs: 100, windowEntries: 100, limits },
   );
   node.start([{ applied: ({ index }) => applied.push(index) }]);
   node.enqueue({ kind: "campaign" });
@@ -450,6 +450,19 @@ test("a leader that applies slowly lets forwarded proposals wait, and does not f
   for (await env.settle(); appends.length > 0; await env.settle()) sync();
   expect(applied).toHaveLength(201);
   expect(longestLag).toBeLessThan(20);
+});
+
+test("a leader that lags keeps only a limited size of forwarded proposals", async () => {
+  await node.stop();
+  await begin({ confState: { voters: [1n], learners: [2n] } }, { ...DEFAULT_LIMITS, raftUncommittedBytes: 1_000 });
+  const message: Message = { type: "MsgProp", from: 2n, to: 1n, term: 0, entries: [{ type: 0, data: Buffer.of(1) }] };
+  applyEntry = ({ index }) => {
+    env.jump(100);
+    if (index === 3) for (let i = 0; i < 20; i++) node.enqueue({ kind: "message", message });
+  };
+  for (let i = 0; i < 10; i++) node.enqueue({ kind: "message", message });
+  await syncAll();
+  expect(applied).toHaveLength(1 + 10 + 4);
 });
 
 test("an entry waits for a value that the disk is slow to read, and the ticks report that wait", async () => {

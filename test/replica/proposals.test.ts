@@ -273,3 +273,18 @@ test("a stop fails all requests, and later ones are refused", async () => {
   expect(call.state).toBe(errors.stopped.message);
   await expect(propose(put, PATIENT)).rejects.toBe(errors.stopped);
 });
+
+test("entries among refused proposals keep no slabs in memory, and later entries share slabs again", () => {
+  const large = { put: PutRequest.create({ key: "k", value: Buffer.alloc(900) }) };
+  const accepted = (): ArrayBufferLike[] => {
+    track(propose(put, PATIENT));
+    return proposals.takeHeld(1 << 20, leading(1)).map(({ data }) => data.buffer);
+  };
+  const kept = Array.from({ length: 20 }, () => {
+    for (let i = 0; i < 70; i++) track(propose(large, PATIENT, () => errors.notLeader));
+    return accepted();
+  });
+  expect(kept.flat().reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(100_000);
+  for (let i = 0; i < 4_000; i++) accepted();
+  expect(accepted()[0]?.byteLength).toBe(64 << 10);
+});

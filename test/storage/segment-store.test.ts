@@ -180,12 +180,19 @@ test("a row that is no revision, or not after all others, is refused and changes
   expect(await contentOf(store)).toHaveLength(1);
 });
 
+test("stagedBytes includes the memory of tiny rows", async () => {
+  const store = await openOn(new MemoryDisk());
+  store.put("lease", "a", new Uint8Array(1));
+  store.delete("lease", "b");
+  expect(store.stagedBytes).toBeGreaterThan(400);
+});
+
 test("stagedBytes includes a running flush, which allows no second one", async () => {
   const store = await openOn(new MemoryDisk());
   store.put("key", revisionKey(2, 0), new Uint8Array(10_000));
   const flush = store.flush();
   await expect(store.flush()).rejects.toThrow("a flush was started while another one runs");
-  store.put("lease", "a", new Uint8Array(1_000));
+  store.put("key", revisionKey(3, 0), new Uint8Array(1_000));
   expect(store.stagedBytes / 11_000).toBeCloseTo(1, 1);
   await flush;
   expect(store.stagedBytes / 1_000).toBeCloseTo(1, 1);

@@ -7,6 +7,8 @@ export class JsonTextError extends Error {
 
 /** Go's decoder has the same limit. */
 const MAX_DEPTH = 10_000;
+/** Shorter parts of a value are joined, because a string of a few bytes takes many times its length in memory. */
+const MIN_PART_BYTES = 256;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: strings must not contain these characters.
 const STRING_STOP = /["\\\x00-\x1f]/g;
 const SPACE = /[ \t\r\n]/;
@@ -105,7 +107,10 @@ export class JsonSplitter {
 
   #hold(part: string): void {
     if (part === "") return;
-    this.#parts.push(part);
+    const last = this.#parts.at(-1);
+    if (last === undefined || last.length >= MIN_PART_BYTES) this.#parts.push(part);
+    // The result of `+` would refer to both strings.
+    else this.#parts[this.#parts.length - 1] = [last, part].join("");
     this.#bytes += part.length;
   }
 

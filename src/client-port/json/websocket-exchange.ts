@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { RawData, WebSocket } from "ws";
+import { MESSAGE_OVERHEAD_BYTES } from "../rpc/call-rules.ts";
 import type { Exchange } from "./exchange.ts";
 import { Http1Head } from "./http1-exchange.ts";
 
@@ -57,7 +58,7 @@ export class WebSocketExchange extends Http1Head implements Exchange {
       const chunk = this.#unread.shift();
       if (chunk === undefined) await new Promise<void>((resolve) => (this.#wakeReader = resolve));
       else {
-        this.#unreadBytes -= chunk.length;
+        this.#unreadBytes -= chunk.length + MESSAGE_OVERHEAD_BYTES;
         if (this.#socket.isPaused && this.#unreadBytes < MAX_UNREAD_BYTES) this.#socket.resume();
         yield chunk;
       }
@@ -68,7 +69,7 @@ export class WebSocketExchange extends Http1Head implements Exchange {
     // The line break ends a number, which could otherwise continue in the next message.
     const chunk = Buffer.concat([data as Buffer, LINE_BREAK]);
     this.#unread.push(chunk);
-    this.#unreadBytes += chunk.length;
+    this.#unreadBytes += chunk.length + MESSAGE_OVERHEAD_BYTES;
     if (this.#unreadBytes >= MAX_UNREAD_BYTES) this.#socket.pause();
     this.#wakeReader();
   }

@@ -116,6 +116,12 @@ describe("a stream", () => {
     expect(() => [...new JsonSplitter().push(text)]).toThrow(new JsonTextError(message));
   });
 
+  test("a long value may arrive byte by byte", () => {
+    const text = JSON.stringify("0123456789".repeat(100));
+    const splitter = new JsonSplitter();
+    expect([...text].flatMap((char) => [...splitter.push(char)])).toEqual([text]);
+  });
+
   test("the end within a value is refused", () => {
     for (const text of ["{", '"', "nul", "1.", "[1"]) {
       const splitter = new JsonSplitter();

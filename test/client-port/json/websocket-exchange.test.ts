@@ -69,3 +69,11 @@ test("the server stops reading while the gateway does not", async () => {
   }
   expect(accepted.isPaused).toBe(false);
 });
+
+test("empty messages count with their memory", async () => {
+  for (let n = 0; n < 5_000; n++) client.send("");
+  while (!accepted.isPaused) await once(accepted, "message");
+  let messages = 0;
+  for await (const _ of exchange.body()) if (++messages === 5_000) break;
+  expect(accepted.isPaused).toBe(false);
+});
