@@ -31,8 +31,9 @@ const FAILED_TRANSFER = 6;
 /** For steps that this scenario only waits for. */
 const PATIENCE = 60;
 
-/** More than a member renews at a time for one stream, so that the last ones wait behind the others. */
 const LEASES = 18;
+/** The client renews the other leases only when it has the responses for this many. The leader cannot see that they wait. */
+const RENEWED_FIRST = 16;
 
 /** One plan in this many is a scenario with slow leaders. */
 const ONE_IN = 20;
@@ -248,14 +249,14 @@ export class SlowLeaders {
     const first = await this.#grant(1);
     const ids = this.#leases;
     ids.push(first.id);
-    this.#repeat(first.ttl / 4, (member) => void this.#renew(member, [...ids]));
+    this.#repeat(first.ttl / 4, (member) => void this.#renewAll(member));
     while (ids.length < LEASES) ids.push((await this.#grant(1)).id);
     return first.ttl;
   }
 
   /**
    * Grants the first lease again. Until that entry is applied and fails, the renewal of this lease waits, and so do the later
-   * renewals on its stream.
+   * responses on its stream.
    */
   #holdRenewals(member: number): void {
     void this.#deps.client.send(member, calls.grant({ ID: this.#leases[0] as bigint, TTL: 600 }));
@@ -272,12 +273,21 @@ export class SlowLeaders {
     throw new Error(`member ${member} grants no lease, although there is no fault`);
   }
 
-  async #renew(member: number, ids: readonly bigint[]): Promise<void> {
-    for (const outcome of await this.#deps.client.keepAlive(member, ids)) {
+  async #renewAll(member: number): Promise<void> {
+    const isAnswered = await this.#renew(member, this.#leases.slice(0, RENEWED_FIRST));
+    const others = this.#leases.slice(RENEWED_FIRST);
+    if (isAnswered && others.length > 0) await this.#renew(member, others);
+  }
+
+  /** Resolves with whether all renewals were answered. */
+  async #renew(member: number, ids: readonly bigint[]): Promise<boolean> {
+    const outcomes = await this.#deps.client.keepAlive(member, ids);
+    for (const outcome of outcomes) {
       if (outcome.kind !== "ok" || outcome.response.kind !== "leaseKeepAlive") continue;
       const { id, ttlSeconds } = outcome.response;
       if (ttlSeconds <= 0) this.#fail(`lease ${id} is lost, although its client asked for renewals in time`);
     }
+    return outcomes.every(({ kind }) => kind === "ok");
   }
 
   /** Does not wait for responses. Avoids members that are down or paused, if there are others. */

@@ -78,6 +78,13 @@ export const regressions: readonly Regression[] = [
     keptBy: ["test/member/member.test.ts", "no checkpoint in a cluster whose members would not store it"],
   },
   {
+    name: "batch-renewed-by-a-deposed-leader",
+    file: "src/member/leases/lease-requests.ts",
+    from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
+    to: `if (this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
+    keptBy: ["test/member/leases/lease-requests.test.ts", "late response does not answer a later renewal"],
+  },
+  {
     name: "revoke-ends-the-next-lease",
     file: "src/member/leases/lease-guard.ts",
     from: `ids.length > 0 && isReplaced(batch) ? errors.leaseNotFound : undefined`,

@@ -157,6 +157,15 @@ export const serverMutants: readonly Mutant[] = [
     }),
   },
   {
+    name: "batch-answered-but-not-extended",
+    file: "src/member/leases/lease-requests.ts",
+    from: `clock.extend(id);`,
+    to: "",
+    why: "The leader acknowledges the renewals of a follower, and the leases keep their old deadlines.",
+    seenBy: ["leases"],
+    direct: (plan) => ({ ...shortLeases(plan), faults: [] }),
+  },
+  {
     name: "renewal-beside-a-checkpoint",
     file: "src/member/leases/lease-clock.ts",
     from: `if (lease.remainingSeconds > 0 || deadline.checkpoint > 0)`,

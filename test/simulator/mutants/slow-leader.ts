@@ -81,7 +81,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     file: "src/member/leases/lease-keeper.ts",
     from: "    if (machine.appliedIndex < this.#awaitedIndex) return;\n",
     to: "",
-    why: "The leader answers no renewal. It never sees those that wait behind the first ones of a stream, and ends their leases.",
+    why: "The leader answers no renewal. It never sees those that a client sends only after a response, and ends their leases.",
     seenBy: ["slow leader"],
     direct: playing(3, "all stores hang"),
   },
@@ -99,7 +99,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     file: "src/member/leases/lease-keeper.ts",
     from: "const LATE_ELECTIONS = 0.1;",
     to: "const LATE_ELECTIONS = 0.6;",
-    why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait behind others on a stream.",
+    why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait for earlier responses.",
     seenBy: ["slow leader"],
     direct: (plan) =>
       playing(
