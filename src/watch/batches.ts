@@ -1,6 +1,6 @@
 import { EMPTY, encode, type Slabs, sizeDelimited } from "../../proto/codec.ts";
 import { Event, EventEventType } from "../../proto/generated/mvccpb.ts";
-import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
+import type { HeldRevision, KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { KeyRange, RangeSet } from "./range-set.ts";
 
 /** Encoded events, in the order of revision and sub-revision. */
@@ -127,6 +127,7 @@ export class SharedEvent {
   readonly #slabs: Slabs | undefined;
   #kv: Uint8Array | undefined;
   #previous: Uint8Array | undefined;
+  #previousBytes: number | undefined;
   #plain: Uint8Array | undefined;
   #withPrevious: Uint8Array | undefined;
 
@@ -155,9 +156,14 @@ export class SharedEvent {
     return this.#withPrevious;
   }
 
-  /** Like `eventFieldBytes`, without encoding the event. */
-  fieldBytes(hasPrevious: boolean): number {
-    return 1 + sizeDelimited(Event.size(this.#message(hasPrevious)));
+  /** Like `eventFieldBytes`, without encoding the event or reading the previous pair. */
+  fieldBytes(hasPrevious: boolean, revision: HeldRevision): number {
+    let bytes = Event.size(this.#message(false));
+    if (hasPrevious) {
+      this.#previousBytes ??= revision.previousBytes(this.event);
+      if (this.#previousBytes > 0) bytes += 1 + sizeDelimited(this.#previousBytes);
+    }
+    return 1 + sizeDelimited(bytes);
   }
 
   #message(hasPrevious: boolean): Event {

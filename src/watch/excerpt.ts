@@ -45,9 +45,9 @@ export class Excerpt implements Selection {
   }
 
   /** Called for each event in the range, in order. The lists are replaced, because `push` would reserve room for many. */
-  measure(shared: SharedEvent, sub: number): void {
+  measure(revision: HeldRevision, shared: SharedEvent, sub: number): void {
     if (!wants(this, shared.event)) return;
-    const bytes = shared.fieldBytes(this.prevKv);
+    const bytes = shared.fieldBytes(this.prevKv, revision);
     this.largestEventBytes = Math.max(this.largestEventBytes, bytes);
     const joined = (this.responseBytes.at(-1) ?? Number.POSITIVE_INFINITY) + bytes;
     if (joined < this.#fragmentBytes) this.responseBytes[this.responseBytes.length - 1] = joined;

@@ -193,7 +193,7 @@ export class LargeRevisions {
     let shared: SharedEvent;
     const measure = (excerpt: Excerpt): void => {
       this.#meter.charge(1);
-      excerpt.measure(shared, sub);
+      excerpt.measure(held, shared, sub);
     };
     for (let event = held.event(sub); event !== "end"; event = held.event(++sub)) {
       if (event === "none") this.#chargeRow(0);

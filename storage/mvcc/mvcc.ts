@@ -57,6 +57,8 @@ export interface HeldRevision {
   /** Returns "none" for a sub-revision without an event that others may follow. */
   event(sub: number): KeyEvent | "none" | "end";
   previous(event: KeyEvent): Uint8Array | undefined;
+  /** The length of `previous`, or 0 if there is none. It needs no read. */
+  previousBytes(event: KeyEvent): number;
   release(): void;
 }
 

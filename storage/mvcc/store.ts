@@ -329,6 +329,10 @@ export class Store implements Mvcc {
     return {
       event: (sub) => eventAt(this.#backend, revision, sub, holesThrough),
       previous: (event) => (hasPrevious ? this.#previous(event) : undefined),
+      previousBytes: (event) => {
+        const version = hasPrevious ? this.#previousVersion(event) : undefined;
+        return version === undefined ? 0 : this.valueBytes(version);
+      },
       release: this.pin(revision - 1).release,
     };
   }
@@ -377,11 +381,17 @@ export class Store implements Mvcc {
     return event.revision.main > this.compactRevision ? this.#previous(event) : undefined;
   }
 
-  #previous({ type, key, revision, kv }: KeyEvent): Uint8Array | undefined {
+  #previous(event: KeyEvent): Uint8Array | undefined {
+    const version = this.#previousVersion(event);
+    return version && this.value(version);
+  }
+
+  #previousVersion(event: KeyEvent): KeyVersion | undefined {
+    const { type, key, revision } = event;
     const version = this.get(key, revision.main - 1);
     if (version === undefined) return undefined;
-    if (type === "put" && decodeRow(kv).createRevision === revision.main) return undefined;
-    return this.value(version);
+    if (type === "put" && decodeRow(event.kv).createRevision === revision.main) return undefined;
+    return version;
   }
 
   compact(revision: number): void {

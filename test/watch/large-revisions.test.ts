@@ -87,6 +87,17 @@ test("a large revision is not read for watchers that it does not concern, and do
   expect(hold).not.toHaveBeenCalled();
 });
 
+test("each previous pair of a large revision is read once, because measuring needs only its length", () => {
+  const bench = filled();
+  const client = bench.open({ ...PREFIX, prevKv: true });
+  deleteInSlices(bench);
+  const value = vi.spyOn(bench.store, "value");
+  // The backend of this test finds a length by reading the value.
+  const valueBytes = vi.spyOn(bench.store, "valueBytes");
+  expect(readAll(bench, client).flatMap(({ events }) => events.map(({ prev }) => prev))).toEqual(KEYS);
+  expect(value.mock.calls.length - valueBytes.mock.calls.length).toBe(KEYS.length);
+});
+
 test("W-13 nothing comes between the fragments of a large revision, which are those of a small one", () => {
   const [large, small] = [filled(), createBench({ fragmentBytes: 1_000 })];
   small.change((store) => {
