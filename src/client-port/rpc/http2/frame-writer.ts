@@ -8,6 +8,8 @@ const POOLED_BUFFERS = 64;
  * A longer payload is passed to the socket without a copy. A shorter one costs less to copy than to write separately.
  */
 const VIEW_BYTES = 4 << 10;
+/** Larger messages gain too little from a shared frame to pay for their move. */
+const SHARED_FRAME_BYTES = 4 << 10;
 const NONE: Buffer = Buffer.alloc(0);
 
 /** The free output buffers of a server. */
@@ -37,6 +39,9 @@ export class FrameWriter {
   /** Output that comes before buffer[#start, #at). */
   #parts: Buffer[] = [];
   #partBytes = 0;
+  /** If buffer[#start, #at) ends with a DATA frame: its stream and the size of its payload. Otherwise the stream is 0. */
+  #dataStreamId = 0;
+  #dataBytes = 0;
 
   /**
    * Releases the buffer if the socket was still writing when `flush` returned. After an error, the buffer is not
@@ -72,10 +77,21 @@ export class FrameWriter {
     return this.#at + FRAME_HEAD_BYTES;
   }
 
-  /** Adds the DATA frame whose payload was written at the position that `roomForData` returned. */
-  commitData(bytes: number, flags: number, streamId: number): void {
-    this.#head(bytes, FrameType.data, flags, streamId);
-    this.#at += bytes;
+  /**
+   * Adds the payload that was written at the position that `roomForData` returned. Small messages of one stream share a
+   * frame, because a frame costs a client much more than the bytes of a watch event or a renewal.
+   */
+  commitData(bytes: number, streamId: number): void {
+    let frameBytes = bytes;
+    if (streamId === this.#dataStreamId && this.#dataBytes + bytes <= SHARED_FRAME_BYTES) {
+      this.#buffer.copyWithin(this.#at, this.#at + FRAME_HEAD_BYTES, this.#at + FRAME_HEAD_BYTES + bytes);
+      this.#at -= FRAME_HEAD_BYTES + this.#dataBytes;
+      frameBytes += this.#dataBytes;
+    }
+    this.#head(frameBytes, FrameType.data, Flag.none, streamId);
+    this.#at += frameBytes;
+    this.#dataStreamId = streamId;
+    this.#dataBytes = frameBytes;
   }
 
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
@@ -113,7 +129,7 @@ export class FrameWriter {
     if (bytes < VIEW_BYTES) {
       const at = this.roomForData(bytes);
       source.copy(this.#buffer, at, start, end);
-      this.commitData(bytes, Flag.none, streamId);
+      this.commitData(bytes, streamId);
       return;
     }
     this.#ensure(FRAME_HEAD_BYTES);
@@ -163,6 +179,7 @@ export class FrameWriter {
     buffer[at + 7] = streamId >>> 8;
     buffer[at + 8] = streamId;
     this.#at = at + FRAME_HEAD_BYTES;
+    this.#dataStreamId = 0;
   }
 
   #ensure(bytes: number): void {
@@ -176,6 +193,7 @@ export class FrameWriter {
 
   /** Moves buffer[#start, #at) to the parts. */
   #cut(): void {
+    this.#dataStreamId = 0;
     if (this.#at === this.#start) return;
     this.#part(this.#buffer.subarray(this.#start, this.#at));
     this.#start = this.#at;

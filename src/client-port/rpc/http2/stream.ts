@@ -165,7 +165,7 @@ export class Http2Stream {
   commit(bytes: number): void {
     this.#sendBytes -= bytes;
     this.#host.sendWindowBytes -= bytes;
-    this.#host.writer.commitData(bytes, 0, this.id);
+    this.#host.writer.commitData(bytes, this.id);
     this.#host.wrote();
   }
 

@@ -32,3 +32,31 @@ it("releases its buffer when the socket has taken all of it", async () => {
   await setImmediate();
   expect(given.length).toBe(2);
 });
+
+it("joins small messages of a stream, but not across another frame, a flush, or the limit of a frame", () => {
+  let output = Buffer.alloc(0);
+  const write = (chunk: Buffer, _encoding: string, done: () => void): void => {
+    output = Buffer.concat([output, chunk]);
+    done();
+  };
+  const writer = new FrameWriter(new Writable({ write }) as unknown as Socket, new BufferPool());
+  const send = (streamId: number, ...texts: string[]): void => {
+    for (const text of texts) writer.data(Buffer.from(text), 0, text.length, streamId);
+  };
+  send(1, "a", "bc", "d");
+  send(3, "e");
+  send(1, "f");
+  writer.frame(6, 0, 0, Buffer.from("ping"));
+  send(1, "g");
+  writer.flush();
+  const many = Array.from({ length: 20_000 }, (_, i) => `${i},`);
+  send(1, ...many);
+  writer.flush();
+  const frames: [number, string][] = [];
+  for (let at = 0; at < output.length; at += 9 + output.readUIntBE(at, 3)) {
+    frames.push([output.readUInt32BE(at + 5), output.toString("latin1", at + 9, at + 9 + output.readUIntBE(at, 3))]);
+  }
+  expect(frames.splice(0, 5).map((frame) => frame.join(" "))).toEqual(["1 abcd", "3 e", "1 f", "0 ping", "1 g"]);
+  expect(frames.map(([, text]) => text).join("")).toBe(many.join(""));
+  expect(Math.max(...frames.map(([, text]) => text.length))).toBeLessThanOrEqual(4_096);
+});
