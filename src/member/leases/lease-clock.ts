@@ -9,6 +9,7 @@ import { Job } from "../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
+import { AwaitedRevokes } from "./awaited-revokes.ts";
 import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
@@ -90,6 +91,10 @@ export class LeaseClock {
   readonly #waiters = new Map<bigint, (() => void)[]>();
   /** The removals of checkpoints that are in flight. */
   readonly #removals = new Map<Deadline, Promise<void>>();
+  readonly #awaited = new AwaitedRevokes(
+    () => this.#isConfirmed(),
+    (deadline) => this.#revoke(deadline),
+  );
   #term = 0;
   /** Renewals that wait for the latest confirmation of the leadership. */
   #group: Group | undefined;
@@ -216,7 +221,10 @@ export class LeaseClock {
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
     if (lease === undefined || deadline === undefined) return 0;
-    if (hasExpired(deadline, env.now())) return undefined;
+    if (hasExpired(deadline, env.now())) {
+      this.#awaited.add(deadline);
+      return undefined;
+    }
     if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {
       if (!this.#removals.has(deadline)) this.#startRemoval(deadline);
       return undefined;
@@ -414,7 +422,7 @@ export class LeaseClock {
   async #scan(): Promise<void> {
     if (this.#scanning) return;
     this.#scanning = true;
-    const { leaseRevokesInFlight, leaseRevokeRetryMs } = this.#deps.limits;
+    const { leaseRevokesInFlight } = this.#deps.limits;
     try {
       const seen = this.#deadlines;
       const due: bigint[] = [];
@@ -422,12 +430,8 @@ export class LeaseClock {
       const job = new Job(this.#deps.env.scheduler.lanes.leases);
       while (!this.#findDue(now, due, job)) await job.nextSlice();
       if (due.length === 0 || seen === undefined) return;
-      try {
-        await this.#deps.confirmLeadership();
-      } catch {
-        // The leadership was not confirmed. The leases stay, and the next scan tries again.
-        return;
-      }
+      // Without a confirmation, the leases stay, and the next scan tries again.
+      if (!(await this.#isConfirmed())) return;
       for (const id of due) {
         while (this.#revoking >= leaseRevokesInFlight) {
           await new Promise<void>((resolve) => this.#slotWaiters.push(resolve));
@@ -435,9 +439,7 @@ export class LeaseClock {
         // The lease was not renewed meanwhile, because it has expired. But this member may have lost and regained the lead.
         if (this.#deadlines !== seen) return;
         const deadline = seen.get(id);
-        if (deadline === undefined || !hasExpired(deadline, this.#deps.env.now())) continue;
-        deadline.retryAt = this.#deps.env.now() + leaseRevokeRetryMs;
-        this.#startRevoke(id);
+        if (deadline !== undefined) void this.#revoke(deadline);
       }
     } finally {
       this.#scanning = false;
@@ -461,9 +463,21 @@ export class LeaseClock {
     return false;
   }
 
-  #startRevoke(id: bigint): void {
+  #isConfirmed(): Promise<boolean> {
+    return this.#deps.confirmLeadership().then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Does nothing if the deadline belongs to an earlier lease or term, or if a revoke is already in flight. */
+  async #revoke(deadline: Deadline): Promise<void> {
+    const { id } = deadline;
+    const now = this.#deps.env.now();
+    if (this.#deadlines?.get(id) !== deadline || !hasExpired(deadline, now) || now < deadline.retryAt) return;
+    deadline.retryAt = now + this.#deps.limits.leaseRevokeRetryMs;
     this.#revoking++;
-    this.#deps
+    await this.#deps
       .revoke(id, this.#term)
       .then(() => {
         this.#deps.observer.leasesExpired++;

@@ -4,6 +4,7 @@ import { promised } from "../../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { Meter } from "../../../src/platform/scheduling/meter.ts";
+import { sleep } from "../../../src/replica/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { unsliced } from "../../support/slices.ts";
 import { gate, track } from "../fakes.ts";
@@ -182,6 +183,27 @@ describe("L-4: renewal", () => {
     clock.demote();
     clock.promote(TERM + 1);
     expect(clock.remainingSeconds(7n)).toBe(61);
+  });
+
+  test("a late renewal does not wait for thousands of other expired leases, and no lease is revoked twice", async () => {
+    const revokeNow = revoke;
+    revoke = (id) => sleep(env, 80).then(() => revokeNow(id));
+    for (let id = 1n; id <= 2_000n; id++) grant(id, id < 2_000n ? 5 : 6);
+    await env.advance(6_100);
+    const renewals = [2_000n, 2_000n, 1_999n].map((id) => track(renew(id)));
+    await env.advance(200);
+    expect(renewals.map(({ state }) => state)).toEqual([0, 0, 0]);
+    await env.advance(20_000);
+    expect([revoked.length, leases.size]).toEqual([2_000, 0]);
+  });
+
+  test("a late renewal revokes nothing if the leader is not confirmed after the expiry", async () => {
+    grant(7n, 5);
+    confirm = () => Promise.reject(errors.timeout);
+    await env.advance(5_100);
+    expect(clock.answerNow(7n)).toBeUndefined();
+    await env.advance(1_000);
+    expect(revoked).toEqual([]);
   });
 
   test("fails if the checkpoint cannot be removed", async () => {

@@ -195,8 +195,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "due-lease-renewed",
     file: "src/member/leases/lease-clock.ts",
-    from: `    if (hasExpired(deadline, env.now())) return`,
-    to: `    if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) return`,
+    from: `    if (hasExpired(deadline, env.now())) {`,
+    to: `    if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) {`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
     direct: only(["slowDisk"], {
