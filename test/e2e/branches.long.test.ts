@@ -6,9 +6,10 @@ import { OTHER_BRANCH } from "../../src/api/data-lost.ts";
 import { start } from "../doctor/visit.ts";
 import { createCluster, type MemberProcess, quorate } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";
-import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
+import { releasedCommand } from "../support/released-version.ts";
 
-test.for(["this version", LAST_RELEASE] as const)(
+// That release sends no digests.
+test.for(["this version", "b888c1cc"] as const)(
   "a member that starts with another branch than its peers of %s withdraws, and saves writes that were only in its log",
   async (version, context) => {
     const program = version === "this version" ? quorate : releasedCommand(version);
