@@ -58,7 +58,11 @@ export class StallDetector {
   }
 
   get worstMs(): number {
-    return Math.max(BLOCKED_WEIGHT * this.#blockedSince(), ...this.#samples.map(({ diskMs }) => diskMs));
+    // After a block that has hit all members, the leader may ask before the late timer of this member has fired.
+    const now = this.#env.now();
+    const overdueMs = now - (this.#samples.at(-1)?.at ?? now) - this.#heartbeatMs;
+    const blockedMs = this.#blockedSince() + (overdueMs > this.#heartbeatMs ? overdueMs : 0);
+    return Math.max(BLOCKED_WEIGHT * blockedMs, ...this.#samples.map(({ diskMs }) => diskMs));
   }
 
   #loopMs(): number {

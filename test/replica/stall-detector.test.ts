@@ -54,3 +54,13 @@ test("late ticks during a large entry are no trouble, but a hanging disk is", ()
     }).at(-1);
   expect([lateTicks(true), lateTicks(true, clock.now()), lateTicks(false)]).toEqual([undefined, "disk", "event loop"]);
 });
+
+test("a block counts even before the late timer has reported it, and only once", () => {
+  const env = new FakeEnv();
+  const stalls = new StallDetector(env, { heartbeatMs: 100, electionMs: 1_000 });
+  stalls.sample(0, undefined);
+  env.jump(3_100);
+  expect(stalls.worstMs).toBe(1_500);
+  stalls.sample(3_000, undefined);
+  expect(stalls.worstMs).toBe(1_500);
+});
