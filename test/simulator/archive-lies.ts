@@ -14,6 +14,8 @@ export type LieKind = (typeof KINDS)[number];
  */
 export class Lie {
   readonly kind: LieKind;
+  /** The number of wrong answers so far. */
+  told = 0;
   readonly #folder: RegExp;
   readonly #share: number;
   readonly #random: Random;
@@ -73,6 +75,7 @@ export class Lie {
 
   #tells(kind: LieKind): boolean {
     if (kind !== this.kind || !this.#random.chance(this.#share)) return false;
+    this.told++;
     this.#counts.add(`archive: ${kind}`);
     return true;
   }

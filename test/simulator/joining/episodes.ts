@@ -29,20 +29,22 @@ export interface Episode {
   readonly minMembers: number;
   readonly maxMembers?: number;
   readonly play: (stage: Stage) => Promise<void>;
+  /** A line of the trace that shows that the episode had its effect. A seed may draw a variant without one, such as the same size. */
+  readonly sign: RegExp;
 }
 
-export const FOUNDING: Episode = { name: "founding", minMembers: 1, play: found };
+export const FOUNDING: Episode = { name: "founding", minMembers: 1, play: found, sign: /is ready/ };
 
 export const ORDINARY: readonly Episode[] = [
-  { name: "restart of all", minMembers: 1, play: restartAll },
-  { name: "lost minority", minMembers: 3, play: loseMinority },
-  { name: "lost majority", minMembers: 2, play: loseMajority },
-  { name: "new size", minMembers: 1, play: resize },
-  { name: "new size, taken back", minMembers: 1, play: resizeAndReturn },
-  { name: "member remove", minMembers: 2, play: removeMember },
-  { name: "new addresses", minMembers: 1, play: move },
-  { name: "second process", minMembers: 1, play: startTwin },
-  { name: "data of another cluster", minMembers: 3, play: bringOtherData },
+  { name: "restart of all", minMembers: 1, play: restartAll, sign: /ends stop/ },
+  { name: "lost minority", minMembers: 3, play: loseMinority, sign: /loses its disk/ },
+  { name: "lost majority", minMembers: 2, play: loseMajority, sign: /forcing a new cluster/ },
+  { name: "new size", minMembers: 1, play: resize, sign: /scales from (\d) to (?!\1)/ },
+  { name: "new size, taken back", minMembers: 1, play: resizeAndReturn, sign: /scales from (\d) to (?!\1)/ },
+  { name: "member remove", minMembers: 2, play: removeMember, sign: /was removed by the operator/ },
+  { name: "new addresses", minMembers: 1, play: move, sign: /gets the address/ },
+  { name: "second process", minMembers: 1, play: startTwin, sign: /is refused .* already runs/ },
+  { name: "data of another cluster", minMembers: 3, play: bringOtherData, sign: /is refused .* of its own/ },
 ];
 
 async function found(stage: Stage): Promise<void> {
@@ -228,6 +230,7 @@ export async function remove(stage: Stage, pod: Pod, id: bigint): Promise<void> 
     });
     return fleet.wanted.some((other) => other !== pod && knows(other));
   });
+  stage.world.note(pod.name, "was removed by the operator");
 }
 
 async function move(stage: Stage): Promise<void> {
@@ -246,6 +249,7 @@ export function changeAddress(
 ): void {
   pod.process?.end("kill");
   pod.url = url;
+  world.note(pod.name, "gets the address", url);
   network.namesChanged();
 }
 
@@ -292,4 +296,5 @@ export async function expectRefusal(stage: Stage, machine: Machine, config: Conf
     },
   });
   await until(stage, `${process.name} is refused`, () => process.dead);
+  stage.world.note(process.name, "is refused", reason);
 }

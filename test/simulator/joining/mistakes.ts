@@ -11,16 +11,27 @@ import { startSecondCluster } from "./second-cluster.ts";
 import { converge, type Stage, until, writeAt } from "./stage.ts";
 
 export const MISTAKES: readonly Episode[] = [
-  { name: "disk set back", minMembers: 3, play: setBackMinority },
-  { name: "set back to before a growth", minMembers: 1, maxMembers: MAX_MEMBERS - 1, play: setBackBeforeGrowth },
-  { name: "set back while another is down", minMembers: 3, play: fork },
-  { name: "cloned disk", minMembers: 3, play: cloneDisk },
-  { name: "clone while its original is down", minMembers: 2, play: cloneWhileDown },
-  { name: "swapped disks", minMembers: 2, play: swapDisks },
-  { name: "swapped addresses", minMembers: 2, play: async (stage) => void rotateAddresses(stage) },
-  { name: "swapped addresses and a lost disk", minMembers: 3, play: swapAndLoseDisk },
-  { name: "reused address", minMembers: 2, play: reuseAddress },
-  { name: "second cluster", minMembers: 3, play: startSecondCluster },
+  { name: "disk set back", minMembers: 3, play: setBackMinority, sign: /is set back/ },
+  {
+    name: "set back to before a growth",
+    minMembers: 1,
+    maxMembers: MAX_MEMBERS - 1,
+    play: setBackBeforeGrowth,
+    sign: /is set back/,
+  },
+  { name: "set back while another is down", minMembers: 3, play: fork, sign: /has withdrawn from its branch/ },
+  { name: "cloned disk", minMembers: 3, play: cloneDisk, sign: /is refused .* already runs/ },
+  { name: "clone while its original is down", minMembers: 2, play: cloneWhileDown, sign: /is refused .* already runs/ },
+  { name: "swapped disks", minMembers: 2, play: swapDisks, sign: /swaps the disks/ },
+  {
+    name: "swapped addresses",
+    minMembers: 2,
+    play: async (stage) => void rotateAddresses(stage),
+    sign: /gets the address/,
+  },
+  { name: "swapped addresses and a lost disk", minMembers: 3, play: swapAndLoseDisk, sign: /loses its disk/ },
+  { name: "reused address", minMembers: 2, play: reuseAddress, sign: /gets the address/ },
+  { name: "second cluster", minMembers: 3, play: startSecondCluster, sign: /m7\.1 +is ready/ },
 ];
 
 /** Takes snapshots of the disks. Returns the function that starts the machines from them, after they were powered off. */
@@ -119,6 +130,7 @@ async function endBranch(stage: Stage, pods: readonly Pod[]): Promise<void> {
     await until(stage, `${pod.name} leaves its branch`, () => hasWithdrawn() || ledger.isCurrent(pod.process));
     if (!hasWithdrawn()) continue;
     checked.add("withdrawals");
+    stage.world.note(pod.name, "has withdrawn from its branch");
     fleet.switchOff(pod);
     await until(stage, `${pod.name} has stopped`, () => pod.process === undefined);
     await healByCommand(stage, pod, fleet.founders());

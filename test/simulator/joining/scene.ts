@@ -8,7 +8,14 @@ import type { World } from "../world.ts";
 import type { Witness } from "./archive/witness.ts";
 
 export const MAX_MEMBERS = 5;
-const FAULTS = ["partition", "lossy links", "crash", "crash at a disk operation", "late name", "wrong name"] as const;
+export const FAULTS = [
+  "partition",
+  "lossy links",
+  "crash",
+  "crash at a disk operation",
+  "late name",
+  "wrong name",
+] as const;
 export type Fault = (typeof FAULTS)[number];
 
 export function drawSetup(seed: string) {

@@ -16,12 +16,12 @@ const RIVAL = "other ";
 const NO_ARCHIVE = { archive: "", "archive-restore": false, "archive-recipient": "", "archive-identity-file": "" };
 
 export const OF_THE_ARCHIVE: readonly Episode[] = [
-  { name: "all disks lost", minMembers: 1, play: loseAll },
-  { name: "second cluster on the archive", minMembers: 1, play: startSecond },
-  { name: "clone on the archive", minMembers: 1, play: startClone },
-  { name: "wrong clocks", minMembers: 1, play: setClocks },
-  { name: "other archive settings", minMembers: 1, play: changeSettings },
-  { name: "lying store", minMembers: 1, play: lie },
+  { name: "all disks lost", minMembers: 1, play: loseAll, sign: /loses its disk/ },
+  { name: "second cluster on the archive", minMembers: 1, play: startSecond, sign: /has a rival/ },
+  { name: "clone on the archive", minMembers: 1, play: startClone, sign: /has a rival/ },
+  { name: "wrong clocks", minMembers: 1, play: setClocks, sign: /the clocks of .* jump/ },
+  { name: "other archive settings", minMembers: 1, play: changeSettings, sign: /restarts m\d with \{"archive/ },
+  { name: "lying store", minMembers: 1, play: lie, sign: /has lied [1-9]/ },
 ];
 
 const configOf = ({ fleet }: Stage) => fleet.configOf(must(fleet.pods[0], "a pod"));
@@ -101,6 +101,7 @@ async function lie(stage: Stage): Promise<void> {
   if (random.chance(0.5)) faults.begin();
   beginLie(stage);
   await sleep(random.real(5_000, 40_000));
+  stage.world.note("store", "has lied", `${archive.stored.lie?.told} times`);
   archive.stored.lie = undefined;
 }
 
@@ -141,6 +142,7 @@ async function expectDispute(stage: Stage, other: Stage): Promise<void> {
     return (await stage.witness.restore(configOf(stage), NEWEST))?.includes("do not continue each other") === true;
   });
   stage.checked.add("rivals reported");
+  stage.world.note("cluster", "has a rival");
   await stage.sleep(stage.random.logReal(100, 20_000));
 }
 
