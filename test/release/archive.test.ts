@@ -20,7 +20,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
     .trim()
     .split("\n")
     .map((line) => line.replace(/ +\d+ \S+ \S+ /, " "));
-  expect(entries).toContain(`-rw-r--r-- root/root ${name}/docs/operations.md`);
+  expect(entries).toContain(`-rw-r--r-- root/root ${name}/docs/run.md`);
   const inFolder = /^(-rw-r--r--|drwxr-xr-x) root\/root [^/]+\/(native|docs|monitoring)\/./;
   expect(entries.filter((entry) => !inFolder.test(entry))).toEqual([
     `drwxr-xr-x root/root ${name}/`,
