@@ -4,7 +4,7 @@
  * imports only Node's own modules.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
@@ -12,6 +12,11 @@ export const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const NEEDED = [20, 19];
 
 export function ensure() {
+  ensurePackages();
+  build();
+}
+
+export function ensurePackages() {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
   if (major < NEEDED[0] || (major === NEEDED[0] && minor < NEEDED[1])) {
     fail(`Quorate needs Node ${NEEDED.join(".")} or newer; this is ${process.versions.node}. Get one from nodejs.org.`);
@@ -20,7 +25,6 @@ export function ensure() {
   const installed = join(root, "node_modules", ".package-lock.json");
   const isOld = newest([join(root, "package-lock.json"), join(root, "package.json")]) > timeOf(installed);
   if (isOld || !canBuild()) install();
-  build();
 }
 
 export function canBuild() {
@@ -35,17 +39,19 @@ export function install() {
   run("npm", ["ci", ...options], { stdio: ["inherit", "ignore", "inherit"] });
 }
 
-/** Compiles the sources into dist/ if one of them changed since the last build. */
+/** Compiles the sources into dist/ if one of them, or the version of Node, changed since the last build. */
 export function build() {
   const built = join(root, "dist", ".quorate-built");
   const sources = ["proto", "raft", "storage", "src", "scripts", "tsconfig.json", "tsconfig.build.json"];
   // A build contains its commit. Git appends to this file whenever HEAD moves.
   sources.push(".git/logs/HEAD");
-  if (newest(sources.map((name) => join(root, name))) > timeOf(built)) {
+  const isOld = newest(sources.map((name) => join(root, name))) > timeOf(built);
+  // A build has code caches, which another Node rejects.
+  if (isOld || readFileSync(built, "utf8") !== process.version) {
     say("building");
     // The compiler prints its errors on stdout, which `npm ci` above discards.
     run("npm", ["run", "--silent", "build"], { stdio: ["inherit", 2, 2] });
-    writeFileSync(built, "");
+    writeFileSync(built, process.version);
   }
 }
 
