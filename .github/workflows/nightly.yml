@@ -25,3 +25,7 @@ jobs:
           cache: false
       - uses: mamba-org/setup-micromamba@v2
       - run: npm run test:all
+      - run: npm run test:release
+        if: ${{ !cancelled() }}
+      - run: npm run soak -- --minutes 60
+        if: ${{ !cancelled() }}

@@ -1,11 +1,13 @@
 /** The programs besides Node that tests and benchmarks run. Those that the machine lacks are unpacked into .tools/. */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 /** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
 const NEWER_ETCD_VERSION = "3.6.17";
+/** Its major version is that of the Dockerfile and of the release workflow. */
+export const SHIPPED_NODE_VERSION = "24.24.0";
 const KUBERNETES_VERSION = "1.34";
 
 const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
@@ -100,6 +102,13 @@ const TOOLS = {
   prometheus: fromPackage("prometheus", "prometheus", "promtool"),
   seaweedfs: fromConda("seaweedfs", ["seaweedfs"], ["weed"]),
   shellcheck: fromPackage("shellcheck", "shellcheck"),
+  "shipped node": (): void => {
+    if (process.versions.node.split(".")[0] === SHIPPED_NODE_VERSION.split(".")[0]) return;
+    // npm looks for the settings of the machine next to the Node that runs it.
+    const settings = execFileSync("npm", ["config", "get", "globalconfig"], { encoding: "utf8" });
+    process.env.npm_config_globalconfig = settings.trim();
+    install("node", SHIPPED_NODE_VERSION);
+  },
 };
 
 export type Tool = keyof typeof TOOLS;

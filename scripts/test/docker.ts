@@ -3,7 +3,8 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 
 const DEFAULT_BASE = "node:24-slim";
-const LOCAL_BASE = "quorate-base";
+/** It has a copy of the Node that runs the tests. */
+const LOCAL_BASE = `quorate-base:${process.versions.node}`;
 
 const works = (command: string, ...args: string[]): boolean =>
   spawnSync(command, args, { stdio: "ignore" }).status === 0;

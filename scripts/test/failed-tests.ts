@@ -1,16 +1,12 @@
 /** A reporter for vitest that hands the failed tests to steps.ts, whose summary repeats them at the end of a long output. */
-import { appendFileSync } from "node:fs";
 import type { Reporter } from "vitest/node";
-
-export const FAILED_TESTS_FILE = "FAILED_TESTS_FILE";
+import { writeNote } from "./notes.ts";
 
 export const failedTests: Reporter = {
   onTestRunEnd(modules, unhandledErrors) {
-    const file = process.env[FAILED_TESTS_FILE];
-    if (file === undefined) return;
     const note = (where: string, errors: readonly { message: string }[]) => {
       for (const { message } of errors.slice(0, 1))
-        appendFileSync(file, `${where}: ${message.split("\n")[0]?.slice(0, 200)}\n`);
+        writeNote({ failure: `${where}: ${message.split("\n")[0]?.slice(0, 200)}` });
     };
     for (const module of modules) {
       const path = module.relativeModuleId;

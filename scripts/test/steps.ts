@@ -1,26 +1,28 @@
-/** Runs the steps of a tier, all of them even if one fails, and reports the result and the time of each. */
+/** Runs steps in their order, as many at a time as the machine has cores for, and also those after a failed one. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { provide, type Tool } from "../install/tools.ts";
-import { FAILED_TESTS_FILE } from "./failed-tests.ts";
+import { NOTES_FILE, readNotes } from "./notes.ts";
+import { lineOf, type Result, summaryOf } from "./summary.ts";
 
 export interface Step {
+  /** The steps of a suite have the same name, and each has one file. */
   readonly name: string;
+  readonly file?: string;
   readonly tools?: readonly Tool[];
+  /** A step that asks for more cores than the machine has runs alone. */
+  readonly cores: number;
   readonly command: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string>>;
+  /** If it fails, the later steps do not run. */
+  readonly isNeeded?: boolean;
 }
 
 const ROOT = join(import.meta.dirname, "..", "..");
-
-function clock(ms: number): string {
-  const seconds = Math.round(ms / 1_000);
-  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`.padStart(6);
-}
 
 /** Installers block the event loop, which reads a signal that came meanwhile only in its next whole turn. */
 async function isInterrupted(interrupted: AbortSignal): Promise<boolean> {
@@ -29,20 +31,21 @@ async function isInterrupted(interrupted: AbortSignal): Promise<boolean> {
   return interrupted.aborted;
 }
 
-/** Returns why the step has failed. An interrupted step gets the time to stop its own processes. */
-async function failureOf({ tools = [], command, env }: Step, interrupted: AbortSignal): Promise<string | undefined> {
-  if (await isInterrupted(interrupted)) return "not run";
-  try {
-    provide(tools);
-    if (await isInterrupted(interrupted)) return "not run";
-    const options = { cwd: ROOT, stdio: "inherit", env: { ...process.env, ...env } } as const;
-    const child = spawn(command[0], command.slice(1), options);
-    interrupted.onabort = () => child.kill(interrupted.reason);
-    const [code, signal] = await once(child, "exit");
-    return code === 0 ? undefined : (signal ?? `exit code ${code}`);
-  } catch (error) {
-    return (error as Error).message;
-  }
+/** Returns why the command has failed. An interrupted one gets the time to stop its own processes. */
+async function execute({ command, env }: Step, outputFile: string | undefined, interrupted: AbortSignal) {
+  const output = outputFile === undefined ? "inherit" : openSync(outputFile, "a");
+  const child = spawn(command[0], command.slice(1), {
+    cwd: ROOT,
+    stdio: [output === "inherit" ? output : "ignore", output, output],
+    env: { ...process.env, ...env },
+  });
+  if (output !== "inherit") closeSync(output);
+  const stop = () => child.kill(interrupted.reason);
+  interrupted.addEventListener("abort", stop);
+  const [code, signal] = await once(child, "exit").finally(() => interrupted.removeEventListener("abort", stop));
+  // Some programs exit with 0 when they are told to stop.
+  if (interrupted.aborted) return "interrupted";
+  return code === 0 ? undefined : String(signal ?? `exit code ${code}`);
 }
 
 /** Returns the names of the steps that have failed. */
@@ -50,27 +53,53 @@ export async function runSteps(
   steps: readonly Step[],
   print: (line: string) => void,
   interrupted: AbortSignal,
+  machine = availableParallelism(),
 ): Promise<string[]> {
-  const [lines, failed]: [string[], string[]] = [[], []];
-  const begun = performance.now();
   const folder = mkdtempSync(join(tmpdir(), "quorate-steps-"));
-  // The steps of `npm test` within a larger tier report to that tier too.
-  const failedTests = process.env[FAILED_TESTS_FILE] ?? join(folder, "failed");
+  const results: Result[] = steps.map(({ name, file }) => ({ name, file, failure: "not run", notes: [] }));
+  const provided = new Set<Tool>();
+  let ended = 0;
+
+  const run = async (step: Step, result: Result, path: string): Promise<void> => {
+    const start = performance.now();
+    // The output of steps that run side by side would mix.
+    const output = step.cores >= machine && step.file === undefined ? undefined : `${path}.log`;
+    if (step.file === undefined) print(`\n== ${step.name}`);
+    try {
+      const tools = (step.tools ?? []).filter((tool) => !provided.has(tool));
+      provide(tools);
+      for (const tool of tools) provided.add(tool);
+      if (await isInterrupted(interrupted)) return;
+      result.failure = await execute({ ...step, env: { ...step.env, [NOTES_FILE]: path } }, output, interrupted);
+    } catch (error) {
+      result.failure = (error as Error).message;
+    }
+    result.time = { start, end: performance.now() };
+    result.notes = readNotes(path);
+    const isWorthReading = step.file === undefined || result.failure !== undefined;
+    if (output !== undefined && isWorthReading && existsSync(output)) print(readFileSync(output, "utf8"));
+    print(`[${++ended}/${steps.length}] ${lineOf(result)}`);
+  };
+
+  const running = new Set<Promise<void>>();
+  let free = machine;
   for (const [i, step] of steps.entries()) {
-    print(`\n== ${step.name} (${i + 1} of ${steps.length})`);
-    const started = performance.now();
-    writeFileSync(failedTests, "");
-    const failure = await failureOf({ ...step, env: { ...step.env, [FAILED_TESTS_FILE]: failedTests } }, interrupted);
-    const result = failure === undefined ? "passed" : `FAILED: ${failure}`;
-    lines.push(`${clock(performance.now() - started)}  ${step.name.padEnd(12)} ${result}`);
-    if (failure === undefined) continue;
-    failed.push(step.name);
-    const tests = readFileSync(failedTests, "utf8").split("\n").filter(Boolean);
-    lines.push(...tests.slice(0, 10).map((test) => `          ${test}`));
-    print(`== ${step.name} ${result}`);
+    const cores = Math.min(step.cores, machine);
+    while (free < cores) await Promise.race(running);
+    if (await isInterrupted(interrupted)) break;
+    free -= cores;
+    const result = results[i] as Result;
+    const work = run(step, result, join(folder, `${i}`)).then(() => {
+      free += cores;
+      running.delete(work);
+    });
+    running.add(work);
+    if (!step.isNeeded) continue;
+    await work;
+    if (result.failure !== undefined) break;
   }
+  await Promise.all(running);
   rmSync(folder, { recursive: true });
-  print(["", ...lines, `${clock(performance.now() - begun)}  in all`].join("\n"));
-  print(`steps: ${steps.length - failed.length} passed, ${failed.length} failed`);
-  return failed;
+  print(summaryOf(results));
+  return [...new Set(results.filter(({ failure }) => failure !== undefined).map(({ name }) => name))];
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `npm run test:release`: makes a release, and tests its files in a minimal Debian without Node. Needs root on Debian, and installs
+# The suite `release`: makes a release, and tests its files in a minimal Debian without Node. Needs root on Debian, and installs
 # debootstrap. QUORATE_RELEASE_NODE names another Node to embed.
 # Options go to vitest. QUORATE_DEBIAN_ROOT names a result of debootstrap to use instead of a new one. It is not changed.
 set -euo pipefail

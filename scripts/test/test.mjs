@@ -1,5 +1,5 @@
-/** `npm test`, `.ci/run` and `npm run test:all`: installs the packages and builds, so that main.ts can run. */
-import { ensure, load } from "../ensure.mjs";
+/** The start of every tier of tests: installs the packages, so that main.ts can run. */
+import { ensurePackages, load } from "../ensure.mjs";
 
-ensure();
+ensurePackages();
 await load("scripts/test/main.ts");

@@ -1,126 +1,122 @@
-/** What `npm test`, `bash .ci/run` and `npm run test:all` run. CONTRIBUTING.md says which tier a new test belongs to. */
+/** Turns a command line into the steps that run its suites. */
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { projectFiles } from "../../test/support/project-files.ts";
-import type { Tool } from "../install/tools.ts";
 import type { Step } from "./steps.ts";
+import { filesOf, matching, TEST_FILES } from "./suite-files.ts";
+import { ALL_CORES, SUITES, type Suite, type Tier } from "./suites.ts";
 
-/** Each test file belongs to the first suite that matches, and each suite is a step of one tier. */
-export const SUITES = {
-  "long-containers": /^test\/docker\/.*\.long\.test\.ts$/,
-  containers: /^test\/docker\//,
-  kubernetes: /^test\/kubernetes\/.*\.long\.test\.ts$/,
-  release: /^test\/release\//,
-  floods: /^test\/timing\//,
-  // Browsers take most of two cores, so they do not run next to the other long tests.
-  "long-browser": /^test\/(console|report)\/.*\.long\.test\.ts$/,
-  // Each of these files keeps the cores busy by itself, and runs into its timeouts next to other tests.
-  "long-alone": /^test\/(e2e\/(install|client-load)|tls\/decisions)\.long\.test\.ts$/,
-  long: /\.long\.test\.ts$/,
-  browser: /^test\/(console|report)\/.*\.ci\.test\.ts$/,
-  clusters: /\.ci\.test\.ts$/,
-  tools:
-    /^test\/(bench|chaos|cli|client|console|datadir|doctor|embed|explore|oracle|patroni|scripts|simulator\/\w+|stress)\//,
-  unit: /./,
+export const COMMANDS = {
+  quick: { line: "npm test --", tiers: ["quick"] },
+  ci: { line: "bash .ci/run", tiers: ["quick", "ci"] },
+  all: { line: "npm run test:all --", tiers: ["quick", "ci", "all"] },
+  release: { line: "npm run test:release --", tiers: ["release"] },
+  soak: { line: "npm run soak --", tiers: ["soak"] },
+} satisfies Record<string, { line: string; tiers: Tier[] }>;
+export type Command = keyof typeof COMMANDS;
+
+export class UsageError extends Error {}
+
+const SOAK_MINUTES = 60;
+const VITEST = ["node", "node_modules/vitest/vitest.mjs", "run"] as const;
+const BUILD: Step = {
+  name: "build",
+  command: ["node", "--input-type=module", "-e", 'import { build } from "./scripts/ensure.mjs"; build()'],
+  cores: ALL_CORES,
+  isNeeded: true,
 };
-type Suite = keyof typeof SUITES;
+/** From this step on, `node` is the one that ships. */
+const BUILD_AS_SHIPPED: Step = { ...BUILD, tools: ["shipped node"] };
 
-const TEST_FILES = projectFiles(/^test\/.*\.test\.ts$/);
-const suiteOf = (file: string) => (Object.keys(SUITES) as Suite[]).find((suite) => SUITES[suite].test(file));
-export const filesOf = (suite: Suite): string[] => TEST_FILES.filter((file) => suiteOf(file) === suite);
-const textOf = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
-
-function toolsOf(file: string): Tool[] {
-  if (suiteOf(file) === "unit" || suiteOf(file) === "tools") return [];
-  const tools: Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
-  if (/^test\/(console|report)\//.test(file)) tools.push("chromium");
-  if (file.startsWith("test/archive/disaster.")) tools.push("age", "minio");
-  if (textOf(file).includes("seaweedPlace")) tools.push("seaweedfs");
-  if (file.startsWith("test/bench/")) tools.push("h2load");
-  if (file.startsWith("test/chaos/")) tools.push("nft");
-  if (file.startsWith("test/kubernetes/")) tools.push("helm");
-  if (textOf(file).includes("newerEtcdBinary")) tools.push("newer etcd");
-  if (file.includes("/alerts.")) tools.push("prometheus");
-  return tools;
-}
-
-function vitest(name: string, files: readonly string[], words = files): Step {
-  const command = [process.execPath, "node_modules/vitest/vitest.mjs", "run", ...words] as const;
-  return { name, tools: files.flatMap(toolsOf), command };
-}
-
-const suite = (name: Suite, ...flags: string[]): Step => vitest(name, filesOf(name), [...flags, ...filesOf(name)]);
-
-function script(name: string, line: string, ...tools: Tool[]): Step {
-  const [scriptName = "", ...words] = line.split(" ");
-  return { name, tools, command: ["npm", "run", "--silent", scriptName, "--", ...words] };
-}
-
-function withEngine(name: Suite): Step {
-  return { name, command: ["scripts/with-engine.sh", "npm", "run", "--silent", "test:docker", "--", ...filesOf(name)] };
-}
+const suitesOf = (tiers: readonly Tier[]): string[] =>
+  Object.entries(SUITES).flatMap(([name, { tier }]) => (tiers.includes(tier) ? name : []));
 
 /** bin/quorate is also JavaScript, and bin/container.sh reads a variable through `eval`. */
 const shellScripts = (): string[] =>
   projectFiles(/\.sh$|(^|\/)[^./]+$/).filter(
-    (file) => !/^bin\/(quorate|container\.sh)$/.test(file) && /^#!.*sh\n/.test(textOf(file)),
+    (file) =>
+      !/^bin\/(quorate|container\.sh)$/.test(file) &&
+      /^#!.*sh\n/.test(readFileSync(new URL(`../../${file}`, import.meta.url), "utf8")),
   );
 
-export const TIERS = {
-  quick: (): Step[] => [script("static", "check"), suite("unit")],
-  ci: (): Step[] => [
-    { name: "quick", command: ["npm", "test"] },
-    { name: "shell", tools: ["shellcheck"], command: ["shellcheck", "-x", "--severity=warning", ...shellScripts()] },
-    { name: "workflows", tools: ["actionlint"], command: ["actionlint"] },
-    suite("tools"),
-    script("quick-search", "explore --quick"),
-    suite("clusters"),
-    suite("browser"),
-    script("chaos", "chaos --seed 1 --members 3 --seconds 45", "ip", "nft", "namespaces"),
-    script("shapes", "shapes --seed 7 --rounds 2 --percent 4"),
-    withEngine("containers"),
-  ],
-  all: (): Step[] => [
-    suite("floods", "--no-file-parallelism"),
-    // These limits guard against waits and quadratic work, which only a clock can show.
-    {
-      name: "limits",
-      command: [process.execPath, "--import=tsx", "bench/limits.ts", "shutdown", "defragment", "algorithms"],
-    },
-    script("release", "test:release"),
-    script("patroni", "test:patroni --minutes 1"),
-    script("conformance", "test:conformance"),
-    suite("long"),
-    suite("long-alone", "--no-file-parallelism"),
-    suite("long-browser"),
-    {
-      ...vitest(
-        "thorough",
-        TEST_FILES.filter((file) => /^import .*\/effort\.ts"/m.test(textOf(file))),
-      ),
-      env: { THOROUGH: "1" },
-    },
-    withEngine("long-containers"),
-    script("kubernetes", `test:kubernetes ${filesOf("kubernetes").join(" ")}`),
-    script("long-shapes", "shapes --minutes 20"),
-    script("explore", "explore"),
-    script("raft-mutants", "explore --mutants"),
-    script("mutants", "simulate --mutants"),
-    script("seeds", "simulate --minutes 2"),
-    script("join-seeds", "simulate --join --minutes 1"),
-  ],
-};
+const workers = (machine: number, coresOfEach: number) => ({
+  TEST_WORKERS: `${Math.max(1, Math.floor(machine / coresOfEach))}`,
+});
 
-/** The step of `npm test -- WORD...`. Without the name of a file, the words are flags for the unit tests. */
-export async function chosenTests(words: readonly string[]): Promise<Step> {
+function stepsOfSuite(name: string, suite: Suite, machine: number, minutes: number): Step[] {
+  const { tools = [], cores, share = 0 } = suite;
+  const files = filesOf(name);
+  if (suite.command !== undefined) {
+    const values: Record<string, () => string | string[]> = {
+      npm: () => ["npm", "--silent"],
+      FILES: () => files,
+      CORES: () => `${Math.min(cores, machine)}`,
+      MINUTES: () => `${Math.max(1, Math.round(minutes * share))}`,
+      SCRIPTS: shellScripts,
+    };
+    const [program = "", ...words] = suite.command.split(" ").flatMap((word) => values[word]?.() ?? word);
+    return [{ name, tools, cores, command: [program, ...words] }];
+  }
+  if (suite.isUnit) return [{ name, cores: ALL_CORES, command: [...VITEST, ...files], env: workers(machine, cores) }];
+  const waiting = matching(suite.waiting);
+  // Steps start in order, so those with half a core must be next to each other.
+  return [...new Set([...waiting, ...files])].map((file) => {
+    return { name, file, tools, cores: waiting.includes(file) ? 0.5 : cores, command: [...VITEST, file] };
+  });
+}
+
+function stepsOfSuites(names: readonly string[], machine: number, minutes = SOAK_MINUTES): Step[] {
+  const [atHand, shipped] = [[BUILD], [BUILD_AS_SHIPPED]];
+  for (const [name, suite] of Object.entries(SUITES)) {
+    if (!names.includes(name)) continue;
+    (suite.isUnit || suite.tier === "quick" ? atHand : shipped).push(...stepsOfSuite(name, suite, machine, minutes));
+  }
+  return [atHand, shipped].filter((steps) => steps.length > 1).flat();
+}
+
+/** `npm test -- WORD...`. Without the name of a file, the words are flags for the unit tests. */
+async function chosenTests(words: readonly string[], machine: number): Promise<Step[]> {
   const { parseCLI } = await import("vitest/node");
-  const names = parseCLI(["vitest", "run", ...words]).filter;
-  if (names.length === 0) return suite("unit", ...words);
-  const files = names.flatMap((name) => {
-    const part = relative(".", name);
+  const parts = parseCLI(["vitest", "run", ...words]).filter;
+  if (parts.length === 0) return withWords(stepsOfSuites(["unit"], machine), words);
+  const files = parts.flatMap((word) => {
+    const part = relative(".", word);
     const found = TEST_FILES.filter((file) => file.includes(part) || part.includes(file));
-    if (found.length === 0) throw new Error(`no test file has "${name}" in its path`);
+    if (found.length === 0) throw new UsageError(`no test file has "${word}" in its path`);
     return found;
   });
-  return vitest("tests", files, words);
+  const suites = Object.entries(SUITES).filter(([name]) => filesOf(name).some((file) => files.includes(file)));
+  const tools = suites.flatMap(([, suite]) => suite.tools ?? []);
+  const env = workers(machine, Math.max(...suites.map(([, { cores }]) => cores)));
+  return [BUILD, { name: "tests", tools, cores: ALL_CORES, command: [...VITEST, ...words], env }];
+}
+
+function withWords(steps: readonly Step[], words: readonly string[]): Step[] {
+  return steps.map((step) => (step.isNeeded ? step : { ...step, command: [...step.command, ...words] }));
+}
+
+/** Removes `--minutes N` from the words. */
+function takeMinutes(words: string[]): number {
+  const at = words.indexOf("--minutes");
+  if (at === -1) return SOAK_MINUTES;
+  const [, text = ""] = words.splice(at, 2);
+  if (!/^[1-9]\d{0,4}$/.test(text))
+    throw new UsageError(`--minutes needs a whole number from 1 to 99999, not "${text}"`);
+  return Number(text);
+}
+
+/** `machine` is its number of cores. Each command also runs the suites of the others, if the words name them. */
+export async function stepsOf(command: Command, given: readonly string[], machine: number): Promise<Step[]> {
+  if (command === "quick" && given.length > 0) return await chosenTests(given, machine);
+  if (command === "release" && given[0]?.startsWith("-") && !given.includes("--help")) {
+    return withWords(stepsOfSuites(["release"], machine), given);
+  }
+  const { line, tiers } = COMMANDS[command];
+  const words = given.flatMap((word) => (word === "quick" ? suitesOf(["quick"]) : word.split("=")));
+  const minutes = command === "soak" ? takeMinutes(words) : undefined;
+  if (!words.every((word) => Object.hasOwn(SUITES, word))) {
+    const options = command === "soak" ? " [--minutes N]" : "";
+    throw new UsageError(`usage: ${line}${options} [SUITE...]\nThe suites are: ${suitesOf(tiers).join(", ")}.`);
+  }
+  return stepsOfSuites(words.length > 0 ? words : suitesOf(tiers), machine, minutes);
 }

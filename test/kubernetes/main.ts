@@ -9,7 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { provide } from "../../scripts/install/tools.ts";
 import { runSteps, type Step } from "../../scripts/test/steps.ts";
-import { filesOf } from "../../scripts/test/tiers.ts";
+import { filesOf } from "../../scripts/test/suite-files.ts";
+import { ALL_CORES } from "../../scripts/test/suites.ts";
 import { TOOLS_IMAGE } from "./images.ts";
 
 const { QUORATE_KUBECONFIG, QUORATE_LOAD_IMAGES } = process.env;
@@ -36,7 +37,7 @@ const tests: Step["command"] = [
 const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interrupted.abort(signal));
 const passes = async (name: string, command: Step["command"]): Promise<boolean> =>
-  (await runSteps([{ name, command }], console.log, interrupted.signal)).length === 0;
+  (await runSteps([{ name, command, cores: ALL_CORES }], console.log, interrupted.signal)).length === 0;
 
 const build = [process.execPath, "--import=tsx", "test/kubernetes/build-images.ts", folder];
 const passed =

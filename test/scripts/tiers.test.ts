@@ -1,75 +1,71 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { FAILED_TESTS_FILE } from "../../scripts/test/failed-tests.ts";
-import { runSteps, type Step } from "../../scripts/test/steps.ts";
-import { chosenTests, SUITES, TIERS } from "../../scripts/test/tiers.ts";
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { SHIPPED_NODE_VERSION } from "../../scripts/install/tools.ts";
+import { filesOf, matching, SHARING } from "../../scripts/test/suite-files.ts";
+import { ISOLATED, SUITES } from "../../scripts/test/suites.ts";
+import { type Command, stepsOf } from "../../scripts/test/tiers.ts";
 import { projectFiles } from "../support/project-files.ts";
 
-const exits = (name: string, code: number): Step => ({
-  name,
-  command: [process.execPath, "-e", `process.exit(${code})`],
-});
+const steps = (command: Command, ...words: string[]) => stepsOf(command, words, 2);
+const last = async (command: Command, ...words: string[]) => (await steps(command, ...words)).at(-1);
+const wordsOf = async (command: Command) => (await steps(command)).flatMap((step) => step.command);
 
-async function report(steps: Step[], interrupted = new AbortController().signal) {
-  const lines: string[] = [];
-  const failed = await runSteps(steps, (line) => lines.push(line), interrupted);
-  return { failed, text: lines.join("\n") };
-}
-
-test("steps after a failed one run, and each has its time and result", async () => {
-  const { failed, text } = await report([exits("a", 3), exits("b", 0), { name: "c", command: ["./no-such-program"] }]);
-  expect(failed).toEqual(["a", "c"]);
-  expect(text).toMatch(/\d:\d\d {2}a +FAILED: exit code 3\n +\d:\d\d {2}b +passed\n +\d:\d\d {2}c +FAILED: .*ENOENT/);
-});
-
-test("the summary names the tests that have failed", async () => {
-  const root = mkdtempSync(join(tmpdir(), "quorate-tiers-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
-  onTestFinished(() => void vi.unstubAllEnvs());
-  vi.stubEnv(FAILED_TESTS_FILE, undefined);
-  const reporter = JSON.stringify(resolve("scripts/test/failed-tests.ts"));
-  writeFileSync(
-    join(root, "vitest.config.mjs"),
-    `import { failedTests } from ${reporter}; export default { test: { globals: true, reporters: [failedTests] } };`,
-  );
-  writeFileSync(join(root, "a.test.js"), 'test("good", () => {}); test("bad", () => { throw new Error("why"); });');
-  const { text } = await report([
-    { name: "a", command: [process.execPath, "node_modules/vitest/vitest.mjs", "run", "--root", root] },
-  ]);
-  expect(text).toMatch(/a +FAILED: exit code 1\n +a\.test\.js > bad: why\n +\d:\d\d {2}in all/);
-});
-
-test("steps after an interruption do not count as passed", async () => {
-  expect((await report([exits("a", 0)], AbortSignal.abort())).failed).toEqual(["a"]);
-});
-
-test.each([
-  ["etcd", "ETCD_BIN"],
-  ["chromium", "CHROMIUM_BIN"],
-] as const)("a step fails if its %s does not run", async (tool, variable) => {
-  onTestFinished(() => void vi.unstubAllEnvs());
-  vi.stubEnv(variable, "./no-such-program");
-  const { failed, text } = await report([{ ...exits("a", 0), tools: [tool] }]);
-  expect(failed).toEqual(["a"]);
-  expect(text).toContain(`FAILED: ${variable}`);
-});
-
-test("every test file belongs to one tier", () => {
-  const steps = Object.values(TIERS).flatMap((tier) => tier().filter(({ name }) => name in SUITES));
-  expect(steps.map(({ name }) => name).sort()).toEqual(Object.keys(SUITES).sort());
-  const named = steps.flatMap(({ command }) => command.filter((word) => word.startsWith("test/")));
+test("every test file runs once", async () => {
+  const words = [...(await wordsOf("all")), ...(await wordsOf("release")), ...(await wordsOf("soak"))];
   // Its script runs the whole folder.
-  const others = projectFiles(/^test\/release\/.*\.test\.ts$/);
-  expect([...named, ...others].sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
+  const named = [...words.filter((word) => word.endsWith(".test.ts")), ...filesOf("release")];
+  expect(named.sort()).toEqual(projectFiles(/^(?!examples\/).*\.test\.\w+$/));
 });
 
-test("chosen files get the tools of their tier, and flags alone choose the unit tests", async () => {
-  expect((await chosenTests(["test/raft", "-t", "console"])).tools).toEqual([]);
-  expect((await chosenTests(["test/console"])).tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
-  expect((await chosenTests(["--maxWorkers", "1"])).name).toBe("unit");
-  await expect(chosenTests(["./test/raft", "test/nope"])).rejects.toThrow('no test file has "test/nope"');
+test("test:all has all of CI, and CI has all of npm test", async () => {
+  expect(await steps("all")).toEqual(expect.arrayContaining(await steps("ci")));
+  expect(await steps("ci")).toEqual(expect.arrayContaining(await steps("quick")));
+  expect(await steps("ci", "quick")).toEqual(await steps("quick"));
+  expect(await wordsOf("ci")).toEqual(expect.arrayContaining(matching(["*.ci"])));
+});
+
+test("every name in the table has a file", () => {
+  const patterns = Object.values(SUITES).flatMap(({ files = [], waiting = [] }) => [...files, ...waiting]);
+  const names = [...patterns, ...ISOLATED].flatMap((pattern) => {
+    const [before, choices = "", after = ""] = pattern.split(/[{}]/);
+    return choices.split(",").map((choice) => `${before}${choice}${after}`);
+  });
+  expect(names.filter((name) => matching([name]).length === 0)).toEqual([]);
+});
+
+test("files that share a process leave it as it is; the others belong in ISOLATED", () => {
+  const changesProcess = /vi\.(mock|doMock|useFakeTimers|stub)|garbage\.ts|process-memory\.ts|mvcc-fixtures\.ts/;
+  expect(SHARING.filter((file) => changesProcess.test(readFileSync(file, "utf8")))).toEqual([]);
+});
+
+test("real clusters run on the Node that ships, and npm test needs no tool", async () => {
+  const [major] = SHIPPED_NODE_VERSION.split(".");
+  expect(readFileSync("Dockerfile", "utf8")).toContain(`BASE_IMAGE=node:${major}-`);
+  expect(readFileSync(".github/workflows/release.yml", "utf8")).toContain(`node-version: "${major}"`);
+  expect((await steps("ci", "clusters"))[0]).toMatchObject({ tools: ["shipped node"], isNeeded: true });
+  expect((await steps("quick")).flatMap(({ tools = [] }) => tools)).toEqual([]);
+});
+
+test("chosen files get the tools of their suite, and flags alone choose the unit tests", async () => {
+  expect((await last("quick", "test/raft", "-t", "console"))?.tools).toEqual([]);
+  expect((await last("quick", "test/console"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+  expect((await last("quick", "--maxWorkers", "1"))?.name).toBe("unit");
+  await expect(steps("quick", "./test/raft", "test/nope")).rejects.toThrow('no test file has "test/nope"');
+});
+
+test("soak divides its minutes among the fresh seeds", async () => {
+  const words = (await steps("soak", "--minutes", "20")).flatMap(({ command }) => command);
+  const minutes = words.filter((_, i) => words[i - 1] === "--minutes");
+  expect(minutes.reduce((sum, each) => sum + Number(each), 0)).toBe(20);
+  await expect(steps("soak", "--minutes=0")).rejects.toThrow("--minutes needs a whole number");
+  await expect(steps("soak", "constructor")).rejects.toThrow("usage: npm run soak");
+});
+
+test("the steps and options of released versions still run", async () => {
+  const released = `shell workflows tools quick-search clusters browser chaos shapes containers floods limits release patroni
+    conformance long long-alone long-browser thorough long-containers kubernetes long-shapes explore raft-mutants mutants seeds join-seeds`;
+  for (const name of released.split(/\s+/)) expect((await last("all", name))?.name).toBe(name);
+  expect((await last("release", "-t", "unit"))?.command).toEqual(["scripts/test/test-release.sh", "-t", "unit"]);
 });
 
 test("a test skips itself only on another system or for another variant, never for a missing tool", () => {

@@ -1,5 +1,5 @@
 /**
- * The size of a seeded or exhaustive test. `npm run test:all` runs each test file that imports this module again, with
+ * The size of a seeded or exhaustive test. `npm run soak` runs each test file that imports this module again, with
  * THOROUGH=1.
  */
 export function effort<T>(quick: T, thorough: T): T {

@@ -1,0 +1,119 @@
+/** The table of all tests: the tier, files, tools and cores of each suite. CONTRIBUTING.md says what each tier protects. */
+import type { Tool } from "../install/tools.ts";
+
+export type Tier = "quick" | "ci" | "all" | "release" | "soak" | "bench";
+
+export interface Suite {
+  readonly tier: Tier;
+  /** Paths below test/, without `.test.ts`. A star stands for any text without a dot. No file is in two suites. */
+  readonly files?: readonly string[];
+  /** The suite also has the files of this pattern that no other suite names. */
+  readonly rest?: string;
+  /** Replaces vitest. FILES, CORES and MINUTES stand for those of the suite, and SCRIPTS for all shell scripts. */
+  readonly command?: string;
+  readonly tools?: readonly Tool[];
+  /** How many cores the command, or each file, keeps busy. */
+  readonly cores: number;
+  /** These files wait for timeouts most of the time, and count as half a core. */
+  readonly waiting?: readonly string[];
+  /** Its files share one vitest, and use the Node at hand. All other suites but `static` use the Node that ships. */
+  readonly isUnit?: boolean;
+  /** Its part of `npm run soak -- --minutes N`. */
+  readonly share?: number;
+}
+
+/** Nothing else runs meanwhile. */
+export const ALL_CORES = Number.POSITIVE_INFINITY;
+
+const CLUSTER: readonly Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
+const NETWORK: readonly Tool[] = ["ip", "nft", "namespaces"];
+const IN_DOCKER = "scripts/with-engine.sh npm run test:docker -- FILES";
+
+export const SUITES: Readonly<Record<string, Suite>> = {
+  static: { tier: "quick", command: "npm run check", cores: 2 },
+  unit: { tier: "quick", rest: "*", cores: 1, isUnit: true },
+
+  tools: {
+    tier: "ci",
+    files: [
+      "{bench,chaos,cli,client,console,datadir,doctor,embed,explore,oracle,patroni,scripts,stress}/*",
+      "simulator/*/*",
+    ],
+    cores: 1,
+    isUnit: true,
+  },
+  shell: { tier: "ci", command: "shellcheck -x --severity=warning SCRIPTS", tools: ["shellcheck"], cores: 1 },
+  workflows: { tier: "ci", command: "actionlint", tools: ["actionlint"], cores: 1 },
+  "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
+  containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: 1 },
+  archive: { tier: "ci", files: ["archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
+  browser: { tier: "ci", files: ["console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
+  chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
+  shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4", cores: 2 },
+
+  "long-alone": { tier: "all", files: ["e2e/client-load.long"], tools: CLUSTER, cores: 2 },
+  explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
+  "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  long: {
+    tier: "all",
+    rest: "*.long",
+    tools: [...CLUSTER, ...NETWORK, "newer etcd", "age", "minio", "seaweedfs", "h2load"],
+    cores: 1,
+  },
+
+  release: { tier: "release", files: ["release/*"], command: "scripts/test/test-release.sh", cores: ALL_CORES },
+  "long-containers": { tier: "release", files: ["docker/*.release"], command: IN_DOCKER, cores: ALL_CORES },
+  kubernetes: {
+    tier: "release",
+    files: ["kubernetes/*.release"],
+    command: "npm run test:kubernetes -- FILES",
+    cores: ALL_CORES,
+  },
+  patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
+  conformance: { tier: "release", command: "npm run test:conformance", cores: 1 },
+  programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "prometheus"], cores: 1 },
+
+  seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },
+  "join-seeds": {
+    tier: "soak",
+    command: "npm run simulate -- --join --minutes MINUTES",
+    cores: ALL_CORES,
+    share: 0.15,
+  },
+  "archive-seeds": {
+    tier: "soak",
+    command: "npm run simulate -- --archive --minutes MINUTES",
+    cores: ALL_CORES,
+    share: 0.15,
+  },
+  "long-shapes": { tier: "soak", command: "npm run shapes -- --minutes MINUTES", cores: 2, share: 0.4 },
+  mutants: { tier: "soak", command: "npm run simulate -- --mutants", cores: ALL_CORES },
+  "raft-mutants": { tier: "soak", command: "npm run explore -- --mutants --jobs CORES", cores: 2 },
+  thorough: {
+    tier: "soak",
+    command: "env THOROUGH=1 node node_modules/vitest/vitest.mjs related --run test/support/effort.ts",
+    tools: [...CLUSTER, ...NETWORK, "newer etcd"],
+    cores: ALL_CORES,
+  },
+  endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, ...NETWORK], cores: 2 },
+
+  floods: { tier: "bench", command: "npm run test:floods", cores: ALL_CORES },
+  limits: { tier: "bench", command: "npm run bench -- --limits shutdown defragment algorithms", cores: ALL_CORES },
+};
+
+/**
+ * A new process and its imports cost more than most files of unit tests, so these share processes. The following ones cannot:
+ * they replace modules, timers or globals, measure the heap, or rely on a hook that only a module's first importer gets.
+ */
+export const ISOLATED = [
+  "{archive,chaos,client,conformance,docker,doctor,e2e,embed,explore,release,scripts,shapes,stress}/*",
+  "cli/{audit,help,etcdctl/channel,etcdctl/program}",
+  "client-port/rpc/http2/unsent-queue",
+  "member/{leases/lease-memory,lifecycle/runner}",
+  "peer/{peer-listener,tls}",
+  "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
+  "services/accounting",
+  "simulator/{simulator,world,joining/*,mutants/*}",
+  "storage/{disk-usage,hash,long-histories,mvcc,row-cache,synced-writes}",
+];
