@@ -16,6 +16,7 @@ import type { Storage } from "../../src/archive/thread/storage.ts";
 import { ThreadedArchive } from "../../src/archive/thread/threaded-archive.ts";
 import { parseArchiveUrl, readIdentities } from "../../src/config/archive.ts";
 import { type Certificate, createAuthority } from "../support/certificates.ts";
+import { serveEarlyHandshake } from "../support/early-handshake.ts";
 import { freePort } from "../support/ports.ts";
 import { type Answer, FakeBucket, type Fault, refusal, useVariables } from "./fake-bucket.ts";
 import { directoryPlace, scratch } from "./places.ts";
@@ -269,6 +270,21 @@ describe("settings", () => {
     await expect(store.list("", "")).rejects.toThrow("AWS_CA_BUNDLE");
     vi.stubEnv("AWS_CA_BUNDLE", fileWith(authority.cert));
     await store.put("x", bytes(200_000));
+    expect(await allNames(store, "")).toEqual(["log", "x"]);
+  });
+
+  test.each([
+    ["HTTPS_PROXY", "http", "https"],
+    ["HTTP_PROXY", "https", "http"],
+  ])("with %s, the handshake may be answered before the request has its socket", async (setting, toProxy, toBucket) => {
+    const { bucket, store } = await setUp();
+    const authority = createAuthority();
+    const { cert, key } = authority.issue("s3", "serverAuth", 1, { names: ["s3.invalid"], addresses: ["127.0.0.1"] });
+    const port = await serveEarlyHandshake({ plainPort: bucket.port, cert, key, isTunnel: toBucket === "https" });
+    vi.stubEnv("AWS_ENDPOINT_URL", `${toBucket}://s3.invalid`);
+    vi.stubEnv("AWS_CA_BUNDLE", fileWith(authority.cert));
+    vi.stubEnv(setting, `${toProxy}://127.0.0.1:${port}`);
+    await store.put("x", bytes(100));
     expect(await allNames(store, "")).toEqual(["log", "x"]);
   });
 

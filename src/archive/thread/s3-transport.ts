@@ -5,6 +5,7 @@ import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { isUrl } from "../../platform/network/is-url.ts";
 import { bypassesProxy } from "../../platform/network/no-proxy.ts";
+import { allowUnreadHandshake } from "../../platform/tls/unread-handshake.ts";
 
 const CONNECT_MS = 10_000;
 const SILENCE_MS = 30_000;
@@ -79,5 +80,12 @@ function createHandler(proxySetting: string | undefined, ca: string | undefined)
   const httpsAgent = new HttpsProxyAgent(url, { ...options, timeout: SILENCE_MS });
   // The options of the constructor apply only to the connection to the proxy.
   Object.assign(httpsAgent.options, options);
-  return new NodeHttpHandler({ ...timeouts, httpsAgent, httpAgent: new HttpProxyAgent(url, options) });
+  const httpAgent = new HttpProxyAgent(url, options);
+  // Unlike Node's own agents, these give a new socket to its request only after it has connected.
+  const agents: Pick<typeof httpsAgent, "connect">[] = [httpsAgent, httpAgent];
+  for (const agent of agents) {
+    const connect = agent.connect.bind(agent);
+    agent.connect = (request, target) => connect(request, target).then(allowUnreadHandshake);
+  }
+  return new NodeHttpHandler({ ...timeouts, httpsAgent, httpAgent });
 }

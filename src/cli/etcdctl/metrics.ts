@@ -5,6 +5,7 @@ import { abortable, onAbort } from "../../client/abortable.ts";
 import { proxyFor } from "../../client/proxy.ts";
 import { type Address, parseAddress, placeOf } from "../../platform/network/address.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
+import { allowUnreadHandshake } from "../../platform/tls/unread-handshake.ts";
 import { Route } from "./channel/route.ts";
 import type { Session } from "./session.ts";
 
@@ -76,7 +77,7 @@ export async function pageOf(
       context === undefined ? plain : connectSecurely({ socket: plain }, place, context, { verifiesServer });
     const request = requestHttp({
       ...(place.kind === "tcp" && { host: place.host, port: place.port }),
-      createConnection: () => socket,
+      createConnection: () => allowUnreadHandshake(socket),
       path,
       signal,
     });
