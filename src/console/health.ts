@@ -90,8 +90,12 @@ export class Checkups {
 }
 
 /** The texts of a problem have numbers that change all the time. */
-const stateOf = ({ problems, members }: Diagnosis): string =>
-  JSON.stringify([problems.map(({ kind, members }) => [kind, members]), members.map(({ id, role }) => [id, role])]);
+const stateOf = ({ problems, members, isComplete }: Diagnosis): string =>
+  JSON.stringify([
+    problems.map(({ kind, members }) => [kind, members]),
+    members.map(({ id, role }) => [id, role]),
+    isComplete,
+  ]);
 
 export const healthRoutes = {
   reports: stream({}, (cluster, _, signal) =>

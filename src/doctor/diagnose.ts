@@ -1,11 +1,12 @@
 /** Applies the rules, and sums up their problems. Pure. */
 
-import { ONLY_ROOT } from "../cli/usage/reader.ts";
+import { NOT_COUNTED } from "../cli/usage/reader.ts";
+import { isSecureUrl } from "../platform/network/address.ts";
 import { archiveHealth } from "./archive-state.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import type { Rule } from "./evidence.ts";
 import { type Evidence, isMoved, namesOf, type Patient } from "./evidence.ts";
-import { needsLogin } from "./look.ts";
+import { type Look, needsLogin } from "./look.ts";
 import {
   badEndpoints,
   causeOf,
@@ -70,26 +71,33 @@ export function problemsOf(evidence: Evidence): Problem[] {
 }
 
 export function diagnosisOf(evidence: Evidence, problems: readonly Problem[]): Diagnosis {
+  const isReached = !isNothingReachable(evidence);
+  const failed = failedChecks(evidence);
   const diagnosis: Diagnosis = {
-    summary: summaryOf(evidence, problems),
+    summary: summaryOf(evidence, problems, failed.length),
     severity: problems[0]?.severity ?? "ok",
     problems,
     members: evidence.members.map((member) => healthOf(evidence, member, problems)),
     archive: archiveHealth(evidence),
-    unchecked: isNothingReachable(evidence) ? [] : uncheckedOf(evidence),
+    unchecked: isReached ? [...failed, ...untriedChecks(evidence)] : [],
+    isComplete: isReached && failed.length === 0,
   };
   // Names, addresses, paths and errors come from other people, and can be in any of these texts.
   return JSON.parse(JSON.stringify(diagnosis, (_, value) => (typeof value === "string" ? visible(value) : value)));
 }
 
-function summaryOf({ members, leader }: Evidence, problems: readonly Problem[]): string {
+function summaryOf({ members, leader }: Evidence, problems: readonly Problem[], failures: number): string {
   const [worst] = problems;
   if (worst !== undefined && worst.severity !== "notice") {
     return `${worst.title}${problems.length > 1 ? ` (and ${counted(problems.length - 1, "more problem")})` : ""}.`;
   }
   const led = leader === undefined ? "" : `, led by ${leader.name}`;
   const notices = problems.length > 0 ? `, with ${counted(problems.length, "notice")}` : "";
-  return `The cluster is healthy: ${counted(members.length, "member")}${led}${notices}.`;
+  const verdict =
+    failures === 0
+      ? "The cluster is healthy"
+      : `No problem was found, but ${counted(failures, "check")} could not be completed`;
+  return `${verdict}: ${counted(members.length, "member")}${led}${notices}.`;
 }
 
 const STATES: Readonly<Record<string, string>> = {
@@ -112,7 +120,7 @@ const STATES: Readonly<Record<string, string>> = {
   "memory-nearly-full": "nearly full",
 };
 
-function healthOf({ answering }: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
+function healthOf({ answering, survey }: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
   const { name, id, vitals, isAlive } = member;
   const leads = vitals?.isLeader ?? (isAlive && answering.some((other) => other.vitals.leaderId === id));
   const state = (): string => {
@@ -121,7 +129,10 @@ function healthOf({ answering }: Evidence, member: Patient, problems: readonly P
     if (!isAlive) return named ?? (member.isStarted ? "unreachable" : "never started");
     if (vitals === undefined) return named ?? "not reachable from here";
     const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
-    return own ?? (vitals.hasLeader ? (named ?? `healthy, ${programOf(vitals)}`) : "has no leader");
+    const look = survey.looks.find(({ url }) => url === member.address);
+    const hasGaps = look !== undefined && (look.refusal !== undefined || lacksCertificates(look));
+    const verdict = member.metrics === undefined || hasGaps ? "partly checked" : "healthy";
+    return own ?? (vitals.hasLeader ? (named ?? `${verdict}, ${programOf(vitals)}`) : "has no leader");
   };
   return {
     name,
@@ -134,7 +145,16 @@ function healthOf({ answering }: Evidence, member: Patient, problems: readonly P
   };
 }
 
-function uncheckedOf(evidence: Evidence): string[] {
+const lacksCertificates = ({ url, failure, handshake }: Look): boolean =>
+  failure === undefined && isSecureUrl(url) && handshake === undefined;
+
+function untriedChecks(evidence: Evidence): string[] {
+  const knowsBackups = evidence.backups !== undefined || reportedBackup(evidence) !== undefined;
+  return knowsBackups ? [] : ["Backups: name their directory with --backups."];
+}
+
+/** The checks that were tried and gave no result, each with its reason. */
+function failedChecks(evidence: Evidence): string[] {
   const { survey, members, answering, backups } = evidence;
   const lines: string[] = [];
   const refusal = survey.looks.find((look) => look.refusal !== undefined)?.refusal;
@@ -150,8 +170,8 @@ function uncheckedOf(evidence: Evidence): string[] {
     const why = failure === undefined ? "its address is unknown" : `${causeOf(failure)} (${clientUrls[0]})`;
     lines.push(`${name}: ${why}.${isHeard ? " The other members reach it." : ""} Add an address of it to --endpoints.`);
   }
-  if (refusal === undefined && survey.looks.some(({ usage }) => usage === ONLY_ROOT))
-    lines.push(`The load: ${ONLY_ROOT}.`);
+  const whyNoLoad = survey.looks.find(({ usage }) => typeof usage === "string" && usage !== NOT_COUNTED)?.usage;
+  if (refusal === undefined && whyNoLoad !== undefined) lines.push(`The load: ${whyNoLoad}.`);
   const unmeasured = answering.filter(({ metrics }) => metrics === undefined);
   if (unmeasured.length > 0) {
     const why =
@@ -161,8 +181,8 @@ function uncheckedOf(evidence: Evidence): string[] {
       `Disk, quota, elections and peers of ${listed(namesOf(unmeasured))}: /metrics cannot be read (${why}). Use --metrics-urls.`,
     );
   }
-  if (backups === undefined && reportedBackup(evidence) === undefined) {
-    lines.push("Backups: name their directory with --backups.");
+  for (const { url } of survey.looks.filter(lacksCertificates)) {
+    lines.push(`The certificates of ${url}: the TLS handshake that reads them has failed.`);
   }
   if (backups?.newest?.isUnchecked)
     lines.push(`The checksum of ${backups.newest.path}: the file is packed, or you may not read it.`);

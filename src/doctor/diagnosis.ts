@@ -14,6 +14,8 @@ export interface Diagnosis {
   readonly archive: ArchiveHealth;
   /** What could not be checked, and why. */
   readonly unchecked: readonly string[];
+  /** False if a check was tried and gave no result. The cluster may then have more problems. */
+  readonly isComplete: boolean;
 }
 
 /** A field is missing if its value is unknown. What is wrong with the archive is in the problems. */

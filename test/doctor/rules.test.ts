@@ -8,6 +8,8 @@ import { ResponseHeader, StatusResponse } from "../../proto/generated/etcdserver
 import { UsageRow } from "../../proto/generated/quoratepb.ts";
 import { OTHER_BRANCH } from "../../src/api/data-lost.ts";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
+import { NOT_COUNTED, ONLY_ROOT } from "../../src/cli/usage/reader.ts";
+import { requestErrorOf } from "../../src/client/request-error.ts";
 import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
 import { stateInText } from "../../src/doctor/states.ts";
 import type { SurveyedMember } from "../../src/doctor/survey.ts";
@@ -23,6 +25,34 @@ test("a healthy cluster has nothing to report", () => {
     summary: "The cluster is healthy: 3 members, led by m1.",
     problems: [],
     unchecked: [],
+  });
+});
+
+test.each<[string, Case, string]>([
+  ["/metrics cannot be read", { changed: { a: { metrics: undefined } } }, "partly checked"],
+  ["The status of members", { look: { refusal: requestErrorOf(new Error("too busy")) } }, "partly checked"],
+  ["The certificates of", { host: "https://127.0.0.1" }, "partly checked"],
+  ["The list of members", { isListed: false }, "healthy"],
+  ["The other members reach it", { changed: { b: SILENT } }, "healthy"],
+  ["The load: only", { look: { usage: ONLY_ROOT } }, "healthy"],
+  ["The load: too busy", { look: { usage: "too busy" } }, "healthy"],
+  ["The checksum", { backups: { isDirectory: true, newest: { path: "a", at: NOW, isUnchecked: true } } }, "healthy"],
+])("a cluster is not called healthy after a failed check: %s", (text, given, firstState) => {
+  const diagnosis = diagnose(given);
+  expect(diagnosis).toMatchObject({
+    summary: "No problem was found, but 1 check could not be completed: 3 members, led by m1.",
+    severity: "ok",
+    unchecked: [expect.stringContaining(text)],
+    isComplete: false,
+  });
+  expect(diagnosis.members[0]?.state.split(",")[0]).toBe(firstState);
+});
+
+test("etcd is healthy although it reports neither its load nor its backups", () => {
+  expect(diagnose({ all: { measured: { quorate: undefined } }, look: { usage: NOT_COUNTED } })).toMatchObject({
+    summary: "The cluster is healthy: 3 members, led by m1.",
+    unchecked: [expect.stringMatching(/^Backups/)],
+    isComplete: true,
   });
 });
 

@@ -8,10 +8,11 @@ import type { Session } from "../etcdctl/session.ts";
 import type { MemberUsage } from "./summary.ts";
 
 export const ONLY_ROOT = "only a user with the role root may see the clients: use --user";
+export const NOT_COUNTED = "it runs etcd or an earlier Quorate, which do not count clients";
 
 export function whyNoUsage(error: unknown): string {
   if (!isRequestError(error)) return requestMessage(error);
-  if (error.code === "Unimplemented") return "it runs etcd or an earlier Quorate, which do not count clients";
+  if (error.code === "Unimplemented") return NOT_COUNTED;
   return error.reason === "permissionDenied" || error.reason === "userEmpty" ? ONLY_ROOT : requestMessage(error);
 }
 

@@ -33,8 +33,9 @@ export function HealthPage() {
 }
 
 function Report({ report, isCurrent }: { readonly report: HealthReport; readonly isCurrent: boolean }) {
-  const { summary, severity, at, members, problems, archive, unchecked, changes } = report;
-  const tone = !isCurrent ? "" : severity === "notice" ? "ok" : severity;
+  const { summary, severity, at, members, problems, archive, unchecked, isComplete, changes } = report;
+  const calm = isComplete ? "ok" : "notice";
+  const tone = !isCurrent ? "" : severity === "ok" || severity === "notice" ? calm : severity;
   return (
     <>
       <div class={`health-summary ${tone}`}>
@@ -81,7 +82,7 @@ interface MemberProps {
 function Member({ member, problems, isCurrent }: MemberProps) {
   const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
-  const usual = state.startsWith("healthy") ? "ok" : state === "joining" ? "notice" : "warning";
+  const usual = state.startsWith("healthy") ? "ok" : /^(joining$|partly checked)/.test(state) ? "notice" : "warning";
   const tone = !isReachable ? "critical" : (own?.severity ?? usual);
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
