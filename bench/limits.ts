@@ -2,23 +2,24 @@
  * Checks the limits on speed. Prints each figure with its limit, and exits with 1 if one is missed. Needs a quiet machine,
  * etcd for `distance`, and Chromium for `report`.
  *
- * usage: node --import tsx bench/limits.ts [GROUP...]   after `npm run build`
+ * usage: npm run bench -- --limits [NAME...]
  */
 import { accounting } from "./limits/accounting.ts";
 import { algorithms } from "./limits/algorithms.ts";
 import { distance } from "./limits/distance.ts";
 import type { Figures } from "./limits/figure.ts";
+import { floods } from "./limits/floods.ts";
 import { client, testing } from "./limits/library.ts";
 import { defragment, failover, shutdown } from "./limits/member.ts";
 import { report } from "./limits/report-page.ts";
 
 const GROUPS = new Map<string, () => Figures>(
-  Object.entries({ failover, shutdown, defragment, distance, client, testing, algorithms, accounting, report }),
+  Object.entries({ failover, shutdown, defragment, distance, client, testing, algorithms, accounting, report, floods }),
 );
 
 const names = process.argv.slice(2);
 if (names.some((name) => !GROUPS.has(name))) {
-  console.error(`usage: node --import tsx bench/limits.ts [GROUP...]\ngroups: ${[...GROUPS.keys()].join(" ")}`);
+  console.error(`usage: npm run bench -- --limits [NAME...]\nnames (default: all): ${[...GROUPS.keys()].join(" ")}`);
   process.exit(2);
 }
 

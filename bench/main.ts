@@ -24,6 +24,7 @@ const namesOf = (from: number, to?: number): string =>
     .join(" ");
 
 const USAGE = `usage: npm run bench -- [options]
+       npm run bench -- --limits [NAME...]   checks time limits and floods instead
 Starts Quorate and a real etcd in turn, with new members on this machine, and
 puts the same load on both. A separate process creates the load and checks the
 responses.
