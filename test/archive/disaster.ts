@@ -112,7 +112,7 @@ export async function surviveDisaster(place: Place, { awayMs, restores }: { away
   const samples = load.seen.filter(({ revision }) => revision <= last.revision);
   const withKey = `--archive-identity-file=${identity}`;
   for (let count = 0; count < restores; count++) {
-    const at = Math.floor(((count + Math.random()) * samples.length) / restores);
+    const at = Math.floor(((count + 0.5) * samples.length) / restores);
     const { revision, hash, compactRevision } = samples[at] as (typeof samples)[number];
     const dataDir = join(directory, `restored-${count}`);
     await command(
