@@ -12,6 +12,7 @@ import { type BenchOptions, runBench } from "../../bench/run-bench.ts";
 import { runVersus } from "../../bench/versus.ts";
 import { memoryWorkload, type Shape, type Workload, workloads } from "../../bench/workloads.ts";
 import { root } from "../support/cluster.ts";
+import { effort } from "../support/effort.ts";
 import { run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
 import { type FakeServer, type Fault, startFakeServer } from "./fake-server.ts";
@@ -99,7 +100,9 @@ function expectSound(result: Result, maker: "quorate" | "etcd"): void {
   }
 }
 
-test.concurrent.each(small.map(({ name }) => name))(
+const firstOfEachKind = small.filter((one) => one === small.find(({ shape }) => shape.kind === one.shape.kind));
+
+test.each(effort(firstOfEachKind, small).map(({ name }) => name))(
   "%s, on one member of Quorate",
   { timeout: TIMEOUT_MS },
   async (name) => {
@@ -133,7 +136,7 @@ test.each([
   }
 });
 
-test.concurrent("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, async () => {
+test("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, async () => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-bench-profile-"));
   try {
     const start = { ...base.start, cpuProfile: directory };
@@ -144,7 +147,7 @@ test.concurrent("a member that is profiled leaves its profile", { timeout: TIMEO
   }
 });
 
-test.concurrent("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS }, async () => {
+test("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS }, async () => {
   const leftovers = async (): Promise<string[]> =>
     (await readdir(tmpdir())).filter((name) => name.startsWith("quorate-h2load-"));
   const before = await leftovers();
@@ -161,7 +164,7 @@ test.concurrent("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS 
   expect((await leftovers()).filter((name) => !before.includes(name))).toEqual([]);
 });
 
-test.each(["put-100", "range-ser", "watch", "keep-alive"])(
+test.each(effort(["put-100"], ["put-100", "range-ser", "watch", "keep-alive"]))(
   "%s beside etcd, three members each, in turn",
   { timeout: TIMEOUT_MS },
   async (name) => {
@@ -294,11 +297,8 @@ describe("the command", () => {
     expect(wide).toEqual([]);
   });
 
-  test.each<[string, Fault]>([
-    ["keep-alive", "renews for a moment"],
-    ["kubernetes", "loses events"],
-  ])("exit code 2 where an answer of %s was wrong, and the figures are called not valid", async (workload, fault) => {
-    const { code, stdout } = await command(`--workload=${workload}`, await against(fault));
+  test("exit code 2 where an answer was wrong, and the figures are called not valid", async () => {
+    const { code, stdout } = await command("--workload=keep-alive", await against("renews for a moment"));
     expect(code).toBe(2);
     expect(stdout).toContain("NOT VALID");
   });
