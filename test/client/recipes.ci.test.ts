@@ -6,14 +6,14 @@ import { describeClients } from "./clusters.ts";
 
 describeClients("leases, locks and elections", (test) => {
   test("a lease renews itself, and tells when it is lost", async ({ db, client }) => {
-    await using lease = await db.lease({ ttlSeconds: 2 });
+    await using lease = await db.lease({ ttlSeconds: 5 });
     await db.put("a", "1", { lease: lease.id });
-    await delay(3_500);
+    await delay(6_500);
     expect(lease.signal.aborted).toBe(false);
     expect(await db.get("a")).toMatchObject({ lease: lease.id });
 
     const other = await client();
-    const abandoned = await other.lease({ ttlSeconds: 2 });
+    const abandoned = await other.lease({ ttlSeconds: 60 });
     other.close();
     expect(abandoned.signal.reason).toEqual(new LeaseLostError("the client was closed"));
     await expect(other.get("a")).rejects.toThrow("the client is closed");

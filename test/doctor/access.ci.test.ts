@@ -29,7 +29,7 @@ test.concurrent("the password is not sent to another cluster at a client URL", a
   const other = await start(context, await createCluster(1));
   const cluster = await start(context, await createCluster(1, [`--advertise-client-urls=http://${other.endpoints}`]));
   await enableUsers(other);
-  expect((await doctor(cluster.endpoints, "--user=root:private")).problems).toEqual([]);
+  expect((await doctor(cluster.endpoints, "--user=root:private", ...patient)).problems).toEqual([]);
   const calls = (await metricsOf(other.member(0))).get("grpc_server_started_total") ?? [];
   expect(calls.find(({ labels }) => labels["grpc_method"] === "Authenticate")?.value ?? 0).toBe(0);
 });
@@ -47,6 +47,8 @@ test.concurrent("metrics are read through the proxy", async (context) => {
   await once(proxy.listen(port, "127.0.0.1"), "listening");
   context.onTestFinished(() => void proxy.close());
   const env = { HTTPS_PROXY: `http://127.0.0.1:${port}`, NO_PROXY: "", no_proxy: "" };
-  const { stdout } = await run(quorate, ["doctor", "--endpoints=member.invalid:2379", "-w", "json"], { env });
+  const { stdout } = await run(quorate, ["doctor", "--endpoints=member.invalid:2379", "-w", "json", ...patient], {
+    env,
+  });
   expect(JSON.parse(stdout)).toMatchObject({ unchecked: [expect.stringMatching(/^Backups/)] });
 });

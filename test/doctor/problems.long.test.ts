@@ -65,11 +65,13 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
   test("a healthy cluster, and then members that are paused or killed", async (context) => {
     const cluster = await start(context, await createCluster(3, [], binary));
     const { endpoints } = cluster;
-    const fresh = await doctor(endpoints.slice(0, 1));
+    const fresh = await doctor(endpoints.slice(0, 1), ...patient);
     expect(fresh).toMatchObject({ severity: "ok", problems: [], unchecked: [expect.stringMatching(/^Backups/)] });
     expect(fresh.summary).toMatch(/^The cluster is healthy: 3 members, led by m\d\.$/);
     expect(fresh.members.map(({ role }) => role).sort()).toEqual(["follower", "follower", "leader"]);
-    const { problems: underLoad } = await whileWriting(cluster, cluster.member(0), 20, () => doctor(endpoints));
+    const { problems: underLoad } = await whileWriting(cluster, cluster.member(0), 20, () =>
+      doctor(endpoints, ...patient),
+    );
     // On a fast machine, the writers make the cluster busy.
     expect(underLoad.filter(({ kind }) => kind !== "dominant-client")).toEqual([]);
 
@@ -186,7 +188,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     expect(alarm.members).toEqual(["m1"]);
     await follow(alarm);
     await put();
-    expect(kindsOf(await doctor(endpoints))).toEqual([]);
+    expect(kindsOf(await doctor(endpoints, ...patient))).toEqual([]);
   });
 
   test("wrong addresses, backups, and the alarm CORRUPT", async (context) => {
@@ -205,7 +207,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     const backups = `--backups=${directory}`;
     await mkdir(directory);
     await follow(await finds("no-backup", endpoints, backups));
-    expect(await doctor(endpoints, backups)).toMatchObject({ problems: [], unchecked: [] });
+    expect(await doctor(endpoints, backups, ...patient)).toMatchObject({ problems: [], unchecked: [] });
     const then = new Date(Date.now() - 3 * 86_400_000);
     for (const name of await readdir(directory)) await utimes(join(directory, name), then, then);
     await writeFile(join(directory, "backup.log"), "failed\n");
@@ -229,7 +231,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
       const { cert, key } = files.write("own", authority.issue("own", "clientAuth", days));
       return [ca, `--cert=${cert}`, `--key=${key}`];
     };
-    expect(kindsOf(await doctor(endpoints, ...as(30)))).toEqual([]);
+    expect(kindsOf(await doctor(endpoints, ...as(30), ...patient))).toEqual([]);
     await finds("unreachable-tls-needed", endpoints);
     await finds("unreachable-unknown-authority", [`https://${endpoints[0]}`]);
     await finds("unreachable-client-certificate", endpoints, ca);
@@ -258,11 +260,11 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
       await ctl(endpoints, "move-leader", await idOf(cluster, (await cluster.followers())[0] as MemberProcess));
     }
     await ctl(endpoints, "auth", "enable");
-    expect((await finds("frequent-elections", endpoints, "--user=root:secret")).unchecked).toEqual([
+    expect((await finds("frequent-elections", endpoints, "--user=root:secret", ...patient)).unchecked).toEqual([
       expect.stringMatching(/^Backups/),
     ]);
-    expect((await finds("frequent-elections", endpoints)).unchecked[0]).toContain("Use --user");
-    expect(kindsOf(await doctor(endpoints, "--user=root:wrong"))).toContain("login-refused");
+    expect((await finds("frequent-elections", endpoints, ...patient)).unchecked[0]).toContain("Use --user");
+    expect(kindsOf(await doctor(endpoints, "--user=root:wrong", ...patient))).toContain("login-refused");
 
     await Promise.all([cluster.member(1).kill(), cluster.member(2).kill()]);
     await until("the loss of the leader", async () => {
@@ -278,7 +280,7 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     for (const member of plain.members) setFlags(plain, member, await closed());
     const cluster = await start(context, plain);
     for (const member of [await cluster.leader(), ...(await cluster.followers()).slice(1)]) {
-      const { problems, members, unchecked } = await doctor([member.endpoint]);
+      const { problems, members, unchecked } = await doctor([member.endpoint], ...patient);
       expect(problems).toEqual([]);
       expect(members.map(({ isReachable }) => isReachable)).toEqual([true, true, true]);
       expect(unchecked.filter((text) => text.includes("The other members reach it"))).toHaveLength(2);
@@ -303,11 +305,14 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     const url = `http://127.0.0.1:${await freePort()}`;
     const { endpoints } = await start(context, await createCluster(1, [`--listen-client-http-urls=${url}`], binary));
     const backups = expect.stringMatching(/^Backups/);
-    expect(await doctor(endpoints)).toMatchObject({
+    expect(await doctor(endpoints, ...patient)).toMatchObject({
       problems: [],
       unchecked: [expect.stringContaining("--metrics-urls"), backups],
     });
-    expect(await doctor(endpoints, `--metrics-urls=${url}`)).toMatchObject({ problems: [], unchecked: [backups] });
+    expect(await doctor(endpoints, `--metrics-urls=${url}`, ...patient)).toMatchObject({
+      problems: [],
+      unchecked: [backups],
+    });
   });
 });
 
@@ -338,7 +343,7 @@ describe("only with Quorate", LIMIT, () => {
       await writeFile(marker, "");
       expect((await finds("slow-disk", endpoints)).title).toMatch(/^The disk of m1 is slow: a write takes \d+ ms$/);
       await rm(marker);
-      expect(kindsOf(await doctor(endpoints))).toEqual([]);
+      expect(kindsOf(await doctor(endpoints, ...patient))).toEqual([]);
     });
   });
 

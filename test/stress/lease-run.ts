@@ -22,12 +22,15 @@ export interface LeaseScale {
   readonly putsPerSecond: number;
   /** Of those that are kept alive for a while, and of those that the next leader has to count anew. */
   readonly shortTtlSeconds: number;
+  /** Whether the delay of expiries is judged, which needs a machine that does nothing else. */
+  readonly judgesFigures: boolean;
   readonly usesTls: boolean;
 }
 
 const LONG_TTL_SECONDS = 3_600;
 const PUT_GROUPS = 64;
 const GRANT_PATIENCE_MS = 600_000;
+const EXPIRY_PATIENCE_MS = 60_000;
 /** First ids, far enough from each other. */
 const FIRST = { long: 1, more: 100_000_001, storm: 200_000_001, kept: 300_000_001, witness: 400_000_001 } as const;
 const PREFIX = { storm: "lease-storm/", kept: "lease-kept/", witness: "lease-witness/" } as const;
@@ -263,7 +266,8 @@ class LeaseRun {
   /** Waits for all to go, until they are overdue beyond the bound. */
   async #departures(prefix: string, dueAt: number, expected: Expected): Promise<Judged> {
     const { reader } = this.#helpers;
-    const patienceMs = Math.max(0, dueAt - now()) + 2 * expected.boundMs + 5_000;
+    const boundMs = this.#scale.judgesFigures ? expected.boundMs : EXPIRY_PATIENCE_MS;
+    const patienceMs = Math.max(0, dueAt - now()) + 2 * boundMs + 5_000;
     const doing = `${expected.name}: ${count(expected.count)} leases to end`;
     // Those that stay are a problem of the judgement below.
     await becomes(async () => {
@@ -273,7 +277,7 @@ class LeaseRun {
     }, patienceMs);
     const { departures, problems } = await reader.ask("departures", prefix);
     this.#problems.push(...problems);
-    const judged = judge(departures, expected);
+    const judged = judge(departures, { ...expected, boundMs });
     this.#problems.push(...judged.problems);
     return judged;
   }

@@ -76,7 +76,8 @@ async function main(interrupted: AbortSignal): Promise<number> {
   const runs: Record<string, () => Promise<Report>> = {
     watch: () =>
       runWatch({ watchers: number("watchers"), seconds: number("seconds"), judgesFigures: true, ...rate("2000") }, say),
-    leases: () => runLeases({ leases: number("leases"), shortTtlSeconds: 15, ...rate("500") }, say),
+    leases: () =>
+      runLeases({ leases: number("leases"), shortTtlSeconds: 15, judgesFigures: true, ...rate("500") }, say),
     data: () => runData({ mebibytes: number("mebibytes"), valueBytes: number("value-bytes"), usesTls }, say),
   };
   const wanted = positionals.length === 0 ? ["watch", "leases"] : positionals;

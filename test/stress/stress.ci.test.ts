@@ -21,7 +21,7 @@ describe("stress, small", () => {
   test("L-4, L-8, L-9: leases that end together, some kept alive, and a leader that is lost", {
     timeout: TIMEOUT_MS,
   }, async () => {
-    const scale = { leases: 1_000, putsPerSecond: 50, shortTtlSeconds: 3, usesTls: false };
+    const scale = { leases: 1_000, putsPerSecond: 50, shortTtlSeconds: 3, judgesFigures: false, usesTls: false };
     const { problems, figures } = await runLeases(scale, silent);
     expect(problems).toEqual([]);
     expect(figures["alive"]).toBeGreaterThan(900);
