@@ -18,7 +18,7 @@ describeConsole("a console with --archive", (stage) => {
     });
   }
 
-  stage.testOnce("undoes changes that are compacted", async () => {
+  stage.testOnce("undoes changes that are compacted, and the page Health shows the state of the archive", async () => {
     const { url } = await directoryPlace();
     const cluster = await startCluster(1, [`--archive=${url}`, "--archive-interval=100ms"]);
     onTestFinished(() => cluster.destroy());
@@ -32,9 +32,8 @@ describeConsole("a console with --archive", (stage) => {
     await client.unary(rpcs.KVCompact, { revision: 6 });
     await archived(cluster);
 
-    const page = await stage.open("keys?prefix=/u/", {
-      at: await stage.console([`--archive=${url}`], cluster.endpoints),
-    });
+    const at = await stage.console([`--archive=${url}`], cluster.endpoints);
+    const page = await stage.open("keys?prefix=/u/", { at });
     const dialog = page.getByRole("dialog");
     await page.getByLabel("Time to go back to").fill(time.toISOString());
     await picture(page, "archive");
@@ -49,5 +48,9 @@ describeConsole("a console with --archive", (stage) => {
       "old",
       undefined,
     ]);
+
+    const health = await stage.open("health", { at: await stage.console([], cluster.endpoints) });
+    await shows(health, /^Archive: not encrypted, \d+ s behind, .*, restores \w{3} \d\d:\d\d to now$/);
+    await axe(health);
   });
 });

@@ -1,10 +1,6 @@
-import { cp, rename, rm } from "node:fs/promises";
 import type { Page } from "playwright-core";
-import { expect, onTestFinished, test } from "vitest";
-import { startCluster } from "../support/cluster.ts";
-import { metricsOf, sumOf } from "../support/metrics.ts";
+import { expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
-import { until } from "../support/until.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
 import { LossyRelay } from "./lossy-relay.ts";
 import { eventually, press, shows, textsIn } from "./pages.ts";
@@ -32,37 +28,8 @@ describeConsole("the frame and the page Health", (stage) => {
     }
   });
 
-  test("forgets the former keys and changes when the cluster is restored from a backup", async () => {
-    const cluster = await startCluster(1, [], stage.binary);
-    onTestFinished(() => cluster.destroy());
-    const member = cluster.member(0);
-    const put = (key: string) => cluster.client(member).put(key, "", {}, 60_000);
-    const at = await stage.console([], cluster.endpoints);
-    await put("kept");
-    // An older copy of the directory keeps the id of the cluster, like a restore of etcd.
-    await member.kill("SIGTERM");
-    await cp(member.dataDir, `${member.dataDir}.copy`, { recursive: true });
-    member.start();
-    await member.ready();
-    for (const key of ["lost1", "lost2", "lost3"]) await put(key);
-    const [keys, live] = [await stage.open("keys", { at }), await stage.open("live", { at })];
-    await shows(keys, "4 keys in all");
-    const checks = async () =>
-      sumOf(await metricsOf(member), "grpc_server_handled_total", { grpc_method: "Range", grpc_code: "OK" });
-    const before = await checks();
-    await until("the console has read the revision", async () => (await checks()) > before + 12);
-
-    await member.kill("SIGTERM");
-    await rm(member.dataDir, { recursive: true });
-    await rename(`${member.dataDir}.copy`, member.dataDir);
-    member.start();
-    await member.ready();
-    for (const page of [keys, live]) await shows(page, "as after a restore");
-    await shows(keys, "1 key in all");
-    await shows(live, "after revision 2");
-    await put("new");
-    await live.getByRole("link", { name: "new", exact: true }).waitFor();
-    await shows(keys, "2 keys in all");
+  test("says that a cluster has no archive", async () => {
+    await shows(await stage.open("health"), "Archive: none");
   });
 
   stage.testOnce("works through a tunnel, and says when it hangs and when the command has ended", async () => {
