@@ -1,11 +1,15 @@
 import { type ClientRequest, request } from "node:http";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { request as secureRequest } from "node:https";
+import { createSecureContext } from "node:tls";
 import { expect } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../support/client.ts";
+
+/** Without a shared context, Node builds one for each connection. */
+const TLS = { rejectUnauthorized: false, secureContext: createSecureContext() };
 
 export function frameOf<Request>(rpc: Pick<Rpc<Request, unknown>, "request">, init: Partial<Request>): Buffer {
   const frame = Buffer.concat([Buffer.alloc(5), encode(rpc.request, rpc.request.create(init))]);
@@ -42,7 +46,7 @@ export class Callers {
 
   /** With a window of 0, the member can send only headers. */
   connect(url = this.url, initialWindowSize = 65_535): ClientHttp2Session {
-    const options = { maxSessionMemory: 2_000, rejectUnauthorized: false, settings: { initialWindowSize } };
+    const options = { maxSessionMemory: 2_000, ...TLS, settings: { initialWindowSize } };
     const session = connect(url, options).on("error", this.#onError).setMaxListeners(0);
     this.#open.push(session);
     return session;
@@ -79,7 +83,7 @@ export class Callers {
 
   /** Over HTTP/1, on a connection of its own. */
   post(url: string, body: Buffer | string, headers = {}): ClientRequest {
-    const options = { method: "POST", agent: false, rejectUnauthorized: false, headers };
+    const options = { method: "POST", agent: false, ...TLS, headers };
     const call = (url.startsWith("https:") ? secureRequest : request)(url, options).on("error", this.#onError);
     call.on("response", (response) => {
       if (response.statusCode === 200) return;
