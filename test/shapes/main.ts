@@ -6,7 +6,7 @@ import { CONDITION_NAMES, drawPlan, type Plan, SHAPE_NAMES } from "./plan.ts";
 import { Round, type RoundOptions } from "./round.ts";
 import { Stage } from "./stage.ts";
 
-const USAGE = `usage: npm run shapes -- [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--verbose]
+const USAGE = `usage: npm run shapes -- [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--patient] [--verbose]
 
 Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (docs/stress.md).
 
@@ -16,6 +16,7 @@ Fills three members in control groups of 256 MiB or 2 GiB, and sends them every 
   --shape NAME  replaces the shapes of the seed: ${SHAPE_NAMES.join(", ")}
   --with NAME   replaces the conditions of the seed: ${CONDITION_NAMES.join(", ")}, or none
   --percent N   fills each shape to this part of its usual size (default 100)
+  --patient     uses an election timeout of 5 s, so that a busy machine causes no election
   --verbose     prints every request
 
 The exit code is 1 if a round fails, and 2 if the test cannot run.`;
@@ -43,7 +44,7 @@ async function passes(plan: Plan, options: RoundOptions, interrupted: AbortSigna
     hasFailed = true;
     if (!interrupted.aborted) console.log([`  FAILED during ${round.activity}`, ...lines].join("\n    "));
   };
-  const stage = await Stage.create(plan.conditions, fail);
+  const stage = await Stage.create(plan.conditions, options.isPatient, fail);
   const round = new Round(plan, stage, options);
   // The next call of the round then fails.
   interrupted.onabort = () => {
@@ -69,6 +70,7 @@ await runProgram(USAGE, async (interrupted) => {
       shape: text,
       with: text,
       percent: text,
+      patient: { type: "boolean" },
       verbose: { type: "boolean" },
     },
   });
@@ -83,6 +85,7 @@ await runProgram(USAGE, async (interrupted) => {
   const conditions = values.with === "none" ? [] : namesIn(values.with, "condition", CONDITION_NAMES);
   if (parentGroup() === undefined) throw new UsageError(NO_CONTROL_GROUPS);
 
+  const options = { size: percent / 100, isPatient: values.patient === true, isVerbose: values.verbose === true };
   const repeats: string[] = [];
   const drawn: string[] = [];
   let done = 0;
@@ -92,12 +95,12 @@ await runProgram(USAGE, async (interrupted) => {
     const title = `seed ${plan.seed}: ${names.join(", ")}, ${plan.hasAuth ? "with" : "without"} authentication`;
     console.log(title);
     const startedAt = Date.now();
-    const hasPassed = await passes(plan, { size: percent / 100, isVerbose: values.verbose === true }, interrupted);
+    const hasPassed = await passes(plan, options, interrupted);
     if (interrupted.aborted) break;
     drawn.push(...names);
     if (hasPassed) console.log(`  passed in ${Math.round((Date.now() - startedAt) / 1_000)} s`);
     else {
-      const choices = `--shape ${plan.shapes} --with ${plan.conditions.join() || "none"}`;
+      const choices = `--shape ${plan.shapes} --with ${plan.conditions.join() || "none"}${values.patient ? " --patient" : ""}`;
       repeats.push(`  npm run shapes -- --seed ${plan.seed} ${choices} --percent ${percent} --verbose`);
       console.log(`FAILED ${title}\n${repeats.at(-1)}`);
     }

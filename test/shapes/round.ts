@@ -37,6 +37,8 @@ const NOTABLE_MS = 3_000;
 export interface RoundOptions {
   /** The part of its limit that each shape reaches. */
   readonly size: number;
+  /** The members have a long election timeout, so that a busy machine causes no election. */
+  readonly isPatient: boolean;
   readonly isVerbose: boolean;
 }
 

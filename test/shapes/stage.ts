@@ -14,6 +14,8 @@ import type { Condition } from "./plan.ts";
 const SMALL_BUDGET_BYTES = 256 * 2 ** 20;
 const LARGE_BUDGET_BYTES = 2 * 2 ** 30;
 const ROUND_TRIP_MS = 80;
+/** The members also extend each lease to one and a half election timeouts. */
+const PATIENT = "--election-timeout=5000";
 const FLAGS = ["--bcrypt-cost=4", "--auth-token-ttl=86400"];
 /** The time for every member to apply an entry. */
 const APPLY_MS = 300_000;
@@ -47,10 +49,15 @@ export class Stage {
   }
 
   /** The members are not started. `onProblem` gets the failures after which a round can continue. */
-  static async create(conditions: readonly Condition[], onProblem: (text: string) => void): Promise<Stage> {
+  static async create(
+    conditions: readonly Condition[],
+    isPatient: boolean,
+    onProblem: (text: string) => void,
+  ): Promise<Stage> {
+    const flags = isPatient ? [...FLAGS, PATIENT] : FLAGS;
     const memoryBytes = conditions.includes("large-budget") ? LARGE_BUDGET_BYTES : SMALL_BUDGET_BYTES;
-    if (!conditions.includes("distance")) return new Stage(await createCluster(3, FLAGS), memoryBytes, onProblem);
-    const { cluster, routes } = await createRelayedCluster(FLAGS);
+    if (!conditions.includes("distance")) return new Stage(await createCluster(3, flags), memoryBytes, onProblem);
+    const { cluster, routes } = await createRelayedCluster(flags);
     const program = new URL("relay-process.ts", import.meta.url);
     const relays = fork(program, [JSON.stringify(routes)], { execArgv: ["--import=tsx"] });
     return new Stage(cluster, memoryBytes, onProblem, relays);
