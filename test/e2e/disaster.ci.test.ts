@@ -100,7 +100,7 @@ describe("a lost quorum", () => {
   });
 });
 
-// maintenance.long.test.ts repairs a member whose log is not behind.
+// corruption.ci.test.ts repairs a member whose log is not behind.
 test("a damaged or missing state store is reported, and `rebuild` repairs it, also after the others have cut their logs", async () => {
   cluster = await startCluster(3, SHORT_LOG);
   const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
