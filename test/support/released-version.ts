@@ -1,5 +1,15 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { join, relative } from "node:path";
 
 /** The commits of all releases, the oldest first. */
@@ -37,7 +47,7 @@ export function builtRelease(release: Release): string {
   const unfinished = mkdtempSync(`${directory}-`);
   try {
     extractReleased(unfinished, release);
-    execFileSync("npm", ["run", "--silent", "build"], { cwd: unfinished, stdio: "inherit" });
+    build(unfinished);
     chmodSync(unfinished, 0o755);
     renameSync(unfinished, directory);
   } catch (error) {
@@ -46,4 +56,11 @@ export function builtRelease(release: Release): string {
     if (!existsSync(directory)) throw error;
   }
   return directory;
+}
+
+/** Runs the release's own build without the check of types, which takes most of the time and changes no output. */
+function build(directory: string): void {
+  const script: string = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")).scripts.build;
+  const unchecked = script.replace(/^tsc /, "node_modules/.bin/tsc --noCheck --singleThreaded ");
+  execFileSync("sh", ["-c", unchecked], { cwd: directory, stdio: "inherit" });
 }
