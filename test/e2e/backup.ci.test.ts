@@ -1,4 +1,5 @@
 /** Moves data between Quorate and etcd, with the tools of both, and checks that nothing is lost or changed. */
+
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -6,6 +7,7 @@ import { AlarmRequestAlarmAction as Action, AlarmType } from "../../proto/genera
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, type MemberProcess, quorate, startAll, startCluster } from "../support/cluster.ts";
+import { effort } from "../support/effort.ts";
 import { etcdBinary, etcdctl, run } from "../support/etcdctl.ts";
 import { createForTest, startForTest } from "../support/fixtures.ts";
 import { Load } from "../support/load.ts";
@@ -62,7 +64,7 @@ describe("from Quorate to etcd", () => {
     for (let i = 0; i < 40; i++) await client.put(`large/${i}`, "x".repeat(1_000_000), {}, 60_000);
     // A large file at full speed. etcdctl sends PINGs meanwhile.
     const file = join(cluster.directory, "large.db");
-    for (let round = 0; round < 3; round++) await etcdctl(cluster.endpoints, "snapshot", "save", file);
+    for (let round = 0; round < effort(1, 3); round++) await etcdctl(cluster.endpoints, "snapshot", "save", file);
     for (let round = 0; round < 5; round++) {
       const given = client.stream(rpcs.MaintenanceSnapshot, {});
       given.on("error", () => undefined);
@@ -74,10 +76,9 @@ describe("from Quorate to etcd", () => {
     const ended = new Promise<Error>((resolve) => stream.on("error", resolve));
     await new Promise((resolve) => stream.once("data", resolve));
     stream.pause();
-    const stopped = member.kill("SIGTERM");
+    await member.kill("SIGTERM");
     stream.resume();
     expect(String(await ended)).toMatch(/server stopped|UNAVAILABLE/);
-    await stopped;
     expect(member.log).not.toMatch(/cannot go on/);
   });
 });
@@ -183,11 +184,11 @@ describe("from etcd to Quorate: snapshot save, quorate restore", () => {
 });
 
 describe("from etcd to Quorate: quorate import", () => {
-  test("an etcd that was killed under load, three times: every acknowledged put, and the same hash", async () => {
+  test("an etcd that was killed under load: every acknowledged put, and the same hash", async () => {
     const from = await startForTest(1, ["--snapshot-count=300"], etcdBinary);
     const member = from.member(0);
     await load(from.client(member));
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < effort(1, 3); round++) {
       const writers = new Load([from.client(member)], 8, `import/${round}`, 5_000);
       const running = await run(quorate, ["import", member.dataDir, `--data-dir=${from.directory}/running`]);
       expect([running.code, running.stderr]).toEqual([1, expect.stringMatching(/an etcd runs on .*: stop it first/)]);

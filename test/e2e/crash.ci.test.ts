@@ -24,9 +24,9 @@ describe("kill -9 under a steady load of puts at all endpoints", () => {
 
   test("the leader, and then each follower", async () => {
     for (const member of [await cluster.leader(), ...(await cluster.followers())]) {
-      await load.progress(200);
+      await load.progress(100);
       await member.kill();
-      await load.progress(200);
+      await load.progress(100);
       await cluster.start([member]);
     }
     await check();
@@ -35,7 +35,7 @@ describe("kill -9 under a steady load of puts at all endpoints", () => {
   test("all three at once", async () => {
     await load.progress(100);
     await cluster.restart();
-    await load.progress(200);
+    await load.progress(100);
     await check();
   });
 

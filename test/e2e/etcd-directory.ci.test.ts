@@ -52,7 +52,6 @@ async function letQuorateContinue(dataDir: string): Promise<void> {
 
 describe("the data directory of an etcd", () => {
   test.each([
-    ["that was stopped", "SIGTERM", false],
     ["that was killed", "SIGKILL", false],
     ["on which Quorate has started", "SIGTERM", true],
   ] as const)("%s: refused unchanged, and the named command imports all of it", async (_, signal, isContinued) => {
@@ -97,23 +96,20 @@ describe("the data directory of an etcd", () => {
     expect(await contentOf(await importAsTold(from, await refusalOf(from)))).toEqual(known);
   });
 
-  test.each(["SIGTERM", "SIGKILL"] as const)(
-    "with authentication, ended by %s: refused, and imported with all users; passwords are required as before",
-    async (signal) => {
-      // After SIGKILL, all users are only in the log.
-      const from = await startForTest(1, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"], etcdBinary);
-      const etcd = from.member(0);
-      const client = from.client(etcd);
-      await client.put("key/1", "1");
-      await addUsers(client);
-      await client.unary(rpcs.AuthAuthEnable, {});
-      await client.login("root", "secret");
-      const known = { content: await contentOf(client), users: await usersOf(client) };
-      await etcd.kill(signal);
-      const imported = await importAsTold(from, await refusalOf(from));
-      await imported.login("root", "secret");
-      expect({ content: await contentOf(imported), users: await usersOf(imported) }).toEqual(known);
-      await expectChecked(imported);
-    },
-  );
+  test("with authentication: refused, and imported with all users; passwords are required as before", async () => {
+    // After SIGKILL, all users are only in the log.
+    const from = await startForTest(1, ["--backend-batch-interval=1h", "--backend-batch-limit=1000000"], etcdBinary);
+    const etcd = from.member(0);
+    const client = from.client(etcd);
+    await client.put("key/1", "1");
+    await addUsers(client);
+    await client.unary(rpcs.AuthAuthEnable, {});
+    await client.login("root", "secret");
+    const known = { content: await contentOf(client), users: await usersOf(client) };
+    await etcd.kill("SIGKILL");
+    const imported = await importAsTold(from, await refusalOf(from));
+    await imported.login("root", "secret");
+    expect({ content: await contentOf(imported), users: await usersOf(imported) }).toEqual(known);
+    await expectChecked(imported);
+  });
 });

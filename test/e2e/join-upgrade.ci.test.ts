@@ -16,9 +16,10 @@ test("a cluster of 0.3.0 with --join upgrades under load, heals and grows while 
   const named = (name: string) => cluster.members.find((member) => member.name === name) as MemberProcess;
   await cluster.ready([1, 2, 3].map((number) => start(number, [], `m${number}`, released)));
   const load = new RetriedLoad(cluster, 3, "load");
+  await load.progress(100);
 
   const expectWhole = async (): Promise<void> => {
-    await load.progress(100);
+    await load.progress(20);
     await expectAcknowledged(cluster, load);
     await expectSameKeys(cluster);
     const names = cluster.members.map(({ name }) => name).sort();

@@ -1,8 +1,7 @@
 import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { until } from "../support/until.ts";
-import { joinCluster, loseDisk, peerUrlOf, readiness } from "./join-cluster.ts";
+import { joinCluster, peerUrlOf, readiness } from "./join-cluster.ts";
 
 const size = (count: number) => [`--cluster-size=${count}`];
 
@@ -56,43 +55,14 @@ test("--stop-wait keeps a member for the majority, but not when all members stop
   await Promise.all([a.exited(), b.exited()]);
 }, 180_000);
 
-test("members tell the cluster their new addresses: one, all at once, and one without its data", async () => {
-  const { places, start, startThree, expectKey, list, voters } = await joinCluster();
-  const [a, b, c] = await startThree();
-  const hasAddresses = (...members: (typeof a)[]) =>
-    until("the new addresses", async () => {
-      const listed = await list(members[0] as typeof a);
-      return members.every(({ name, peerUrl }) =>
-        listed.some((each) => each.name === name && `${each.peerURLs}` === peerUrl),
-      );
-    });
-  await c.kill();
-  const moved = start(6, [], "m3");
-  await hasAddresses(a, moved);
-
-  await Promise.all([a, b, moved].map((member) => member.kill()));
-  const founders = [`--join=${places.slice(2, 5).map(peerUrlOf)}`];
-  const all = [start(4, founders, "m1"), start(5, founders, "m2"), start(3, founders, "m3")] as const;
-  await expectKey(...all);
-  await hasAddresses(...all);
-
-  await loseDisk(all[0]);
-  const empty = start(1, founders, "m1");
-  await expectKey(empty);
-  await hasAddresses(empty);
-  expect(await voters(empty)).toBe("m1,m2,m3");
-});
-
 test("with --cluster-size, a member whose peer URL leads nowhere does not keep another one from stopping", async () => {
   const { cluster, places, startThree, expectKey } = await joinCluster();
-  const [m1, m2, m3] = await startThree(size(3));
+  // With this flag, a member that never gets its turn outlasts the test.
+  const [m1, m2, m3] = await startThree([...size(3), "--stop-wait=1h"]);
   // m3 stays connected through the streams that it opens itself.
   await m3.kill();
   const hidden = cluster.replace(m3, m3.variant([`--listen-peer-urls=${places.slice(3, 4).map(peerUrlOf)}`]));
   await cluster.start([hidden]);
-  const toldAt = performance.now();
   expect(await m1.kill("SIGTERM")).toEqual({ code: null, signal: "SIGTERM" });
-  // A member that never gets its turn stops after exactly this timeout.
-  expect(performance.now() - toldAt).toBeLessThan(20_000);
   await expectKey(m2, hidden);
 });

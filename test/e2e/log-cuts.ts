@@ -1,6 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { MemberProcess } from "../support/cluster.ts";
+import { reconnecting } from "../support/agreement.ts";
+import type { Cluster, MemberProcess } from "../support/cluster.ts";
 import { until } from "../support/until.ts";
 
 export async function segmentsOf(member: MemberProcess): Promise<string[]> {
@@ -15,4 +16,13 @@ export async function cutAnew(members: readonly MemberProcess[]): Promise<void> 
       await until(`${member.name} cuts its log`, async () => ((await segmentsOf(member))[0] ?? "") > newest);
     }),
   );
+}
+
+/** Like `cutAnew`, but fills the logs itself. A few large puts cost much less than the small puts of a load. */
+export async function fillUntilCut(cluster: Cluster, members = cluster.members): Promise<void> {
+  let isOver = false;
+  const fill = async (): Promise<void> => {
+    while (!isOver) await reconnecting(() => cluster.client(members[0]).put("filler", "x".repeat(3_000)));
+  };
+  await Promise.all([cutAnew(members).finally(() => (isOver = true)), fill()]);
 }

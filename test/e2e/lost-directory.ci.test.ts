@@ -30,7 +30,7 @@ const FAULTS: Record<string, (data: string, wal: string) => Promise<void>> = {
   },
 };
 
-test.concurrent.for(Object.entries(FAULTS))("a member outlives %s, and serves a backup", async ([, fault], context) => {
+test.for(Object.entries(FAULTS))("a member outlives %s, and serves a backup", async ([, fault], context) => {
   const cluster = await createCluster(1);
   const wal = join(cluster.directory, "wal");
   setFlags(cluster, cluster.member(0), `--wal-dir=${wal}`, "--wal-segment-bytes=65536", "--heal");
@@ -47,7 +47,7 @@ test.concurrent.for(Object.entries(FAULTS))("a member outlives %s, and serves a 
   expect(await command(cluster, "backup", join(cluster.directory, "saved"))).toContain(": 1 key\n");
 });
 
-test.concurrent("a member writes nothing to the directory that has taken the place of its own", async (context) => {
+test("a member writes nothing to the directory that has taken the place of its own", async (context) => {
   const cluster = await start(context, await createCluster(1, ["--backend-batch-interval=1h"]));
   const { dataDir } = cluster.member(0);
   await cluster.client().put("a", "1");
@@ -61,7 +61,7 @@ test.concurrent("a member writes nothing to the directory that has taken the pla
   expect(await cluster.client().text("a")).toBe("1");
 });
 
-test.concurrent("a cluster continues without such a leader, and does not count such a follower", async (context) => {
+test("a cluster continues without such a leader, and does not count such a follower", async (context) => {
   const cluster = await start(context, await createCluster(3));
   const first = await cluster.leader();
   const watch = cluster.client(first).watch();
@@ -91,7 +91,7 @@ test.concurrent("a cluster continues without such a leader, and does not count s
   expect(await readdir(saved)).toHaveLength(2);
 });
 
-test.concurrent("the last copy is saved although the other members have founded a new cluster", async (context) => {
+test("the last copy is saved although the other members have founded a new cluster", async (context) => {
   const cluster = await start(context, await createCluster(3));
   const last = cluster.member(2);
   const others = cluster.others(last);
@@ -128,7 +128,7 @@ test("all copies of the history are tried, and an older one names those that are
   expect(tried).toEqual(["b:", "c:", "a:b,c"]);
 });
 
-test.concurrent("root saves all acknowledged writes after all directories were deleted under load", async (context) => {
+test("root saves all acknowledged writes after all directories were deleted under load", async (context) => {
   const flags = ["--wal-segment-bytes=65536", "--max-wals=1", "--backend-batch-interval=20ms", "--bcrypt-cost=4"];
   const cluster = await start(context, await createCluster(3, flags));
   for (const words of ["user add root:secret", "user add app:app", "user grant-role root root", "auth enable"]) {

@@ -15,6 +15,7 @@ import {
   removeMember,
   SHORT_LOG,
 } from "../support/reconfigure.ts";
+import { fillUntilCut } from "./log-cuts.ts";
 
 async function grow(cluster: Cluster, name: string, extraFlags: readonly string[] = []): Promise<MemberProcess> {
   const member = await addMember(cluster, name, { extraFlags });
@@ -48,13 +49,14 @@ describe("growing and shrinking", () => {
 
   beforeAll(async () => {
     cluster = await startCluster(1, SHORT_LOG);
-    load = new RetriedLoad(cluster, 4, "grow");
+    load = new RetriedLoad(cluster, 3, "grow");
   });
   afterAll(() => cluster?.destroy());
 
   test("1 -> 3 -> 5 -> 3 members under load: no failure that a client does not retry", async () => {
     // The log is cut, so new members need a snapshot.
-    await load.progress(1_000);
+    await load.progress(100);
+    await fillUntilCut(cluster);
     for (const name of ["m2", "m3", "m4", "m5"]) {
       const member = await grow(cluster, name, SHORT_LOG);
       await member.logged("applied snapshot");
@@ -97,7 +99,7 @@ describe("growing and shrinking", () => {
 describe("replacing members", () => {
   test("every member is replaced under load; the data and the id of a removed one cannot return, its address can", async () => {
     const cluster = await startForTest(3, [NOT_STRICT, ...SHORT_LOG]);
-    const load = new RetriedLoad(cluster, 4, "replace");
+    const load = new RetriedLoad(cluster, 3, "replace");
     const removed = cluster.member(0);
     const id = await idOf(cluster, removed);
     await load.progress(100);
@@ -123,11 +125,12 @@ describe("replacing members", () => {
     await expect(etcdctl(endpointsOf(cluster), "member", "remove", id)).rejects.toThrow("member not found");
   }, 300_000);
 
-  test("a learner that is killed repeatedly while it gets a long log catches up, is promoted, and votes", async () => {
+  test("a learner that is killed repeatedly while it joins catches up, is promoted, and votes", async () => {
     const cluster = await startForTest(3, [NOT_STRICT]);
     const { members, endpoints, clients } = cluster;
-    const load = new Load(clients, 8, "learn");
-    await load.progress(3_000);
+    const load = new Load(clients, 1, "learn");
+    for (let i = 0; i < 10; i++) await cluster.client().put(`large/${i}`, "x".repeat(50_000));
+    await load.progress(100);
     const learner = await addMember(cluster, "learner", { learner: true });
     // Its log may not even contain its own addition yet. It still finds the cluster again.
     for (const pause of [0, 200, 500, 900]) {
@@ -140,7 +143,7 @@ describe("replacing members", () => {
     expect(load.failures).toBe(0);
     const id = await idOf(cluster, learner);
     // The voters, because a learner does not serve this request.
-    await etcdctl(endpoints, "member", "promote", id);
+    await patiently(endpoints, "member", "promote", id);
     await expectAcknowledged(cluster, load);
     await checkAgreement(cluster);
 

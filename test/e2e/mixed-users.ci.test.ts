@@ -59,7 +59,7 @@ describe("authentication in a cluster of etcd 3.5 and Quorate", () => {
   }
 
   beforeAll(async () => {
-    cluster = await startCluster(1, [NOT_STRICT, ...SHORT_LOG], etcdBinary);
+    cluster = await startCluster(1, [NOT_STRICT, ...SHORT_LOG, "--bcrypt-cost=4"], etcdBinary);
     const client = cluster.client();
     await addUsers(client);
     await client.unary(rpcs.AuthAuthEnable, {});

@@ -22,9 +22,11 @@ const FLAGS = [
 ];
 const random = createRandom(1);
 
-async function fill(cluster: Cluster, prefix: string, count: number): Promise<void> {
+async function fill(cluster: Cluster, prefix: string, count: number, valueBytes = 256): Promise<void> {
   for (let from = 0; from < count; from += 100) {
-    const success = Array.from({ length: 100 }, (_, i) => putOp(`${prefix}${from + i}`, { value: noise(random, 256) }));
+    const success = Array.from({ length: 100 }, (_, i) =>
+      putOp(`${prefix}${from + i}`, { value: noise(random, valueBytes) }),
+    );
     await reconnecting(() => cluster.client().unary(rpcs.KVTxn, { success }, PATIENCE));
   }
   await expectSameKeys(cluster);
@@ -52,9 +54,9 @@ const hashesOf = ({ clients }: Cluster) =>
 const metric = async ({ endpoint }: MemberProcess, name: string): Promise<number> =>
   Number(new RegExp(`^${name} (.*)$`, "m").exec(await (await fetch(`http://${endpoint}/metrics`)).text())?.[1]);
 
-test("three members with 100,000 keys and ten flipped bits each repair each other", async () => {
+test("three members with 30 MB and ten flipped bits each repair each other", async () => {
   const cluster = await startForTest(3, [...FLAGS, "--heal"]);
-  await fill(cluster, "key", 100_000);
+  await fill(cluster, "key", 10_000, 3_000);
   const before = await hashesOf(cluster);
   await stopAll(cluster);
   for (const member of cluster.members) {

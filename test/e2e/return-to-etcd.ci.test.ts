@@ -31,7 +31,7 @@ async function asRoot(client: ApiClient): Promise<ApiClient> {
 
 describe("members that change between etcd and Quorate", () => {
   test("all three, one after the other, there and back, with authentication and writes meanwhile", async () => {
-    const three = await startForTest(3, [], etcdBinary);
+    const three = await startForTest(3, ["--bcrypt-cost=4"], etcdBinary);
     const first = three.client();
     await load(first);
     await addUsers(first);
@@ -53,11 +53,11 @@ describe("members that change between etcd and Quorate", () => {
     }
   });
 
-  test.each(["SIGTERM", "SIGKILL"] as const)("a cluster of one, twice, after %s", async (signal) => {
+  test("a cluster of one, there and back after kills, and again after stops", async () => {
     const one = await startForTest(1, [], etcdBinary);
     let member = one.member(0);
     await load(one.client(member));
-    for (let round = 0; round < 4; round++) {
+    for (const [round, signal] of (["SIGKILL", "SIGKILL", "SIGTERM", "SIGTERM"] as const).entries()) {
       const known = await contentOf(one.client(member));
       member = await change(one, member, signal);
       expect(await contentOf(one.client(member))).toEqual(known);

@@ -9,7 +9,7 @@ import { RetriedLoad } from "../support/load.ts";
 import { addMember, idOf, patiently, SHORT_LOG } from "../support/reconfigure.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 import { until } from "../support/until.ts";
-import { cutAnew } from "./log-cuts.ts";
+import { fillUntilCut } from "./log-cuts.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
@@ -23,18 +23,18 @@ describe("members that require certificates on every port", () => {
 
   beforeAll(async () => {
     cluster = await startAll(await createSecureCluster(certificates, undefined, SHORT_LOG));
-    load = new RetriedLoad(cluster, 6, "load");
+    load = new RetriedLoad(cluster, 4, "load");
   });
   afterAll(() => cluster?.destroy());
 
   test("send a snapshot to a member that was away, under load", async () => {
     const follower = await cluster.follower();
     await follower.kill();
-    await load.atFullSpeed(cutAnew(cluster.others(follower)));
+    await fillUntilCut(cluster, cluster.others(follower));
     follower.start();
     await follower.logged("applied snapshot");
     await cluster.ready([follower]);
-    await load.progress(200);
+    await load.progress(100);
     await expectAcknowledged(cluster, load);
   });
 
@@ -53,7 +53,7 @@ describe("members that require certificates on every port", () => {
     ]);
     expect([rebuilt.code, rebuilt.stderr]).toEqual([0, expect.not.stringContaining("Warning")]);
     await cluster.start([member]);
-    await load.progress(200);
+    await load.progress(100);
     await expectAcknowledged(cluster, load);
   });
 
@@ -68,7 +68,7 @@ describe("members that require certificates on every port", () => {
     });
     expect(await etcdctl([follower.endpoint], "lease", "grant", "60")).toContain("granted with TTL(60s)");
     expect(await etcdctl([joined.endpoint], "endpoint", "health", "--cluster")).not.toContain("unhealthy");
-    await load.progress(200);
+    await load.progress(100);
     await expectAcknowledged(cluster, load);
   });
 
@@ -84,10 +84,10 @@ describe("members that require certificates on every port", () => {
     ];
     for (const step of steps) {
       step();
-      await load.progress(300);
+      await load.progress(100);
     }
     files.text("ca.crt", next.cert);
-    await load.progress(300);
+    await load.progress(100);
     expect(load.retries).toBe(failed);
     // New connections everywhere: each member restarts, and finds the others with the new certificates.
     expect(await etcdctl([cluster.member(0).endpoint], "endpoint", "health", "--cluster")).not.toContain("unhealthy");

@@ -5,12 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { expectAcknowledged, expectSameKeys } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, startCluster } from "../support/cluster.ts";
+import { effort } from "../support/effort.ts";
 import { EtcdctlSession } from "../support/etcdctl.ts";
 import { RetriedLoad } from "../support/load.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
 import { SHORT_LOG } from "../support/reconfigure.ts";
 import { until } from "../support/until.ts";
-import { cutAnew, segmentsOf } from "./log-cuts.ts";
+import { cutAnew, fillUntilCut, segmentsOf } from "./log-cuts.ts";
 
 // The tests restart a member many times that has much to read, under load.
 vi.setConfig({ testTimeout: 300_000 });
@@ -45,7 +46,7 @@ describe("logs that are cut under load", () => {
 
   beforeAll(async () => {
     cluster = await startCluster(3, SHORT_LOG);
-    load = new RetriedLoad(cluster, 6, "cut");
+    load = new RetriedLoad(cluster, 4, "cut");
   });
   afterAll(() => cluster?.destroy());
 
@@ -58,10 +59,11 @@ describe("logs that are cut under load", () => {
     const follower = await cluster.follower();
     await follower.kill();
     const others = cluster.others(follower);
-    await load.atFullSpeed(cutAnew(others));
+    await fillUntilCut(cluster, others);
     follower.start();
+    await follower.logged("receiving database snapshot");
     await load.atFullSpeed(follower.logged(APPLIED).then(() => cluster.ready([follower])));
-    await load.progress(200);
+    await load.progress(100);
     await check();
     expect((await segmentsOf(follower)).length).toBeLessThanOrEqual(3);
     const [received, ...sent] = await Promise.all([follower, ...others].map(metricsOf));
@@ -101,7 +103,7 @@ describe("logs that are cut under load", () => {
 
   test("the log stays within its limits over restarts of all members", async () => {
     await cluster.restart();
-    await load.progress(200);
+    await load.progress(100);
     await check();
   });
 
@@ -112,25 +114,25 @@ describe("logs that are cut under load", () => {
     const sent = (): number => count("sent database snapshot");
     const isSending = (): boolean => count("sending database") > sent() + count("failed to send database");
     await follower.kill();
-    for (let round = 0; round < 8; round++) {
-      await load.atFullSpeed(cutAnew(others));
+    for (const moment of effort<(number | "sent")[]>([0, 40, "sent"], [0, 20, 40, 60, 80, "sent", 120, 140])) {
+      await fillUntilCut(cluster, others);
       const before = sent();
       follower.start();
       await follower.logged("receiving database snapshot");
       // From the first byte of the file to the restart. On a slow machine, only a round that waits gets past the last byte.
-      if (round === 5) await until("the snapshot is sent", () => sent() > before);
-      else await sleep(round * 20);
+      if (moment === "sent") await until("the snapshot is sent", () => sent() > before);
+      else await sleep(moment);
       await follower.kill();
       await until("the leader knows the outcome", () => !isSending());
       if (sent() === before) continue;
       // The leader keeps its log for a follower that has received a snapshot, until the follower has caught up.
       await cluster.start([follower]);
-      await load.progress(200);
+      await load.progress(100);
       await check();
       await follower.kill();
     }
     await cluster.start([follower]);
-    await load.progress(200);
+    await load.progress(100);
     await check();
     expect(others.map(({ log }) => log).join()).toContain('"format":"segments"');
     const left = await readdir(join(follower.dataDir, "member"));

@@ -5,7 +5,7 @@ import { createForTest, startForTest } from "../support/fixtures.ts";
 import { freePorts } from "../support/ports.ts";
 import { joining, SHORT_LOG } from "../support/reconfigure.ts";
 import { until } from "../support/until.ts";
-import { cutAnew } from "./log-cuts.ts";
+import { fillUntilCut } from "./log-cuts.ts";
 
 test("a member tells systemd when it serves clients, that its event loop runs, and when it stops", async () => {
   const path = `@quorate-e2e-${process.pid}`;
@@ -33,10 +33,7 @@ test("a new member that needs a snapshot is ready only when it serves clients", 
   const cluster = await startForTest(1, SHORT_LOG);
   const first = cluster.member(0);
   const client = cluster.client(first);
-  let isCut = false;
-  const cut = cutAnew([first]).finally(() => (isCut = true));
-  while (!isCut) await Promise.all(Array.from({ length: 50 }, (_, i) => client.put(`k${i}`, "v".repeat(500))));
-  await cut;
+  await fillUntilCut(cluster);
 
   const [port = 0, peer = 0] = await freePorts(2);
   await client.unary(rpcs.ClusterMemberAdd, { peerURLs: [`http://127.0.0.1:${peer}`], isLearner: true });

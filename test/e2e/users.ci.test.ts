@@ -10,7 +10,7 @@ import { startForTest } from "../support/fixtures.ts";
 import { enableAuth } from "../support/requests.ts";
 
 test("root can rebuild the state store of a member", async () => {
-  const cluster = await startForTest(3);
+  const cluster = await startForTest(3, ["--bcrypt-cost=4"]);
   const [member, other] = cluster.members as [MemberProcess, MemberProcess];
   const root = cluster.client(other);
   await enableAuth(root, "se:cret");
@@ -23,7 +23,7 @@ test("root can rebuild the state store of a member", async () => {
 });
 
 test("only root can save a snapshot", async () => {
-  const cluster = await startForTest(1);
+  const cluster = await startForTest(1, ["--bcrypt-cost=4"]);
   await enableAuth(cluster.client(), "secret", ["ann"]);
   const file = join(cluster.member(0).dataDir, "backup.db");
   const save = (user: string) =>
@@ -36,7 +36,7 @@ test("only root can save a snapshot", async () => {
 });
 
 test("a user who loses the permission to read an election no longer observes it", async () => {
-  const cluster = await startForTest(1);
+  const cluster = await startForTest(1, ["--bcrypt-cost=4"]);
   const root = cluster.client();
   for (const name of ["root", "ann"]) {
     await root.unary(rpcs.AuthUserAdd, { name, password: "secret" });

@@ -18,13 +18,13 @@ export const SHORT_LOG = [
 /** Changes of the membership do not wait until the members have been connected for five seconds. New members inherit it. */
 export const NOT_STRICT = "--strict-reconfig-check=false";
 
-/** Repeats a command that the strict checks refuse until members have been connected for some time. */
+/** Repeats a command that is refused until members have been connected for some time, or until a learner has caught up. */
 export async function patiently(endpoints: readonly string[], ...words: string[]): Promise<string> {
   const deadline = Date.now() + PATIENCE_MS;
   for (;;) {
     const { code, stdout, stderr } = await tryEtcdctl(endpoints, ...words);
     if (code === 0) return stdout;
-    if (!stderr.includes("etcdserver: unhealthy cluster") || Date.now() > deadline) {
+    if (!/etcdserver: unhealthy cluster|in sync with leader/.test(stderr) || Date.now() > deadline) {
       throw new Error(`etcdctl ${words.join(" ")}: exit ${code}\n${stdout}${stderr}`);
     }
     await sleep(500);
