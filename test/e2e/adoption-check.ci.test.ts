@@ -13,6 +13,7 @@ describe("quorate adopt --check", () => {
   test("names what would be adopted, and the member whose data differs", async () => {
     const three = await startForTest(3, [], etcdBinary);
     await etcdctl(three.endpoints, "put", "key", VALUE);
+    for (const client of three.clients) expect(await client.text("key")).toBe(VALUE);
     const stopped = three.member(1);
     const check = (...flags: string[]) => run(quorate, ["adopt", "--check", stopped.dataDir, ...flags]);
     const endpoints = `--endpoints=${three.member(0).endpoint}`;

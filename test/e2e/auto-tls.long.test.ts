@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type MemberProcess, type Place, quorate } from "../support/cluster.ts";
-import { etcdBinary, run } from "../support/etcdctl.ts";
+import { etcdBinary, patient, run } from "../support/etcdctl.ts";
 import { createForTest } from "../support/fixtures.ts";
 import { httpsFlags, initialWithHttps } from "../support/secure-cluster.ts";
 
@@ -28,7 +28,7 @@ async function start(binaries: readonly string[]): Promise<readonly MemberProces
 const certificateOf = (member: MemberProcess): string => join(member.dataDir, "fixtures", "client", "cert.pem");
 
 const etcdctl = ({ clientPort }: MemberProcess, ...words: string[]) =>
-  run("etcdctl", [`--endpoints=https://127.0.0.1:${clientPort}`, ...words], { env: { ETCDCTL_API: "3" } });
+  run("etcdctl", [`--endpoints=https://127.0.0.1:${clientPort}`, ...patient, ...words], { env: { ETCDCTL_API: "3" } });
 
 describe("members that create their certificates", () => {
   test("serve clients that trust the certificate, which a restart keeps", { timeout: TIMEOUT_MS }, async () => {

@@ -24,7 +24,7 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
     await rm(directory, { recursive: true, force: true });
   });
   const backUp = (endpoints: readonly string[], ...flags: string[]) =>
-    run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=1s", ...flags]);
+    run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=5s", ...flags]);
 
   test("passes over a member that is down, and deletes only old backups that cannot be the last copy", async () => {
     const id = (await cluster.client().status()).header?.clusterId.toString(16);

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { createConnection, type Socket } from "node:net";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -6,11 +5,15 @@ import { decode } from "../../proto/codec.ts";
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import * as mvccpb from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { noise } from "../storage/store-fixtures.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, startCluster } from "../support/cluster.ts";
+import { createRandom } from "../support/random.ts";
 import { ALL_KEYS, deleteOp, outcomeOf, putOp, txnOp } from "../support/requests.ts";
 import { until } from "../support/until.ts";
 import { startWatch } from "../support/watching.ts";
+
+const random = createRandom(1);
 
 describe("invalid input gets the documented error, changes nothing and stops no member", () => {
   let cluster: Cluster;
@@ -114,7 +117,7 @@ describe("invalid input gets the documented error, changes nothing and stops no 
       Buffer.from("0affffffff0f", "hex"),
       Buffer.from("07", "hex"),
       // The end of a group that never began, so the bytes are never a valid message. Random bytes alone might be one.
-      Buffer.concat([Buffer.of(0x0c), randomBytes(63)]),
+      Buffer.concat([Buffer.of(0x0c), noise(random, 63)]),
       Buffer.alloc(300, 0x0b),
     ];
     for (const rpc of Object.values(rpcs).filter(({ stream }) => stream === "unary")) {
@@ -150,9 +153,9 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     for (const member of cluster.members) {
       for (const port of [member.clientPort, member.peerPort]) {
         for (const bytes of [
-          randomBytes(4_096),
+          noise(random, 4_096),
           Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").subarray(0, 11),
-          Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), randomBytes(512)]),
+          Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), noise(random, 512)]),
           Buffer.from(`GET /${"x".repeat(100_000)} HTTP/1.1\r\n`),
           Buffer.from("POST /raft HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999\r\n\r\n"),
           Buffer.from("GET /raft/stream/msgapp/1 HTTP/1.1\r\nHost: x\r\n\r\n"),
@@ -171,7 +174,7 @@ describe("invalid input gets the documented error, changes nothing and stops no 
     for (const socket of held) socket.destroy();
   });
 
-  test("connections that violate HTTP/2 are closed within seconds", async () => {
+  test("connections that violate HTTP/2 are closed", async () => {
     const member = cluster.member(0);
     const open = (): number => readdirSync(`/proc/${member.pid}/fd`).length;
     const before = open();

@@ -104,8 +104,11 @@ test("TLS: the flags of etcdctl, for requests and for metrics", async () => {
     const env = { ...trusting, ETCDCTL_ENDPOINTS: address };
     expect(await type(["put", "a", "1"], env)).toMatchObject({ code: 0, stdout: "OK\n" });
   }
-  const env = { ...shown, ETCDCTL_ENDPOINTS: member.endpoint, ETCDCTL_DIAL_TIMEOUT: "2s" };
-  expect(await type(["get", "a"], env)).toMatchObject({ code: 1, stderr: expect.stringContaining("certificate") });
+  const env = { ...shown, ETCDCTL_ENDPOINTS: member.endpoint };
+  expect(await type(["get", "a"], { ...env, ETCDCTL_DIAL_TIMEOUT: "5s" })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("certificate"),
+  });
   expect(await type(["get", "a", "--insecure-skip-tls-verify"], env)).toMatchObject({ code: 0, stdout: "a\n1\n" });
   const { stdout } = await type(["top"], { ...trusting, ETCDCTL_ENDPOINTS: member.endpoint });
   expect(stdout).toMatch(/leader │ +3\.\d+\.\d+ │ +\d+ │/);

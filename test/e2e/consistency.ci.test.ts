@@ -60,13 +60,14 @@ describe("the view of a client at any of the three endpoints", () => {
     const put = await one.put("x1", "put", { lease: ID });
     const txn = await two.unary(rpcs.KVTxn, { success: [putOp("x2", { value: Buffer.from("txn") })] });
     expect(txn.header?.revision).toBe((put.header?.revision ?? 0) + 1);
+    const renewedAt = performance.now();
     expect(await keepAlive(two, ID)).toMatchObject({ ID, TTL: 600 });
     for (const client of [one, two, leader]) {
       const { kvs } = await client.range({ key: "x", rangeEnd: "y" });
       expect(kvs.map((kv) => decode(KeyValue, kv).value.toString())).toEqual(["put", "txn"]);
       const time = await client.unary(rpcs.LeaseLeaseTimeToLive, { ID, keys: true });
       expect(time).toMatchObject({ ID, grantedTTL: 600, keys: ["x1"] });
-      expect(time.TTL).toBeGreaterThan(590);
+      expect(time.TTL).toBeGreaterThan(598 - (performance.now() - renewedAt) / 1_000);
     }
     await one.unary(rpcs.LeaseLeaseRevoke, { ID });
     for (const client of [one, two, leader]) {

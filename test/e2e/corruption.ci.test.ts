@@ -77,7 +77,7 @@ describe("N-13: a member whose store was damaged", () => {
     const others = cluster.others(victim);
     const alarm = { memberID: victimId, alarm: AlarmType.CORRUPT };
     const list = async () => (await cluster.client(others[0] as MemberProcess).unary(rpcs.MaintenanceAlarm, {})).alarms;
-    await until("the alarm names it", async () => (await list()).length > 0, 20_000);
+    await until("the alarm names it", async () => (await list()).length > 0);
     expect(await list()).toEqual([alarm]);
     const leader = await cluster.leader();
     await leader.logged(`"corrupt-member-id":"${victimId.toString(16)}"`);

@@ -22,7 +22,7 @@ import { kv, watch } from "./etcdctl/kv-cases.ts";
 import { hashes, lease, maintenance, member, recipes } from "./etcdctl/other-cases.ts";
 import { findSite, Side, type Site } from "./etcdctl/side.ts";
 
-/** These run at the same time, each on its own clusters. Within a part, a case may use the data of earlier ones. */
+/** Each part has its own clusters. Within a part, a case may use the data of earlier ones. */
 const PARTS = {
   "keys and users": [kv, watch, hashes, users, auth],
   "leases and maintenance": [lease, recipes, maintenance],
@@ -46,7 +46,9 @@ async function answers(program: string, side: Side, name: string, given: Subcomm
     const typed = cases.filter(({ formats }) => formats?.includes(format) ?? true);
     for (const each of format === "table" && !WITH_TABLE.includes(name) ? typed.slice(0, 1) : typed) {
       await each.before?.(side);
-      some.push(await type(program, side, format, each));
+      // All cases in all formats start Node a thousand times. etcdctl runs the others, because later cases need their effects.
+      const isChosen = effort(format === "simple" || each === typed[0], true);
+      some.push(await type(isChosen ? program : "etcdctl", side, format, each));
     }
     all.set(format, some);
   }
@@ -75,7 +77,7 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
   });
 }
 
-describe.concurrent.each(Object.entries(PARTS))("every subcommand of etcdctl for %s", (_, part) => {
+describe.each(Object.entries(PARTS))("every subcommand of etcdctl for %s", (_, part) => {
   const subcommands = part.flatMap((group) => Object.entries(group));
   let site: Site;
   const theirs = new Map<string, Answers>();
@@ -90,7 +92,7 @@ describe.concurrent.each(Object.entries(PARTS))("every subcommand of etcdctl for
     }
   }, PROCESSES_MS);
 
-  describe("answers the same with a real etcd and with Quorate", { concurrent: false, timeout: PROCESSES_MS }, () => {
+  describe("answers the same with a real etcd and with Quorate", { timeout: PROCESSES_MS }, () => {
     let side: Side;
     beforeAll(async () => {
       side = await Side.start(site);
@@ -113,9 +115,7 @@ describe.concurrent.each(Object.entries(PARTS))("every subcommand of etcdctl for
     }
   });
 
-  // It starts Node a thousand times.
-  if (effort(true, false)) return;
-  describe("answers the same as the command of Quorate", { concurrent: false, timeout: PROCESSES_MS }, () => {
+  describe("answers the same as the command of Quorate", { timeout: PROCESSES_MS }, () => {
     let side: Side;
     let programs: string;
     beforeAll(async () => {

@@ -1,4 +1,5 @@
 /** A store that is large enough to use its key files, next to an etcd with the same revisions. */
+
 import { randomBytes } from "node:crypto";
 import { open } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -8,6 +9,7 @@ import { textOf } from "../storage/store-fixtures.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, quorate, startCluster } from "../support/cluster.ts";
 import { etcdBinary, run } from "../support/etcdctl.ts";
+import { PATIENCE } from "../support/requests.ts";
 import { startWatch } from "../support/watching.ts";
 import { filesIn, stateOf } from "./damage.ts";
 
@@ -26,7 +28,7 @@ beforeAll(async () => {
       const value = PutRequest.create({ key: `k${(first + i) % KEYS}`, value: randomBytes(50_000) });
       return { request: { kind: "requestPut", value } } as const;
     });
-    await Promise.all(both().map((client) => client.unary(rpcs.KVTxn, { success })));
+    await Promise.all(both().map((client) => client.unary(rpcs.KVTxn, { success }, PATIENCE)));
   }
 });
 afterAll(() => Promise.all([ours?.destroy(), theirs?.destroy()]));
@@ -40,7 +42,7 @@ test("the hash is etcd's, also after a compaction and a crash", async () => {
   await expectEtcdsHash();
   for (const client of both()) {
     const { header } = await client.unary(rpcs.KVDeleteRange, { key: "k29", rangeEnd: "k2:" });
-    await client.unary(rpcs.KVCompact, { revision: (header?.revision ?? 0) - 2, physical: true });
+    await client.unary(rpcs.KVCompact, { revision: (header?.revision ?? 0) - 2, physical: true }, PATIENCE);
   }
   await expectEtcdsHash();
   await ours.restart();

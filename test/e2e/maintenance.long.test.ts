@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { afterEach, describe, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { expectSameKeys } from "../support/agreement.ts";
 import type { ApiClient } from "../support/client.ts";
 import { type Cluster, startCluster } from "../support/cluster.ts";
 import { etcdctl, tryEtcdctl } from "../support/etcdctl.ts";
@@ -80,8 +81,7 @@ describe("N-11, N-12: a reached quota", () => {
     }
     for (const client of [first, second, third]) expect(await outcomeOf(client.put("small", "x"))).toBe("OK");
     for (const member of cluster.members) expect((await health(member)).status).toBe(200);
-    const hashes = await Promise.all(cluster.clients.map(async (client) => (await client.hashKv()).hash));
-    expect(new Set(hashes).size).toBe(1);
+    await expectSameKeys(cluster);
   });
 
   test("compressible data does not count uncompressed", async () => {
@@ -151,10 +151,12 @@ describe("N-11, N-12: a reached quota", () => {
     expect(await etcdctl(all, "alarm", "list")).toMatch(/^(memberID:\d+ alarm:NOSPACE \n){1,3}$/);
     expect((await tryEtcdctl(all, "put", "a", "1")).stderr).toContain("database space exceeded");
     await etcdctl(all, "del", "--prefix", "fill/");
+    await cluster.client().get("a linearizable read");
     const status = JSON.parse(await etcdctl(all, "endpoint", "status", "--write-out=json")) as {
       Status: { header: { revision: number } };
     }[];
     await etcdctl(all, "compaction", String(status[0]?.Status.header.revision));
+    for (const client of cluster.clients) await client.get("a linearizable read");
     expect(await etcdctl(all, "defrag")).toMatch(/^(Finished defragmenting etcd member\[[\d.:]+\].*\n){3}$/);
     expect(await isSmall()).toBe(true);
     // Members may have cleared their alarms already.
@@ -206,5 +208,5 @@ test("C-6: the history before a write is compacted one period later, whichever m
   const left = cluster.client(await cluster.follower());
   const { revision = 0 } = (await left.put("a", "x")).header ?? {};
   await left.put("a", "y");
-  await until("also under the next leader", isCompacted(left, revision), 20_000);
+  await until("also under the next leader", isCompacted(left, revision));
 });

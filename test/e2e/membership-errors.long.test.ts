@@ -253,7 +253,7 @@ describe("the responses are those of etcd", () => {
       const since = Date.now();
       const first = await outcome("add a learner", side.add(0, [side.learnerUrl], true));
       const id = await side.idAt(side.learnerUrl);
-      const seconds = Array.from({ length: 5 }, (_, i) => since + i * 1_000);
+      const seconds = Array.from({ length: Math.ceil((Date.now() - since) / 1_000) + 1 }, (_, i) => since + i * 1_000);
       expect(seconds.map((at) => addedMemberIdOf([side.learnerUrl], at))).toContain(id);
       return [
         first,

@@ -153,17 +153,16 @@ describe("/debug", () => {
   test("serves profiles that developer tools can read, one at a time, at most until the member stops", async () => {
     const [cluster, without] = [await startForTest(1, ["--enable-pprof"]), await startForTest(1)];
     const url = `http://${cluster.member(0).endpoint}/debug/pprof`;
-    const isRecording = async (): Promise<boolean> => (await fetch(`${url}/profile?seconds=1`)).status === 503;
-    const first = fetch(`${url}/profile?seconds=2`);
-    await until("a second profile is refused", isRecording);
-    expect(await (await first).json()).toMatchObject({ nodes: expect.any(Array), samples: expect.any(Array) });
+    const first = await fetch(`${url}/profile?seconds=1`);
+    expect(await first.json()).toMatchObject({ nodes: expect.any(Array), samples: expect.any(Array) });
     expect(await (await fetch(`${url}/heap?seconds=1`)).json()).toMatchObject({ head: expect.any(Object) });
     expect(await (await fetch(`${url}/`)).text()).toContain("/debug/pprof/heap");
     expect((await fetch(`http://${without.member(0).endpoint}/debug/pprof/`)).status).toBe(404);
-    const last = fetch(`${url}/profile?seconds=600`);
-    await until("the last one is being recorded", isRecording);
+    // Either request may arrive first.
+    const both = [1, 2].map(() => fetch(`${url}/profile?seconds=600`));
+    expect((await Promise.race(both)).status).toBe(503);
     await cluster.member(0).kill("SIGTERM");
-    expect(await (await last).json()).toMatchObject({ nodes: expect.any(Array) });
+    expect(await (await Promise.all(both)).find(({ ok }) => ok)?.json()).toMatchObject({ nodes: expect.any(Array) });
   });
 
   test("/debug/vars has the form of etcd's", async () => {

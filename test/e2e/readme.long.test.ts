@@ -165,7 +165,13 @@ Ctrl-C stops the cluster and keeps its data.
 
   test("the commands for contributors change nothing in the clone", async () => {
     // The last two touch source files, so a later command would build again.
-    for (const script of ["simulate -- --seed 57", "facts", "oracle -- --seeds 2 --ops 100", "format", "generate"]) {
+    for (const script of [
+      "simulate -- --seed 57",
+      "facts",
+      "oracle -- --from 1 --seeds 2 --ops 100",
+      "format",
+      "generate",
+    ]) {
       await type(`npm run ${script}`);
     }
     expect(

@@ -49,13 +49,14 @@ describe.each(servers)("locks and elections of %s", (server, binary, members) =>
 
   test("a client that gives up leaves the queue; an expired lease loses its place", async () => {
     const first = await one.unary(rpcs.LockLock, { name: "q", lease: await leaseOf(one) });
-    const [impatient, short] = [await leaseOf(other), await leaseOf(other, 2)];
+    const impatient = await leaseOf(other);
     // etcd ends the call at the deadline as well, with another code. Its response can arrive before the client gives up.
     const gaveUp = server === "etcd" ? /^(4|1) / : /^4 /;
     expect(await outcomeOf(other.unary(rpcs.LockLock, { name: "q", lease: impatient }, { timeoutMs: 500 }))).toMatch(
       gaveUp,
     );
     await until("its key is gone", async () => !(await isThere(`q/${impatient.toString(16)}`)));
+    const short = await leaseOf(other, 3);
     const expired = outcomeOf(other.unary(rpcs.LockLock, { name: "q", lease: short }, PATIENCE));
     await until("it waits", () => isThere(`q/${short.toString(16)}`));
     await until("its lease expires", async () => !(await isThere(`q/${short.toString(16)}`)));

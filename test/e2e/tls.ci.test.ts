@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createAuthority } from "../support/certificates.ts";
 import { type Cluster, createCluster, type MemberProcess } from "../support/cluster.ts";
-import { EtcdctlSession, run } from "../support/etcdctl.ts";
+import { EtcdctlSession, patient, run } from "../support/etcdctl.ts";
 import { createForTest } from "../support/fixtures.ts";
 import { httpsFlags } from "../support/secure-cluster.ts";
 import { createSecured, type Secured } from "../support/secured.ts";
@@ -25,7 +25,8 @@ describe("a member behind TLS", () => {
   let client: { readonly cert: string; readonly key: string };
 
   const flagsOf = (): string[] => ["--cacert", secured.paths.trustedCaFile, "--cert", client.cert, "--key", client.key];
-  const etcdctl = (...args: string[]) => run("etcdctl", [`--endpoints=${url}`, ...args], { env: { ETCDCTL_API: "3" } });
+  const etcdctl = (...args: string[]) =>
+    run("etcdctl", [`--endpoints=${url}`, ...patient, ...args], { env: { ETCDCTL_API: "3" } });
   const rejections = (): number => member.log.split(REJECTED).length - 1;
 
   beforeAll(async () => {

@@ -1,6 +1,6 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Subcommands } from "./command.ts";
-import { repeatedProgress } from "./masks.ts";
+import { joinedResponses, repeatedProgress } from "./masks.ts";
 import type { Side } from "./side.ts";
 
 const app = (side: Side): Promise<void> => side.put("app/b=2", "app/a=3", "app/c=1", "app/d=5", "app/e=4");
@@ -91,19 +91,24 @@ const END = /(?<!")end(?!")|ZW5k|"end"\n"Lease" : 0\n/;
 
 const PROGRESS = /progress notify: \d+\n/;
 
+const ECHOED = /^\d+ "(?:PUT|DELETE)" .*\n/gm;
+
 export const watch: Subcommands = {
   watch: [
-    { words: "watch w/x --rev=$from", before: history, until: END },
-    { words: "watch w/ --prefix --rev=$from --prev-kv", until: END },
-    { words: "watch w/x w/y --rev=$from", until: END },
+    { words: "watch w/x --rev=$from", before: history, until: END, mask: joinedResponses },
+    { words: "watch w/ --prefix --rev=$from --prev-kv", until: END, mask: joinedResponses },
+    { words: "watch w/x w/y --rev=$from", until: END, mask: joinedResponses },
     {
       words: [
         ...["watch", "w/x", "--rev=$from", "--", "sh", "-c"],
         "echo $ETCD_WATCH_REVISION $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE",
       ],
       until: /"PUT" "w\/x" "end"/,
+      // The command runs after each response, so its lines can be between the events.
+      formats: ["simple", "json", "fields"],
+      mask: (text) => joinedResponses(text.replace(ECHOED, "")) + text.match(ECHOED),
     },
-    { words: "watch --interactive", input: "watch w/x --rev=$from\n", until: END },
+    { words: "watch --interactive", input: "watch w/x --rev=$from\n", until: END, mask: joinedResponses },
     { words: "watch w/x --progress-notify", until: PROGRESS, formats: ["simple"], mask: repeatedProgress },
     {
       words: "watch --interactive",

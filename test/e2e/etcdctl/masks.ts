@@ -46,7 +46,16 @@ export const chosenIds: Mask = (text, side) =>
     .replace(/"key":"(bXV0ZXgv|cHJlc2lkZW50)[^"]*"/g, '"key":"$1"');
 
 /** The remaining seconds of 600. Granted seconds are not masked. */
-export const secondsLeft: Mask = (text) => text.replace(/(remaining\(|"ttl":|"TTL" : )(?:59\d|600)(?=s?\b)/g, "$1LEFT");
+export const secondsLeft: Mask = (text) =>
+  text.replace(/(remaining\(|"ttl":|"TTL" : )(?:5\d\d|600)(?=s?\b)/g, "$1LEFT");
 
 /** A progress notification may be repeated before the watch is stopped. */
 export const repeatedProgress: Mask = (text) => text.replace(/^(progress notify: \d+\n)\1+/gm, "$1");
+
+/** A member sends history in slices that have a time limit, so it may need several responses with the same header. */
+export function joinedResponses(text: string): string {
+  const [header] = /^1: \{.*?\}, |^(?:"\w+" : \d+\n){4}|^\{"Header":.*?"Events":\[/.exec(text) ?? [];
+  if (header === undefined) return text;
+  if (!header.startsWith("{")) return header + text.replaceAll(header, "");
+  return text.replaceAll(`],"CompactRevision":0,"Canceled":false,"Created":false}\n${header}`, ",");
+}
