@@ -92,7 +92,9 @@ describe("a member is not harmed by a client that sends", () => {
   it("a body in so many chunks that they would fill the memory", async () => {
     const member = await openMember(1n, { limits: { receivingBytes: 5_000 } });
     const head = requestHead("POST /raft", { ...senderHeaders(2n, 1n), "Transfer-Encoding": "chunked" });
-    const sender = connect(member.port, head + "1\r\nx\r\n".repeat(100));
+    const sender = connect(member.port, head);
+    // Node 26 joins the chunks that arrive together.
+    drip(() => sender.socket.write("1\r\nx\r\n"));
     await until(() => sender.ended, "it is refused");
     expect(sender.text).toMatch(/^HTTP\/1\.1 503 /);
     await alive(member);

@@ -1,5 +1,6 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { LEASE_HEAP_BYTES, Lessor } from "../../../src/state/lessor.ts";
+import { Lessor } from "../../../src/state/lessor.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -8,17 +9,17 @@ import { unsliced } from "../../support/slices.ts";
 import { leaseClock } from "./fake-leases.ts";
 
 /**
- * A Map doubles its room at each power of two, and this is in the middle between two. It is large because the rest of the heap
- * can change by a megabyte during the test.
+ * A Map doubles its room at each power of two, so a lease takes the most just above one. The number is large because the rest
+ * of the heap can change by a megabyte during the test.
  */
-const LEASES = 192_000;
+const LEASES = 2 ** 17 + 1;
 
 async function heapBytes(): Promise<number> {
   await collectGarbage();
   return process.memoryUsage().heapUsed;
 }
 
-test("the memory quota counts about what a lease takes on the heap of a leader, with its row in the store", async () => {
+test("the memory quota counts at least what a lease takes on the heap of a leader, with its row in the store", async () => {
   const backend = await openMemoryStore({ disk: new MemoryDisk(), directory: "/state" });
   const leases = new Lessor(backend, [], new Map());
   const clock = leaseClock({ env: new FakeEnv(), leases });
@@ -29,9 +30,11 @@ test("the memory quota counts about what a lease takes on the heap of a leader, 
     clock.applied([{ kind: "granted", id: lease.id, ttlSeconds: lease.ttlSeconds }]);
   }
   await backend.flush();
-  const bytes = ((await heapBytes()) - before) / LEASES;
+  const bytes = (await heapBytes()) - before;
   expect(unsliced((meter) => clock.idsByExpiry(meter))).toHaveLength(leases.size);
-  expect(bytes).toBeLessThan(LEASE_HEAP_BYTES * 1.15);
-  expect(bytes).toBeGreaterThan(LEASE_HEAP_BYTES * 0.85);
+  expect(bytes).toBeLessThanOrEqual(leases.heapBytes);
+  // Newer versions of V8 need less. The quota is the same on all of them, and operators plan with the figure in the manual.
+  const manual = readFileSync(new URL("../../../docs/capacity.md", import.meta.url), "utf8");
+  expect(manual).toContain(`| lease | ${leases.heapBytes / LEASES} |`);
   await backend.close();
 });
