@@ -123,7 +123,7 @@ test("a shell reads the start command as it is meant", () => {
   );
   const { command, notes } = startCommandOf(own, members);
   expect(
-    execFileSync("bash", ["-c", `printf '%s\\n' ${command}`], { encoding: "utf8" })
+    execFileSync("bash", ["--norc", "-c", `printf '%s\\n' ${command}`], { encoding: "utf8" })
       .trim()
       .split("\n"),
   ).toEqual([

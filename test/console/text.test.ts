@@ -24,7 +24,7 @@ test("a line of a megabyte stays complete", () => {
   expect(visible(bytesOf(line), 1_000_000)).toBe(line);
 });
 
-const printed = (word: string) => spawnSync("bash", ["-c", `printf %s ${word}`]);
+const printed = (word: string) => spawnSync("bash", ["--norc", "-c", `printf %s ${word}`]);
 
 test("a shell gets exactly the bytes of a word", () => {
   const all = String.fromCharCode(...Array.from({ length: 255 }, (_, code) => code + 1));

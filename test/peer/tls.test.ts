@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { createConnection } from "node:net";
 import { pipeline } from "node:stream";
 import { type ConnectionOptions, connect } from "node:tls";
@@ -67,7 +68,10 @@ describe("members that speak TLS with each other", () => {
     await connected(a, b);
     a.transport.send([heartbeat(1n, 2n, 7), append(1n, 2n, 0, 20, 100_000)]);
     await until(() => b.received.length === 2, "both messages");
-    expect(b.received).toContainEqual(append(1n, 2n, 0, 20, 100_000));
+    assert.deepEqual(
+      b.received.find(({ type }) => type === "MsgApp"),
+      { digest: undefined, ...append(1n, 2n, 0, 20, 100_000) },
+    );
     const call = await a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 30_000 });
     expect(call.body.toString()).toBe("/members");
     await until(() => a.transport.roundTripMs(2n) !== undefined, "a probe");
@@ -182,23 +186,27 @@ describe("a peer port that requires certificates", () => {
     expect(await askAs("two", "*.db.invalid", createAuthority("foreign"))).not.toContain("HTTP");
   });
 
-  it("accepts a certificate only from its own addresses, unless told otherwise", async () => {
-    const member = await open(1n, "one");
-    const from = { localAddress: "127.0.0.2" } as ConnectionOptions;
-    const issue = (names: string[], addresses: string[]): ConnectionOptions =>
-      shown(authority.issue("two", "both", 30, { names, addresses }));
-    expect(await ask(member, { ...from, ...issue([], []) })).toBe("HTTP/1.1 200 OK");
-    expect(await ask(member, { ...from, ...issue([], ["127.0.0.1"]) })).toBe("closed");
-    expect(await ask(member, { ...from, ...issue([], ["127.0.0.1", "127.0.0.2"]) })).toBe("HTTP/1.1 200 OK");
-    expect(await ask(member, { ...from, ...issue(["localhost"], []) })).toBe("closed");
-    expect(await ask(member, issue(["localhost"], ["10.0.0.1"]))).toBe("HTTP/1.1 200 OK");
-    expect(member.lines.filter(({ msg }) => msg === REJECTED).map(({ fields }) => fields)).toMatchObject([
-      { "remote-addr": expect.stringMatching(/^127\.0\.0\.2:/), "ip-addresses": ["127.0.0.1"], "dns-names": [] },
-      { "ip-addresses": [], "dns-names": ["localhost"] },
-    ]);
-    const lenient = await open(2n, "two", { checksSource: false });
-    expect(await ask(lenient, { ...from, ...issue([], ["127.0.0.1"]) })).toBe("HTTP/1.1 200 OK");
-  });
+  // Other systems do not have the address 127.0.0.2.
+  it.runIf(process.platform === "linux")(
+    "accepts a certificate only from its own addresses, unless told otherwise",
+    async () => {
+      const member = await open(1n, "one");
+      const from = { localAddress: "127.0.0.2" } as ConnectionOptions;
+      const issue = (names: string[], addresses: string[]): ConnectionOptions =>
+        shown(authority.issue("two", "both", 30, { names, addresses }));
+      expect(await ask(member, { ...from, ...issue([], []) })).toBe("HTTP/1.1 200 OK");
+      expect(await ask(member, { ...from, ...issue([], ["127.0.0.1"]) })).toBe("closed");
+      expect(await ask(member, { ...from, ...issue([], ["127.0.0.1", "127.0.0.2"]) })).toBe("HTTP/1.1 200 OK");
+      expect(await ask(member, { ...from, ...issue(["localhost"], []) })).toBe("closed");
+      expect(await ask(member, issue(["localhost"], ["10.0.0.1"]))).toBe("HTTP/1.1 200 OK");
+      expect(member.lines.filter(({ msg }) => msg === REJECTED).map(({ fields }) => fields)).toMatchObject([
+        { "remote-addr": expect.stringMatching(/^127\.0\.0\.2:/), "ip-addresses": ["127.0.0.1"], "dns-names": [] },
+        { "ip-addresses": [], "dns-names": ["localhost"] },
+      ]);
+      const lenient = await open(2n, "two", { checksSource: false });
+      expect(await ask(lenient, { ...from, ...issue([], ["127.0.0.1"]) })).toBe("HTTP/1.1 200 OK");
+    },
+  );
 });
 
 describe("a member that dials with TLS", () => {

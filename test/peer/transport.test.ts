@@ -86,7 +86,8 @@ describe("two members", () => {
     expect(back.received).toEqual([]);
   });
 
-  it("come from the member's own address, if it has one", async () => {
+  // Other systems do not have the address 127.0.0.2.
+  it.runIf(process.platform === "linux")("come from the member's own address, if it has one", async () => {
     const from = new Set<string | undefined>();
     const url = await serveTcp((socket) => from.add(socket.remoteAddress));
     await dialling(url, { ownAddress: "127.0.0.2" });

@@ -99,7 +99,7 @@ test("bash completes commands, and then their flags", async () => {
   const completed = (line: string): string[] => {
     const script = `${out}
 COMP_WORDS=(${line}); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); _quorate; echo "\${COMPREPLY[@]}"`;
-    return execFileSync("bash", ["-c", script], { encoding: "utf8" }).trim().split(" ");
+    return execFileSync("bash", ["--norc", "-c", script], { encoding: "utf8" }).trim().split(" ");
   };
   expect(completed("quorate le")).toEqual(["lease"]);
   expect(completed('quorate lease ""')).toEqual(["grant", "revoke", "timetolive", "list", "keep-alive"]);

@@ -78,7 +78,7 @@ test("a full disk costs the lines of that time, which are counted, and later lin
   // The limit of a file's size fails like a full disk, after a part of a line.
   const program = `
     import { truncateSync } from "node:fs";
-    import { openLog } from ${JSON.stringify(new URL("../../../src/platform/logging/log-outputs.ts", import.meta.url).pathname)};
+    import { openLog } from ${JSON.stringify(new URL("../../../src/platform/logging/log-outputs.ts", import.meta.url).href)};
     process.on("SIGXFSZ", () => {});
     const log = await openLog({ level: "info", outputs: ["stdout", ${JSON.stringify(path)}], rotation: undefined });
     for (let i = 0; i < 30; i++) {
@@ -92,8 +92,8 @@ test("a full disk costs the lines of that time, which are counted, and later lin
   `;
   const file = join(directory, "program.mts");
   writeFileSync(file, program);
-  const command = `ulimit -f 16; exec "$0" --import tsx ${file} | cat`;
-  const stdout = execFileSync("bash", ["-c", command, process.execPath], { encoding: "utf8" });
+  const command = `ulimit -f 16; exec "$0" --import tsx "$1" | cat`;
+  const stdout = execFileSync("bash", ["--norc", "-c", command, process.execPath, file], { encoding: "utf8" });
   expect(numbersIn(stdout)).toEqual(range(0, 31));
   expect(stdout.match(/cannot write the log: dropping lines/g)).toHaveLength(1);
   expect(stdout).toMatch(/"msg":"dropped log lines: they could not be written","lines":\d+/);

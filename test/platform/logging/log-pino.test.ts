@@ -96,7 +96,7 @@ describe("a reader that does not read", () => {
 
     let text = "";
     const chunk = Buffer.alloc(1 << 20);
-    const endAt = Date.now() + 10_000;
+    const endAt = Date.now() + 60_000;
     while (!text.includes("dropped log lines") && Date.now() < endAt) {
       try {
         text += chunk.toString("utf8", 0, readSync(fd, chunk));
@@ -113,7 +113,7 @@ describe("a reader that does not read", () => {
 
 describe("at exit", () => {
   const program = (body: string): string => `
-    import { openLog } from ${JSON.stringify(new URL("../../../src/platform/logging/log-outputs.ts", import.meta.url).pathname)};
+    import { openLog } from ${JSON.stringify(new URL("../../../src/platform/logging/log-outputs.ts", import.meta.url).href)};
     const log = await openLog({ level: "info", outputs: ["stderr"] });
     ${body}
   `;

@@ -103,31 +103,35 @@ describe("a listener", () => {
     expect([await plainly(plain.port), await securely(secure.port)]).toEqual(["in plain text", "over TLS"]);
   });
 
-  test("closes the oldest connection without a request if too many have the same address, and no other", async () => {
-    const listener = create({ ...plainOptions, maxIdlePerSource: 3 });
-    const [address] = await listener.listen(["http://127.0.0.1:0"], (socket) => {
-      socket.on("data", () => listener.used(socket));
-    });
-    if (address?.kind !== "tcp") throw new Error("no TCP address");
-    const closed: string[] = [];
-    const open = async (name: string, localAddress = "127.0.0.1"): Promise<Socket> => {
-      const before = listener.connectionCount;
-      const socket = connect({ host: "127.0.0.1", port: address.port, localAddress });
-      sockets.push(socket);
-      socket.on("close", () => closed.push(name));
-      await until(() => listener.connectionCount > before || closed.length > 0);
-      return socket;
-    };
-    const used = await open("used");
-    used.write("a request");
-    await open("other address", "127.0.0.2");
-    for (const name of ["1", "2", "3"]) await open(name);
-    expect(listener.connectionCount).toBe(5);
-    await open("4");
-    await until(() => closed.length > 0);
-    expect(closed).toEqual(["1"]);
-    expect(listener.connectionCount).toBe(5);
-  });
+  // Other systems do not have the address 127.0.0.2.
+  test.runIf(process.platform === "linux")(
+    "closes the oldest connection without a request if too many have the same address, and no other",
+    async () => {
+      const listener = create({ ...plainOptions, maxIdlePerSource: 3 });
+      const [address] = await listener.listen(["http://127.0.0.1:0"], (socket) => {
+        socket.on("data", () => listener.used(socket));
+      });
+      if (address?.kind !== "tcp") throw new Error("no TCP address");
+      const closed: string[] = [];
+      const open = async (name: string, localAddress = "127.0.0.1"): Promise<Socket> => {
+        const before = listener.connectionCount;
+        const socket = connect({ host: "127.0.0.1", port: address.port, localAddress });
+        sockets.push(socket);
+        socket.on("close", () => closed.push(name));
+        await until(() => listener.connectionCount > before || closed.length > 0);
+        return socket;
+      };
+      const used = await open("used");
+      used.write("a request");
+      await open("other address", "127.0.0.2");
+      for (const name of ["1", "2", "3"]) await open(name);
+      expect(listener.connectionCount).toBe(5);
+      await open("4");
+      await until(() => closed.length > 0);
+      expect(closed).toEqual(["1"]);
+      expect(listener.connectionCount).toBe(5);
+    },
+  );
 
   test("replaces the Unix socket of a process that was killed, but no other file and no socket in use", async () => {
     const path = `${secured.files.directory}/a.sock`;
@@ -166,10 +170,14 @@ test("Node can share ports since 22.12 and 23.1", () => {
   expect(["22.12.0", "23.1.0", "24.0.0"].every((version) => canSharePorts(version))).toBe(true);
 });
 
-test.skipIf(!canSharePorts())("two listeners can share a port if both allow it", async () => {
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const sharing = { ...plainOptions, sharesPorts: true };
-  await create(sharing).listen([url], greet);
-  await create(sharing).listen([url], greet);
-  await expect(create(plainOptions).listen([url], greet)).rejects.toThrow("EADDRINUSE");
-});
+// On macOS, Node refuses the option with ENOTSUP.
+test.runIf(process.platform === "linux" && canSharePorts())(
+  "two listeners can share a port if both allow it",
+  async () => {
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const sharing = { ...plainOptions, sharesPorts: true };
+    await create(sharing).listen([url], greet);
+    await create(sharing).listen([url], greet);
+    await expect(create(plainOptions).listen([url], greet)).rejects.toThrow("EADDRINUSE");
+  },
+);

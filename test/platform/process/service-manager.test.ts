@@ -8,6 +8,8 @@ import { DatagramReceiver } from "../../support/datagram-receiver.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { until } from "../../support/until.ts";
 
+const onLinux = test.runIf(process.platform === "linux");
+
 let directory: string;
 let receiver: DatagramReceiver | undefined;
 let errors: string[];
@@ -27,7 +29,7 @@ afterEach(() => {
 
 const places = { file: () => join(directory, "notify"), "abstract name": () => `@quorate-test-${process.pid}` };
 
-test.each(Object.entries(places))("systemd gets the state of a process, on a socket with a %s", async (_, place) => {
+onLinux.each(Object.entries(places))("systemd gets the state of a process, on a socket with a %s", async (_, place) => {
   receiver = new DatagramReceiver(place());
   const manager = new ServiceManager({ NOTIFY_SOCKET: place() }, log);
   await manager.ready();
@@ -37,7 +39,7 @@ test.each(Object.entries(places))("systemd gets the state of a process, on a soc
   expect(errors).toEqual([]);
 });
 
-test("a long start gets more time until it no longer needs it", async () => {
+onLinux("a long start gets more time until it no longer needs it", async () => {
   const socket = new DatagramReceiver(places.file());
   receiver = socket;
   const end = new ServiceManager({ NOTIFY_SOCKET: places.file() }, log).extendStart(10);
@@ -48,7 +50,7 @@ test("a long start gets more time until it no longer needs it", async () => {
   expect(socket.take()).toEqual([]);
 });
 
-test("the watchdog gets signs of life, except while the event loop is blocked", async () => {
+onLinux("the watchdog gets signs of life, except while the event loop is blocked", async () => {
   const socket = new DatagramReceiver(places.file());
   receiver = socket;
   const env = { NOTIFY_SOCKET: places.file(), WATCHDOG_USEC: "100000", WATCHDOG_PID: String(process.pid) };
@@ -60,7 +62,7 @@ test("the watchdog gets signs of life, except while the event loop is blocked", 
   await until("signs of life", () => socket.take().includes("WATCHDOG=1"));
 });
 
-test("a socket that does not exist or cannot be used is reported", async () => {
+onLinux("a socket that does not exist or cannot be used is reported", async () => {
   await new ServiceManager({ NOTIFY_SOCKET: join(directory, "none") }, log).ready();
   await new ServiceManager({ NOTIFY_SOCKET: "vsock:2:1" }, log).ready();
   expect(errors).toEqual([
