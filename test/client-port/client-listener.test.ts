@@ -1,6 +1,7 @@
 import { createServer } from "node:http";
 import { describe, expect, it } from "vitest";
 import { listenClient } from "../../src/client-port/client-listener.ts";
+import { HELD_MS, withHeldTimers } from "../support/held-timers.ts";
 import { env, openPort, RawClient, recordingLogger, sleep, stillServes, until } from "./rpc/harness.ts";
 
 const get = (path = "/"): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
@@ -110,10 +111,14 @@ describe("connections that never become calls", () => {
   });
 
   it("closes a connection that sends nothing, or part of a preface, for too long", async () => {
-    const port = await openPort([], { handshakeTimeoutMs: 150 });
+    const { env: listenerEnv, clock } = withHeldTimers();
+    const port = await openPort([], { handshakeTimeoutMs: HELD_MS, listenerEnv });
     const silent = new RawClient(port);
     const partial = new RawClient(port, "PRI * HTTP/2.0\r\n\r\nSM");
     await until(() => port.listener.connectionCount === 2);
+    await clock.advance(HELD_MS - 1);
+    expect(port.listener.connectionCount).toBe(2);
+    await clock.advance(1);
     await Promise.all([silent.closed, partial.closed]);
     await until(() => port.listener.connectionCount === 0);
     expect(silent.received.length + partial.received.length).toBe(0);

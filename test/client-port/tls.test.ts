@@ -8,6 +8,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import { createAuthority } from "../support/certificates.ts";
+import { HELD_MS, withHeldTimers } from "../support/held-timers.ts";
 import { createSecured, type Secured, tlsConfigOf } from "../support/secured.ts";
 import {
   headersFor,
@@ -189,7 +190,16 @@ describe("refused clients", () => {
     await stillServes(port);
   });
 
-  it("an incomplete handshake, silent or with single bytes, and silence after a handshake", async () => {
+  it("silence after a handshake", async () => {
+    const { env: listenerEnv, clock } = withHeldTimers();
+    const port = await open({ handshakeTimeoutMs: HELD_MS, listenerEnv });
+    const idle = (await secured(port, shown())).resume();
+    await expect.poll(() => clock.advance(HELD_MS).then(() => idle.closed)).toBe(true);
+    await until(() => port.listener.connectionCount === 0);
+    expect(rejections(port)).toEqual([]);
+  });
+
+  it("an incomplete handshake, silent or with single bytes", async () => {
     const port = await open({ handshakeTimeoutMs: 300 });
     const silent = new RawClient(port);
     const dripping = new RawClient(port);
@@ -198,9 +208,7 @@ describe("refused clients", () => {
     dripping.socket.write(Buffer.from([0x16, 3, 1, 0x20, 0]));
     const drip = setInterval(() => dripping.socket.write(Buffer.from([1])), 20);
     const startedAt = Date.now();
-    const idle = await secured(port, shown());
-    const idleClosed = new Promise((resolve) => idle.on("close", resolve));
-    await Promise.all([silent.closed, dripping.closed, idleClosed]);
+    await Promise.all([silent.closed, dripping.closed]);
     clearInterval(drip);
     expect(Date.now() - startedAt).toBeGreaterThanOrEqual(250);
     await until(() => port.listener.connectionCount === 0);

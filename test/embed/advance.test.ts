@@ -24,10 +24,11 @@ describe.each([1, 3] as const)("the clock of a cluster of %i", (size) => {
   const keys = async (): Promise<string[]> => (await db.getAll({ prefix: "" })).pairs.map(({ key }) => key);
 
   test("lets leases expire, but not before their time", async () => {
-    await Promise.all([register(db, "30", 30), register(db, "60", 60), db.put("stays", "")]);
-    await cluster.advance("29s");
+    await Promise.all([register(db, "30", 1_800), register(db, "60", 3_600), db.put("stays", "")]);
+    // The real clock goes on, too.
+    await cluster.advance("29m");
     expect(await keys()).toEqual(["30", "60", "stays"]);
-    await cluster.advance(1_000);
+    await cluster.advance(60_000);
     expect(await keys()).toEqual(["60", "stays"]);
     await cluster.advance("10h");
     expect(await keys()).toEqual(["stays"]);

@@ -14,10 +14,10 @@ test.each([
   bench.put("office/1", "first");
   const call = new FakeCall(handlers, rpcs.ElectionObserve.path);
   call.send({ name: "office" });
-  await expect.poll(() => call.received.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => call.received.length).toBe(1);
   bench.put("office/1", "second");
   vi.spyOn(bench.store, "value").mockImplementation(read);
-  await expect.poll(() => call.ended, { timeout: 10_000 }).toBeInstanceOf(Error);
+  await expect.poll(() => call.ended).toBeInstanceOf(Error);
   expect(call.received).toHaveLength(1);
   expect(bench.hub.streamCount).toBe(0);
 });

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ const damageOfLog = (bytes: Buffer, isNewest: boolean): number | undefined => re
 const newPath = temporaryPaths();
 
 const values = {
-  "that do not compress": () => randomBytes(300),
+  "that do not compress": (n: number) => createHash("shake128", { outputLength: 300 }).update(`${n}`).digest(),
   "that compress": (n: number) =>
     Buffer.from(JSON.stringify({ name: `service-${n}`, host: `10.0.0.${n % 255}`, tags: "lorem ipsum ".repeat(20) })),
 };

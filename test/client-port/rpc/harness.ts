@@ -17,6 +17,7 @@ import { createHttpServer, httpDefaults } from "../../../src/client-port/http-se
 import { type Http2Options, Http2Server, http2Defaults } from "../../../src/client-port/rpc/http2/http2-server.ts";
 import type { Http2Limits } from "../../../src/client-port/rpc/http2/limits.ts";
 import type { PlainHandler } from "../../../src/client-port/rpc/plain-http.ts";
+import type { Env } from "../../../src/platform/env.ts";
 import type { Logger } from "../../../src/platform/logging/log.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
@@ -63,6 +64,7 @@ export interface PortOptions {
   readonly http?: PlainHandler;
   readonly isGrpcOnly?: boolean;
   readonly handshakeTimeoutMs?: number;
+  readonly listenerEnv?: Env;
   readonly headTimeoutMs?: number;
   readonly maxConnections?: number;
 }
@@ -118,7 +120,7 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     maxConnections: options.maxConnections ?? 1_000,
     handshakeTimeoutMs: options.handshakeTimeoutMs ?? 10_000,
     tls: secured?.open(logger, options.tls),
-    env,
+    env: options.listenerEnv ?? env,
     logger,
   });
   const [address] = listener.addresses[0] ?? [];

@@ -8,6 +8,7 @@ import { unary } from "../../../../src/api/rpc.ts";
 import { ErrorCode, Flag, FrameType, PREFACE, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
 import { Http2Stream } from "../../../../src/client-port/rpc/http2/stream.ts";
 import { Budget } from "../../../../src/platform/budget.ts";
+import { HELD_MS, withHeldTimers } from "../../../support/held-timers.ts";
 import { createSecured } from "../../../support/secured.ts";
 import { env, openPort, type Port, type PortOptions, sleep, until } from "../harness.ts";
 import {
@@ -264,14 +265,15 @@ describe("limits of one connection", () => {
   });
 
   it("the headers of a request must arrive in time, in one frame or several", async () => {
-    const { port, client: polite } = await connected({ limits: { headersMs: 300 } });
+    const { env, clock } = withHeldTimers();
+    const { port, client: polite } = await connected({ limits: { headersMs: HELD_MS }, grpc: { env } });
     const block = requestBlock(KVRange.path);
     const whole = headers(1, block);
     const unfinished = [whole.subarray(0, -1), frame(FrameType.headers, 0, 1, block.subarray(0, 5))];
     for (const start of unfinished) {
       const client = await new FrameClient(port.port).shakeHands();
       client.send(start);
-      await client.until(() => client.isClosed);
+      await expect.poll(() => clock.advance(HELD_MS).then(() => client.isClosed)).toBe(true);
       expect(client.goaway?.text).toBe("the client did not send the headers of a request in time");
     }
     expect(port.logger.lines.filter(({ msg }) => msg === "closed a client connection that was too slow").length).toBe(
@@ -282,9 +284,9 @@ describe("limits of one connection", () => {
     const step = bytes.length / 20;
     for (let i = 0; i < 20; i++) {
       polite.send(bytes.subarray(Math.round(i * step + (i === 0 ? 0 : 12)), Math.round((i + 1) * step + 12)));
-      await sleep(30);
+      expect(await polite.statusOf(2 * i + 1)).toBe("0");
+      await clock.advance(HELD_MS - 1);
     }
-    expect(await polite.statusOf(39)).toBe("0");
   });
 
   it("a silent client gets a PING, and is disconnected if it does not acknowledge it", async () => {
