@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { OpenStreams } from "../../bench/open-streams.ts";
 import { drawer } from "../../bench/values.ts";
@@ -20,13 +21,13 @@ test("streams are found by their ids, few or many of them, and however long some
       // Mostly an old one; the very first stay for long.
       const ids = [...model.keys()];
       const id = ids[Math.min(ids.length - 1, 5 + draw(10))] as number;
-      expect(streams.delete(id)).toBe(model.delete(id));
+      assert.equal(streams.delete(id), model.delete(id));
       if (model.size < most) break;
     }
     const id = 1 + 2 * draw((next + 10) >> 1);
-    expect(streams.get(id)).toBe(model.get(id));
-    expect(streams.get(id + 1)).toBeUndefined();
-    if (!model.has(id)) expect(streams.delete(id)).toBe(false);
+    assert.equal(streams.get(id), model.get(id));
+    assert.equal(streams.get(id + 1), undefined);
+    if (!model.has(id)) assert.equal(streams.delete(id), false);
     if (round % 500 === 0) expect(streams.all()).toEqual([...model.values()]);
   }
 });

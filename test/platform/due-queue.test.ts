@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import assert from "node:assert/strict";
+import { test } from "vitest";
 import { DueQueue, type Queued } from "../../src/platform/due-queue.ts";
 import { random } from "../watch/random.ts";
 
@@ -20,6 +21,6 @@ test("the first element is the one with the lowest time, through adds, moves and
       model.delete(element);
     }
     const lowest = Math.min(...[...model].map(({ at }) => at));
-    expect(queue.first?.at ?? Number.POSITIVE_INFINITY).toBe(lowest);
+    assert.equal(queue.first?.at ?? Number.POSITIVE_INFINITY, lowest);
   }
 });

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { IntegerTable } from "../../src/platform/integer-table.ts";
 import { createRandom } from "../support/random.ts";
@@ -13,19 +14,19 @@ test.each([undefined, 1])("has the entries of a Map after random changes, with t
     [5_000, 8],
   ] as const) {
     for (let step = 0; step < steps; step++) {
-      const present = [...model.keys()][0];
+      const [present] = model.keys();
       const at = present !== undefined && random.below(3) === 0 ? present : key();
-      if (random.below(10) < chanceToDelete) expect(table.delete(at)).toBe(model.delete(at));
+      if (random.below(10) < chanceToDelete) assert.equal(table.delete(at), model.delete(at));
       else {
         const value = { step };
         table.set(at, value);
         model.set(at, value);
       }
-      expect(table.get(at)).toEqual(model.get(at));
-      expect(table.size).toBe(model.size);
+      assert.equal(table.get(at), model.get(at));
+      assert.equal(table.size, model.size);
     }
     for (const [at, value] of model) expect(table.get(at)).toBe(value);
-    expect(new Set(table.values())).toEqual(new Set(model.values()));
+    assert.deepEqual(new Set(table.values()), new Set(model.values()));
   }
   table.clear();
   expect([table.size, table.values()]).toEqual([0, []]);

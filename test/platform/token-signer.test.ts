@@ -28,7 +28,14 @@ function createPair(method: string): KeyPairKeyObjectResult {
   return method === "EdDSA" ? generateKeyPairSync("ed25519") : generateKeyPairSync("rsa", { modulusLength: 2048 });
 }
 
-const keysByMethod = new Map(SIGN_METHODS.map((method) => [method, createKeys(method)]));
+/** RSA keys are slow to generate, so the methods that use them share a pair. */
+function keysForAll(): Map<string, Keys> {
+  const rsa = createKeys("RS256");
+  return new Map(SIGN_METHODS.map((method) => [method, /^[RP]S/.test(method) ? rsa : createKeys(method)]));
+}
+
+const keysByMethod = keysForAll();
+const foreignKeys = keysForAll();
 
 function signerOf(method: string, keys: Partial<Keys> = {}): TokenSigner {
   const all = { ...(keysByMethod.get(method) as Keys), ...keys };
@@ -72,7 +79,7 @@ describe("A-6: signed tokens", () => {
     const token = sign(signer);
     const others = SIGN_METHODS.filter((other) => other !== method);
     for (const other of others) expect(signer.verify(sign(signerOf(other)))).toBeUndefined();
-    const stranger = method.startsWith("HS") ? { privateKey: Buffer.from("another secret") } : createKeys(method);
+    const stranger = method.startsWith("HS") ? { privateKey: Buffer.from("another secret") } : foreignKeys.get(method);
     expect(signer.verify(sign(signerOf(method, stranger)))).toBeUndefined();
     const [header = "", , signature = ""] = token.split(".");
     const claims = encode({ username: "root", revision: 7, exp: 1_700_000_060 });

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { decodeCommand } from "../../src/state/entry.ts";
@@ -85,13 +86,13 @@ describe("the same entries make the same state", () => {
       // If no client waits, apply builds no response and skips a range. Everything else is the same.
       const { result: quietResult, ...quiet } = unwanted.machine.apply(entry, () => false);
       const { result, ...rest } = outcome;
-      expect(quiet).toEqual(rest);
-      if (!isRange(entry)) expect(quietResult).toEqual(result.kind === "error" ? result : { kind: "none" });
+      assert.deepEqual(quiet, rest);
+      if (!isRange(entry)) assert.deepEqual(quietResult, result.kind === "error" ? result : { kind: "none" });
 
       // The restarted member applies late, so that flushes fall anywhere between the others' entries.
       if (random.chance(0.9)) continue;
       for (const late of log.slice(restarted.machine.appliedIndex)) {
-        expect(applyInSlices(restarted.machine, late, 1 + (seed % 3) * 40)).toEqual(outcomes[late.index - 1]);
+        assert.deepEqual(applyInSlices(restarted.machine, late, 1 + (seed % 3) * 40), outcomes[late.index - 1]);
         if (random.chance(0.05)) await restarted.backend.flush();
         if (random.chance(0.1)) restarted.machine.mvcc.compactSlice(1 + random.below(3));
       }

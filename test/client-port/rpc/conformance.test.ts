@@ -197,7 +197,7 @@ describe.each<[string, Secured | undefined]>([
 
     it("G-9: refuses a small message that decompresses to more than the limit", async () => {
       const port = await open();
-      const bomb = message(gzipSync(Buffer.alloc(64 << 20)), 1);
+      const bomb = message(gzipSync(Buffer.alloc(64 << 20), { level: 1 }), 1);
       const headers = await headersFor(post(port.connect(), KVRange.path, { "grpc-encoding": "gzip" }), bomb);
       expect(headers["grpc-status"]).toBe("8");
       expect(decodeURIComponent(String(headers["grpc-message"]))).toBe(

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
 import { connectionRoom, openFilesLimit } from "../../../src/platform/process/open-files.ts";
 
@@ -12,10 +13,8 @@ describe("the limits for connections", () => {
   it("leave 150 files to the member, as in etcd, and up to 200 more for a large store", () => {
     for (let limit = 190; limit < 12_000; limit++) {
       const { clients, peers, calls } = connectionRoom(limit, wanted);
-      expect(clients + peers + calls).toBeLessThanOrEqual(limit - 150);
-      expect(clients).toBeGreaterThanOrEqual(8);
-      expect(peers).toBeGreaterThanOrEqual(24);
-      expect(calls).toBeGreaterThanOrEqual(8);
+      assert(clients + peers + calls <= limit - 150, `too many connections for ${limit} files`);
+      assert(clients >= 8 && peers >= 24 && calls >= 8, `too few connections for ${limit} files`);
     }
     expect(connectionRoom(256, wanted)).toEqual({ clients: 45, peers: 45, calls: 8 });
     expect(connectionRoom(1_024, wanted)).toEqual({ clients: 361, peers: 361, calls: 48 });

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { MESSAGE_OVERHEAD_BYTES } from "../../../../src/client-port/rpc/call-rules.ts";
 import { UnsentQueue } from "../../../../src/client-port/rpc/http2/unsent-queue.ts";
@@ -37,14 +38,14 @@ test("returns the bytes in order, however they are cut, and counts its memory", 
         waiting += bytes.length;
       } else if (queue.hasSome) {
         const piece = sendSome(queue, 1 + next(20_000));
-        expect(piece.length).toBeGreaterThan(0);
+        assert(piece.length > 0);
         sent.push(piece);
         waiting -= piece.length;
       }
-      expect(queue.hasSome).toBe(waiting > 0);
-      expect(queue.bytes).toBe(counted);
-      expect(counted).toBeGreaterThanOrEqual(waiting);
-      if (waiting === 0) expect(counted).toBe(0);
+      assert.equal(queue.hasSome, waiting > 0);
+      assert.equal(queue.bytes, counted);
+      assert(counted >= waiting);
+      if (waiting === 0) assert.equal(counted, 0);
     }
     while (queue.hasSome) sent.push(sendSome(queue, 16_384));
     expect(Buffer.concat(sent).equals(Buffer.concat(written))).toBe(true);
@@ -69,9 +70,9 @@ test("short messages share buffers, with at most as much unused as used memory",
   expect(queue.room(100)).toBe(-1);
   queue.push(Buffer.alloc(100));
   for (let i = 1; i < 10_000; i++) {
-    expect(queue.room(100)).toBeGreaterThanOrEqual(0);
+    assert(queue.room(100) >= 0);
     queue.commit(100);
-    expect(queue.bytes).toBeLessThanOrEqual(2 * (i + 1) * 100 + 64 * MESSAGE_OVERHEAD_BYTES);
+    assert(queue.bytes <= 2 * (i + 1) * 100 + 64 * MESSAGE_OVERHEAD_BYTES);
   }
   let pieces = 0;
   for (; queue.hasSome; pieces++) sendSome(queue, 1 << 20);
