@@ -6,7 +6,8 @@ const USE_PACKED_FILE =
 
 /** Returns the error to throw for a module that could not be loaded. */
 module.exports = function explained(error) {
-  if (error.code !== "MODULE_NOT_FOUND") return error;
+  // Inside a user's bundle, a module has no file name, and there is no build to look for.
+  if (error.code !== "MODULE_NOT_FOUND" || !module.filename) return error;
   const root = join(__dirname, "..");
   const isBuilt = existsSync(join(root, "dist", "library"));
   if (existsSync(join(root, "src"))) {

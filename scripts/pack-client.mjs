@@ -1,5 +1,5 @@
 /**
- * Packs the client alone, as the package quorate-client: small, and without native code.
+ * Packs the client alone, as the package quorate-client: it is small, and needs no native code.
  *
  * usage: node scripts/pack-client.mjs [DIRECTORY]   where the packed file goes; the default is the current directory
  */
@@ -7,12 +7,14 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { dirname, join, resolve } from "node:path";
 import { library } from "./build/modules.mjs";
 import { typesOf } from "./build/types.mjs";
-import { ensure, root, run } from "./ensure.mjs";
+import { ensure, load, root, run } from "./ensure.mjs";
 
 ensure();
-// It needs esbuild, which a fresh clone has only now.
+// These need esbuild and tsx, which a fresh clone has only now.
 const { bundleAsCommonJs } = await import("./build/bundler.mjs");
+const { writePackageSbom } = await load("scripts/build/package-sbom.ts");
 
+const DEPENDENCIES = ["@grpc/grpc-js", "@types/node", "msgpackr"];
 const modules = { client: library.client, "message-pack": library["message-pack"] };
 const folder = join(root, "dist", "quorate-client");
 const destination = resolve(process.argv[2] ?? ".");
@@ -32,18 +34,17 @@ const description = {
   types: typeFile("client"),
   typesVersions: { "*": { "message-pack": [typeFile("message-pack")] } },
   exports: { ".": entry("client"), "./message-pack": entry("message-pack"), "./package.json": "./package.json" },
-  dependencies: { "@types/node": main.dependencies["@types/node"] },
-  peerDependencies: { msgpackr: `^${main.devDependencies.msgpackr}` },
-  peerDependenciesMeta: { msgpackr: { optional: true } },
+  dependencies: Object.fromEntries(DEPENDENCIES.map((name) => [name, main.dependencies[name]])),
 };
 
 rmSync(folder, { recursive: true, force: true });
-await bundleAsCommonJs(join(folder, "library"), modules, ["@grpc/grpc-js"]);
+const copies = await bundleAsCommonJs(join(folder, "library"), modules, description);
 for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(modules))) {
   mkdirSync(dirname(join(folder, "types", path)), { recursive: true });
   writeFileSync(join(folder, "types", path), text);
 }
 writeFileSync(join(folder, "package.json"), `${JSON.stringify(description, undefined, 2)}\n`);
+writePackageSbom(folder, "quorate-client.cdx.json", { library: copies });
 copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
 writeFileSync(join(folder, "README.md"), readme());
 mkdirSync(join(folder, "docs"));
@@ -63,7 +64,5 @@ function readme() {
     throw new Error('docs/library.md has no section "The client", which is the README of the package');
   return `# quorate-client\n\n${description.description}.
 This package also contains the [API reference](docs/api.md) and the [manual of the whole library](docs/library.md).
-${section}
-The codec \`messagePack\` needs the package \`msgpackr\`: \`npm install msgpackr\`.
-`;
+${section}`;
 }

@@ -2,16 +2,19 @@
  * Bundles the modules in dist/ into a few files, because Node needs twice as long to load the four hundred modules one by one.
  * dist/program/ has the program that bin/quorate and the single executable run, and dist/library/ what other programs import.
  */
-import { renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { require as loadTypeScript } from "tsx/cjs/api";
 import { bundleAsCommonJs, markAsCommonJs } from "./bundler.mjs";
 import { writeCodeCache } from "./code-cache.mjs";
-import { INLINED, library } from "./modules.mjs";
+import { library } from "./modules.mjs";
 import { bundleProgram, bundleThreads } from "./program.mjs";
 import { keepTypes } from "./types.mjs";
 
-const dist = fileURLToPath(new URL("../../dist", import.meta.url));
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const dist = join(root, "dist");
+const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 
 const threads = await bundleThreads(join(dist, "threads"));
 // A member may start during a build, and a build may fail.
@@ -21,6 +24,10 @@ await writeCodeCache(next);
 rmSync(program, { recursive: true, force: true });
 renameSync(next, program);
 rmSync(join(dist, "library"), { recursive: true, force: true });
-await bundleAsCommonJs(join(dist, "library"), library, INLINED, threads);
+const inLibrary = await bundleAsCommonJs(join(dist, "library"), library, readJson(join(root, "package.json")), threads);
+loadTypeScript("./package-sbom.ts", import.meta.url).writePackageSbom(root, "dist/quorate.cdx.json", {
+  "dist/program": readJson(join(program, "bundled.json")),
+  "dist/library": inLibrary,
+});
 keepTypes(join(dist, "types"), Object.values(library));
 markAsCommonJs(join(dist, "types"));

@@ -3,24 +3,24 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, transform } from "esbuild";
-import { INLINED, LEFT_OUT } from "./modules.mjs";
+import { LEFT_OUT } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-/** The package quorate-client declares those of INLINED that it does not contain. */
-const installed = [...Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }), ...INLINED];
+const MODULE_URL = 'const moduleUrl = require("node:url").pathToFileURL(__filename).href;';
 export const shared = { platform: "node", target: "node20", logLevel: "warning" };
 
 /**
  * Writes CommonJS modules to `folder`, with source maps. Both `import` and `require` load these files, so a program has one
  * copy of each class. esbuild shares code only between ES modules, so each file is converted afterwards.
+ * The modules may import only what `manifest` declares. Returns the packages of which the folder has copies.
  */
-export async function bundleAsCommonJs(folder, modules, inlined = INLINED, threads = { inputs: [], define: {} }) {
+export async function bundleAsCommonJs(folder, modules, manifest, threads = { inputs: [], define: {} }) {
   const inject = [join(root, "scripts", "build", "real-timers.mjs")];
-  const options = { inject, define: threads.define, sourcemap: "inline", write: false };
-  const { outputFiles, metafile } = await split(folder, modules, inlined, options);
+  const options = { inject, sourcemap: "inline", write: false };
+  const { outputFiles, metafile } = await split(folder, modules, manifest, options);
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, "LICENSES.txt"), licensesOf([...threads.inputs, ...Object.keys(metafile.inputs)]));
+  const inputs = [...threads.inputs, ...Object.keys(metafile.inputs)];
+  writeFileSync(join(folder, "LICENSES.txt"), licensesOf(inputs));
   for (const { path, text } of outputFiles) {
     const name = basename(path);
     const { code, map } = await transform(text, {
@@ -29,22 +29,34 @@ export async function bundleAsCommonJs(folder, modules, inlined = INLINED, threa
       // With this extension, a default import of a package has the meaning that it has in Node.
       sourcefile: name.replace(/js$/, "mjs"),
       sourcemap: "external",
-      define: { "import.meta.url": "moduleUrl" },
-      banner: '"use strict"; const moduleUrl = require("node:url").pathToFileURL(__filename).href;',
+      // Before the split, esbuild would put the threads into a file that the client imports, too.
+      define: { "import.meta.url": "moduleUrl", ...(text.includes("BUNDLED_THREADS") && threads.define) },
+      // The client must not need `__filename`, which a user's bundle lacks if it is an ES module.
+      banner: `"use strict"; ${text.includes("import.meta.url") ? MODULE_URL : ""}`,
       // Jest has no `import()`.
       supported: { "dynamic-import": false },
     });
     writeFileSync(path, `${code}//# sourceMappingURL=${name}.map\n`);
     writeFileSync(`${path}.map`, map);
   }
+  await build({
+    ...shared,
+    absWorkingDir: root,
+    entryPoints: [join(root, "scripts", "build", "grpc-js.cjs")],
+    outdir: folder,
+    bundle: true,
+    format: "cjs",
+    packages: "external",
+  });
   markAsCommonJs(folder);
+  return packagesOf(inputs);
 }
 
 export function markAsCommonJs(folder) {
   writeFileSync(join(folder, "package.json"), '{ "type": "commonjs" }\n');
 }
 
-async function split(folder, modules, inlined, options) {
+async function split(folder, modules, manifest, options) {
   const entries = Object.entries(modules).map(([name, module]) => [name, join("dist", `${module}.js`)]);
   return await build({
     ...shared,
@@ -56,23 +68,34 @@ async function split(folder, modules, inlined, options) {
     splitting: true,
     format: "esm",
     metafile: true,
-    plugins: [packages(inlined)],
+    plugins: [importPackages(manifest)],
   });
 }
 
-/** Includes the `inlined` packages with their dependencies, or all packages. Others stay imports. */
-export function packages(inlined) {
+/** Keeps all packages as imports, and refuses those that users do not install. */
+function importPackages({ dependencies, peerDependencies }) {
+  const installed = Object.keys({ ...dependencies, ...peerDependencies });
+  return {
+    name: "import-packages",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
+        if (kind === "entry-point" || path.startsWith("node:")) return undefined;
+        if (path === "@grpc/grpc-js") return { path: "./grpc-js.js", external: true };
+        if (installed.some((name) => `${path}/`.startsWith(`${name}/`))) return { path, external: true };
+        return { errors: [{ text: `users do not install ${path}: add it to the dependencies` }] };
+      });
+    },
+  };
+}
+
+/** Includes all packages but those of LEFT_OUT. */
+export function packages() {
   return {
     name: "packages",
     setup(bundler) {
-      bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
-        if (LEFT_OUT.includes(path)) return { path, namespace: "left-out" };
-        const isIncluded =
-          kind === "entry-point" || (inlined?.includes(path) ?? true) || packageOf(importer) !== undefined;
-        if (isIncluded || path.startsWith("node:")) return undefined;
-        if (installed.some((name) => `${path}/`.startsWith(`${name}/`))) return { path, external: true };
-        return { errors: [{ text: `users do not install ${path}: add it to INLINED or to the dependencies` }] };
-      });
+      bundler.onResolve({ filter: /^[@a-z]/ }, ({ path }) =>
+        LEFT_OUT.includes(path) ? { path, namespace: "left-out" } : undefined,
+      );
       bundler.onLoad({ filter: /./, namespace: "left-out" }, ({ path }) => ({
         contents: `module.exports = undefined; throw new Error("Quorate does not contain ${path}");`,
       }));

@@ -10,7 +10,6 @@ import {
   cpSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   realpathSync,
   renameSync,
@@ -98,7 +97,8 @@ function inject(assets, work, executable) {
 }
 
 function writeSbom(path, executable, nativePackages, nativeFiles) {
-  const sbom = loadTypeScript("./sbom.ts", import.meta.url).sbomOf({
+  const { levelParts, sbomOf } = loadTypeScript("./sbom.ts", import.meta.url);
+  const sbom = sbomOf({
     program: load(join(root, "package.json")),
     executable,
     versions: process.versions,
@@ -106,7 +106,7 @@ function writeSbom(path, executable, nativePackages, nativeFiles) {
     native: nativeFiles.map((file) => {
       const [owner] = packagesOf([file]);
       const crates = cratesNamedIn(readFileSync(file, "latin1"));
-      return { file, owner, crates, vendored: owner.name === "classic-level" ? levelParts() : [] };
+      return { file, owner, crates, vendored: owner.name === "classic-level" ? levelParts(root) : [] };
     }),
   });
   writeFileSync(path, `${JSON.stringify(sbom, null, 2)}\n`);
@@ -124,16 +124,6 @@ export function cratesNamedIn(binary) {
     crates.set(`${name} ${version}`, { name, version, standard: place === "rust/deps" });
   }
   return [...crates.values()];
-}
-
-function levelParts() {
-  const level = readdirSync(join(LEVEL_SOURCES, "leveldb")).find((name) => name.startsWith("leveldb-"));
-  const header = readFileSync(join(LEVEL_SOURCES, "snappy/linux/snappy-stubs-public.h"), "utf8");
-  const snappy = header.match(/(?<=#define SNAPPY_(MAJOR|MINOR|PATCHLEVEL) )\d+/g);
-  return [
-    { name: "google/leveldb", version: level.replace("leveldb-", ""), license: "BSD-3-Clause" },
-    { name: "google/snappy", version: snappy.join("."), license: "BSD-3-Clause" },
-  ];
 }
 
 function levelLicenses() {

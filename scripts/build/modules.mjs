@@ -14,13 +14,6 @@ export const threads = {
   "hash-thread": "src/replica/snapshots/hash-thread",
 };
 
-/**
- * The library contains these packages, so that users do not install them. The first two depend on a package that has an
- * install script and that Quorate does not need. The many files of the third would take a tenth of the time of a start.
- * Only an audit log needs the last.
- */
-export const INLINED = ["@grpc/grpc-js", "msgpackr", "yaml", "pino"];
-
 /** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */
 export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil", "utf-8-validate", "kerberos"];
 

@@ -95,6 +95,8 @@ async function bundleOf(module, options = {}, define = {}) {
     bundle: true,
     format: "cjs",
     define: { "import.meta.url": "moduleUrl", ...define },
+    // The program shares msgpackr with no other code, and esbuild can drop the unused parts of the main entry.
+    alias: { "msgpackr/index-no-eval": "msgpackr" },
     supported: { "dynamic-import": false },
     // LICENSES.txt has them.
     legalComments: "none",

@@ -1,7 +1,4 @@
-/**
- * esbuild puts these in place of the globals in the library. grpc-js then goes on while a test replaces the timers of
- * JavaScript.
- */
+/** esbuild puts these in place of the globals in the library, which then goes on while a test replaces the timers. */
 export {
   clearImmediate,
   clearInterval,

@@ -3,10 +3,10 @@
  * package.json does not say that: many bundled packages are `devDependencies`, which scanners skip.
  */
 import { createHash, randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
 
-interface Part {
+export interface Part {
   readonly name: string;
   readonly version: string;
   /** An SPDX expression. */
@@ -40,19 +40,35 @@ interface Component {
 const NO_LIBRARIES = ["node", "modules", "napi", "cldr", "tz", "unicode"];
 const NPM_PACKAGES_OF_NODE = ["acorn", "amaro", "undici"];
 
-export function sbomOf({ program, executable, versions, packages, native }: Contents) {
-  const components = new Map<string, Component>();
-  const children = new Map<string, Set<string>>();
-  const add = (parent: string, child: Component): string => {
+export const FORMAT = { bomFormat: "CycloneDX", specVersion: "1.6", version: 1 };
+
+/** Components and their parts. A component is listed once, even if several others contain it. */
+export class ComponentTree {
+  readonly #components = new Map<string, Component>();
+  readonly #children = new Map<string, Set<string>>();
+
+  /** Returns the reference of the child. */
+  add(parent: string, child: Component): string {
     const ref = child["bom-ref"];
-    components.set(ref, { ...components.get(ref), ...child });
-    children.set(parent, (children.get(parent) ?? new Set<string>()).add(ref));
+    this.#components.set(ref, { ...this.#components.get(ref), ...child });
+    this.#children.set(parent, (this.#children.get(parent) ?? new Set<string>()).add(ref));
     return ref;
-  };
+  }
+
+  lists() {
+    return {
+      components: [...this.#components.values()],
+      dependencies: [...this.#children].map(([ref, refs]) => ({ ref, dependsOn: [...refs] })),
+    };
+  }
+}
+
+export function sbomOf({ program, executable, versions, packages, native }: Contents) {
+  const tree = new ComponentTree();
   const whole = { ...library("generic", program), type: "application", hashes: hashesOf(executable) };
   const top = whole["bom-ref"];
 
-  const node = add(top, {
+  const node = tree.add(top, {
     ...library("generic", { name: "node", version: versions.node, license: "MIT" }),
     type: "application",
     // Scanners find the advisories of Node by this name.
@@ -60,36 +76,46 @@ export function sbomOf({ program, executable, versions, packages, native }: Cont
   });
   for (const [name, version] of Object.entries(versions)) {
     if (!version || NO_LIBRARIES.includes(name)) continue;
-    add(node, library(NPM_PACKAGES_OF_NODE.includes(name) ? "npm" : "generic", { name, version }));
+    tree.add(node, library(NPM_PACKAGES_OF_NODE.includes(name) ? "npm" : "generic", { name, version }));
   }
-  for (const part of packages) add(top, library("npm", part));
+  for (const part of packages) tree.add(top, library("npm", part));
   const modules = native.map(({ file, owner, crates, vendored }) => {
     const name = `native/${basename(file)}`;
-    const module = add(add(top, library("npm", owner)), {
+    const module = tree.add(tree.add(top, library("npm", owner)), {
       type: "file",
       "bom-ref": name,
       name,
       hashes: hashesOf(file),
     });
-    for (const part of crates) add(module, library("cargo", part));
-    for (const part of vendored) add(module, library("github", part));
+    for (const part of crates) tree.add(module, library("cargo", part));
+    for (const part of vendored) tree.add(module, library("github", part));
     return module;
   });
 
   return {
-    bomFormat: "CycloneDX",
-    specVersion: "1.6",
+    ...FORMAT,
     serialNumber: `urn:uuid:${randomUUID()}`,
-    version: 1,
     metadata: { timestamp: new Date().toISOString(), component: whole },
-    components: [...components.values()],
-    dependencies: [...children].map(([ref, refs]) => ({ ref, dependsOn: [...refs] })),
+    ...tree.lists(),
     // A binary does not record all of its parts.
     compositions: [{ aggregate: "incomplete", dependencies: [node, ...modules] }],
   };
 }
 
-function library(ecosystem: string, { name, version, license }: Part): Component {
+/** Returns the C++ libraries in the classic-level that is installed in `root`. */
+export function levelParts(root: string): Part[] {
+  const sources = join(root, "node_modules", "classic-level", "deps");
+  const level = readdirSync(join(sources, "leveldb")).find((name) => name.startsWith("leveldb-"));
+  const header = readFileSync(join(sources, "snappy/linux/snappy-stubs-public.h"), "utf8");
+  const snappy = header.match(/(?<=#define SNAPPY_(MAJOR|MINOR|PATCHLEVEL) )\d+/g);
+  if (level === undefined || snappy === null) throw new Error(`${sources} names no version of LevelDB or Snappy`);
+  return [
+    { name: "google/leveldb", version: level.replace("leveldb-", ""), license: "BSD-3-Clause" },
+    { name: "google/snappy", version: snappy.join("."), license: "BSD-3-Clause" },
+  ];
+}
+
+export function library(ecosystem: string, { name, version, license }: Part): Component {
   const purl = `pkg:${ecosystem}/${name.split("/").map(encodeURIComponent).join("/")}@${encodeURIComponent(version)}`;
   const licenses = typeof license === "string" && { licenses: [{ expression: license }] };
   return { type: "library", "bom-ref": purl, name, version, purl, ...licenses };

@@ -1,10 +1,8 @@
 /** Prepares the type declarations that tsc has written, for programs that use the package. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { INLINED } from "./modules.mjs";
 
 const RELATIVE_IMPORT = /(\bfrom |\bimport\(|^import )"(\.{1,2}\/[^"]+)\.[jt]s"/gm;
-const NAMED_IMPORT = /^import (?:type )?\{([^}]*)\} from "([^"]+)";$/gm;
 
 /** With these, a program needs no `types` and no `lib` in its tsconfig.json. */
 const REFERENCES = '/// <reference types="node" />\n/// <reference lib="esnext.disposable" />\n';
@@ -21,16 +19,9 @@ export function typesOf(folder, modules) {
     if (found.has(path)) continue;
     const text = readFileSync(join(folder, path), "utf8").replace(REFERENCES, "");
     for (const [, , target] of text.matchAll(RELATIVE_IMPORT)) waiting.push(join(dirname(module), target));
-    found.set(path, REFERENCES + text.replace(RELATIVE_IMPORT, '$1"$2.js"').replace(NAMED_IMPORT, withoutInlined));
+    found.set(path, REFERENCES + text.replace(RELATIVE_IMPORT, '$1"$2.js"'));
   }
   return found;
-}
-
-/** Users do not have the types of inlined packages. Only internal classes name them, so `unknown` can replace them. */
-function withoutInlined(statement, names, source) {
-  if (!INLINED.includes(source)) return statement;
-  const declarationOf = (name) => `type ${name.trim().split(" ").at(-1)}<_A = unknown, _B = unknown> = unknown;`;
-  return names.split(",").map(declarationOf).join("\n");
 }
 
 /** Removes all other declarations from the folder. */

@@ -1,5 +1,6 @@
 /** The content of a log object. README.md describes the format. */
-import { Packr } from "msgpackr";
+// This entry has its own state. A program that embeds a member may add extensions to "msgpackr", which would change the format.
+import { Packr } from "msgpackr/index-no-eval";
 import { encode } from "../../proto/codec.ts";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import type { Entry, EntryType } from "../../raft/types.ts";

@@ -15,8 +15,10 @@ const { uptime } = realProcess;
 /** Milliseconds since a moment in the past, like `performance.now`. It stands still while the machine sleeps. */
 export const steadyNow = (): number => uptime() * 1_000;
 
-const { now } = Date;
-const isReal = String(now) === "function now() { [native code] }";
+const isReal = String(Date.now) === "function now() { [native code] }";
 
-/** Milliseconds since 1970, like `Date.now`. A new context has a `Date` that no test has replaced, and takes a millisecond. */
-export const wallNow = isReal ? now : (runInNewContext("Date.now") as () => number);
+/** A new context has a `Date` that no test has replaced, and takes a millisecond. */
+export const RealDate = isReal ? Date : (runInNewContext("Date") as DateConstructor);
+
+/** Milliseconds since 1970, like `Date.now`. */
+export const wallNow = RealDate.now;

@@ -11,11 +11,11 @@ function loadInNewContext(path: string): unknown {
   const own = new Set(runInContext("Object.getOwnPropertyNames(globalThis)", createContext()));
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => !own.has(name));
   const context = createContext(Object.fromEntries(names.map((name) => [name, Reflect.get(globalThis, name)])));
-  const modules = new Map<string, { exports: unknown }>();
+  const modules = new Map<string, { exports: unknown; filename: string }>();
   const load = (file: string): unknown => {
     let module = modules.get(file);
     if (module === undefined) {
-      module = { exports: {} };
+      module = { exports: {}, filename: file };
       modules.set(file, module);
       const require = (name: string) =>
         name.startsWith(".") ? load(join(dirname(file), name)) : createRequire(file)(name);

@@ -2,7 +2,17 @@
 
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -25,7 +35,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 /** Each installs the program in a new folder and returns its path. */
 const installations = {
   executable(folder: string) {
-    cpSync(join(built, "quorate"), join(folder, "quorate"));
+    linkSync(join(built, "quorate"), join(folder, "quorate"));
     return join(folder, "quorate");
   },
   clone(folder: string) {

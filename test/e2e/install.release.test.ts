@@ -1,8 +1,10 @@
 import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { sbomOf } from "../../scripts/build/sbom.ts";
 import { testCluster } from "../../src/embed/test-cluster.ts";
 import { brokenLinks } from "../support/anchors.ts";
 import { freePlaces, MemberProcess, memberAt, type Place, root } from "../support/cluster.ts";
@@ -25,7 +27,10 @@ const TIMEOUT_MS = 900_000;
 
 const MANUAL = ["docs/library.md", "docs/api.md"];
 
-const PEERS = { "@types/node": "20.19.43", msgpackr: "2.1.4" };
+const PEERS = { "@types/node": "20.19.43" };
+
+/** grpc-js and msgpackr bring these. Quorate works without their scripts. */
+const WITH_SCRIPTS = ["msgpackr-extract", "protobufjs"];
 
 let directory: string;
 let clone: string;
@@ -69,7 +74,27 @@ async function withInstallScripts(folder: string): Promise<string[]> {
   const { packages } = JSON.parse(await readFile(join(folder, "package-lock.json"), "utf8")) as {
     packages: Record<string, { hasInstallScript?: boolean; inBundle?: boolean }>;
   };
-  return Object.entries(packages).flatMap(([path, it]) => (it.hasInstallScript && !it.inBundle ? [path] : []));
+  return Object.entries(packages).flatMap(([path, it]) =>
+    it.hasInstallScript && !it.inBundle ? [basename(path)] : [],
+  );
+}
+
+/** Returns a new project that has answered npm's question about install scripts, as the manual says. */
+async function projectWithoutScripts(name: string): Promise<string> {
+  const folder = await emptyFolder(directory, name);
+  const allowScripts = Object.fromEntries(WITH_SCRIPTS.map((each) => [each, false]));
+  await writeFile(join(folder, "package.json"), JSON.stringify({ allowScripts }));
+  return folder;
+}
+
+const readJson = async (...path: string[]) => JSON.parse(await readFile(join(...path), "utf8"));
+
+/** Returns the packages whose code is in the bundles of a folder. esbuild writes the path of each module into its code. */
+async function copiesIn(folder: string): Promise<string[]> {
+  const names = (await readdir(folder)).filter((name) => name.endsWith(".js"));
+  const code = (await Promise.all(names.map((name) => readFile(join(folder, name), "utf8")))).join();
+  const threads = (code.match(/H4sI[\w+/]{1000,}/g) ?? []).map((text) => gunzipSync(Buffer.from(text, "base64")));
+  return [...new Set([code, ...threads].join().match(/(?<=(\/\/ |")node_modules\/)(@[\w.-]+\/)?[\w.-]+/g))];
 }
 
 describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
@@ -79,7 +104,7 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
     folder = join(directory, "service");
     await cp(join(root, "examples/service"), folder, { recursive: true });
-    warnings = await install(folder, packed.file, "@types/node@20.19.43");
+    warnings = await install(folder, "--ignore-scripts", packed.file, "@types/node@20.19.43");
   }, TIMEOUT_MS);
 
   test("contains only what a user needs", () => {
@@ -88,6 +113,7 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
       /^dist\/(program|library)\/([^/]+\.js|LICENSES\.txt)$/,
       /^dist\/program\/((main|local|serve)\.cache|(bundled|package)\.json)$/,
       /^dist\/library\/([^/]+\.js\.map|package\.json)$/,
+      /^dist\/quorate\.cdx\.json$/,
       /^docs\/(library|api)\.md$/,
       /^dist\/types\/(.+\.d\.ts|package\.json)$/,
     ];
@@ -100,9 +126,35 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     expect(brokenLinks(join(folder, "node_modules/quorate"), MANUAL)).toEqual([]);
   });
 
-  test("installs without a warning and without install scripts, and its program serves", async () => {
+  test("has an SBOM that lists the packages in each of its folders", async () => {
+    const installed = join(folder, "node_modules/quorate");
+    const sbom: ReturnType<typeof sbomOf> = await readJson(installed, "dist/quorate.cdx.json");
+    const partsOf = (parent: string) => {
+      const refs = sbom.dependencies.find(({ ref }) => ref === parent)?.dependsOn;
+      return sbom.components.filter((component) => refs?.includes(component["bom-ref"]));
+    };
+    const namesIn = (parent: string) => partsOf(parent).map(({ name }) => name);
+    for (const bundles of ["dist/program", "dist/library"]) {
+      const copies = await copiesIn(join(installed, bundles));
+      expect(copies).toContain("@smithy/core");
+      expect(namesIn(bundles)).toEqual(expect.arrayContaining(copies));
+    }
+    for (const name of ["@grpc/grpc-js", "msgpackr", "pino", "yaml"]) {
+      expect(namesIn("dist/program")).toContain(name);
+      expect(namesIn("dist/library")).not.toContain(name);
+      expect((await readJson(installed, "package.json")).dependencies[name]).toMatch(/^[~^]/);
+    }
+    const manifests = packed.content.filter((path) => /node_modules\/(@[^/]+\/)?[^/]+\/package\.json$/.test(path));
+    const modules = await Promise.all(manifests.map((path) => readJson(installed, path)));
+    const versionsOf = (parts: Record<string, unknown>[]) =>
+      parts.map(({ name, version }) => `${name} ${version}`).sort();
+    expect(versionsOf(partsOf("node_modules"))).toEqual(versionsOf(modules));
+    expect(sbom.components.map(({ name }) => name)).toContain("google/leveldb");
+  });
+
+  test("installs without a warning and with --ignore-scripts, and its program serves", async () => {
     expect(warnings).toBe("");
-    expect(await withInstallScripts(folder)).toEqual([]);
+    expect(await withInstallScripts(folder)).toEqual(WITH_SCRIPTS);
     await serves(folder);
   });
 
@@ -135,14 +187,29 @@ describe("the packed file of quorate-client", { timeout: TIMEOUT_MS }, () => {
     for (const page of pages) expect(await readFile(join(folder, page), "utf8")).not.toContain("quorate/client");
   });
 
-  test("installs without a warning, is small, has no native code, and is a client", async () => {
-    const folder = await emptyFolder(directory, "client");
-    expect(await install(folder, packedClient)).toBe("");
-    expect(await withInstallScripts(folder)).toEqual([]);
+  test("contains no other package, and its SBOM says so", async () => {
+    const folder = await emptyFolder(directory, "client-sbom");
+    await succeed(folder, "tar", "-xzf", packedClient, "--strip-components=1");
+    expect(await copiesIn(join(folder, "library"))).toEqual([]);
+    const { metadata, components } = await readJson(folder, "quorate-client.cdx.json");
+    const { version, dependencies } = await readJson(folder, "package.json");
+    expect([metadata.component.purl, components]).toEqual([`pkg:npm/quorate-client@${version}`, []]);
+    const value = `@grpc/grpc-js@${dependencies["@grpc/grpc-js"]}`;
+    expect(metadata.component.properties).toContainEqual({ name: "quorate:dependency", value });
+  });
+
+  test("installs without a warning, is small, needs no native code, and is a client", async () => {
+    const folder = await projectWithoutScripts("client");
+    expect(await install(folder, "--omit=optional", packedClient)).toBe("");
+    expect(await withInstallScripts(folder)).toEqual(WITH_SCRIPTS);
     const installed = await readdir(join(folder, "node_modules"), { recursive: true });
     expect(installed.filter((path) => path.endsWith(".node"))).toEqual([]);
-    const files = await Promise.all(installed.map((path) => stat(join(folder, "node_modules", path))));
-    expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(12e6);
+    const sizeOf = async (paths: string[]) => {
+      const files = await Promise.all(paths.map((path) => stat(join(folder, "node_modules", path))));
+      return files.reduce((sum, { size }) => sum + size, 0);
+    };
+    expect(await sizeOf(installed.filter((path) => path.startsWith("quorate-client")))).toBeLessThan(2e6);
+    expect(await sizeOf(installed)).toBeLessThan(18e6);
     const program = `
       import { connect } from "quorate-client";
       const db = connect(process.argv[2]);

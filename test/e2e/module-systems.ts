@@ -23,6 +23,9 @@ export const MODULE_SYSTEMS: readonly ModuleSystem[] = [
   { name: "TypeScript 5, `bundler`", language: "ts", type: "module", module: "preserve", runner: "vitest" },
 ];
 
+/** The installed grpc-js must get the real timers, wherever a package manager has put it. */
+const FAKE_TIMERS = { jest: "jest.useFakeTimers();", vitest: "vi.useFakeTimers();", "node:test": "" };
+
 const IMPORTS = {
   "node:assert": "equal",
   "node:module": "createRequire",
@@ -94,6 +97,7 @@ export async function writeProgram(
         : `${importing(IMPORTS, false)}${PROGRAM}exports.check = check;`,
     "main.js": `${importing({ [program]: "check" }, hasImport)}check().then(() => console.log("checked"));`,
     "a.test.js": `${importing({ [program]: "check", ...(system.runner === "node:test" && { "node:test": "test" }) }, hasImport)}
+      ${FAKE_TIMERS[system.runner]}
       test("check", () => check(), ${system.runner === "node:test" ? "" : "120_000"});`,
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);

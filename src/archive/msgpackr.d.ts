@@ -1,0 +1,4 @@
+/** msgpackr has no types for this entry. */
+declare module "msgpackr/index-no-eval" {
+  export { Packr } from "msgpackr";
+}
