@@ -96,7 +96,8 @@ export async function installTools(directory: string): Promise<Tools> {
       npm: manager(["npm", ...INSTALL]),
       "pnpm 10": manager([node, tool("pnpm/bin/pnpm.cjs"), "install", ...pnpmFolders]),
       "Yarn 1": manager([node, tool("yarn/bin/yarn.js"), "install", ...yarnOptions], {
-        ".yarnrc": `registry "${registry}"\ndisable-self-update-check true\n`,
+        // Yarn unpacks while it downloads, so a busy machine exceeds its default timeout.
+        ".yarnrc": `registry "${registry}"\ndisable-self-update-check true\nnetwork-timeout ${INSTALL_MS}\n`,
       }),
       "Yarn 4": manager([node, tool("@yarnpkg/cli-dist/bin/yarn.js"), "install"], {
         ".yarnrc.yml": JSON.stringify(yarnSettings),
