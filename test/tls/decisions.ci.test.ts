@@ -76,7 +76,7 @@ async function expectDialled(certificates: readonly Hosted[], dial: Dialler, wan
   const undecided = (): string[] =>
     [...servers].flatMap(([{ name }, server]) => {
       if (!server.isAccepted && (wanted[name] || server.ended === 0)) return [name];
-      server.close();
+      server.silence();
       return [];
     });
   await expect.poll(undecided, { timeout: 90_000 }).toEqual([]);

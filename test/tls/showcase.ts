@@ -1,5 +1,6 @@
 import { once } from "node:events";
-import { connect, createServer, type Server } from "node:tls";
+import { Server } from "node:net";
+import { connect, createServer } from "node:tls";
 import type { Certificate } from "../support/certificates.ts";
 import { freePort } from "../support/ports.ts";
 
@@ -9,18 +10,23 @@ export class Showcase {
   /** The server names (SNI) of the clients that sent a request. "" stands for none. */
   readonly serverNames = new Set<string>();
   #ended = 0;
+  #isSilent = false;
   readonly #server: Server;
 
   private constructor({ cert, key }: Certificate, port: number) {
     this.port = port;
-    this.#server = createServer({ cert, key, ciphers: WEAK_TOO, ALPNProtocols: ["http/1.1", "h2"] }, (socket) => {
+    const secure = createServer({ cert, key, ciphers: WEAK_TOO, ALPNProtocols: ["http/1.1", "h2"] }, (socket) => {
       socket.on("error", () => socket.destroy());
       socket.once("data", () => {
         this.serverNames.add(socket.servername || "");
         socket.destroy();
       });
     });
-    this.#server.on("connection", (socket) => socket.on("close", () => this.#ended++));
+    this.#server = new Server((socket) => {
+      socket.on("error", () => socket.destroy()).on("close", () => this.#ended++);
+      if (this.#isSilent) socket.resume();
+      else secure.emit("connection", socket);
+    });
   }
 
   static async open(certificate: Certificate): Promise<Showcase> {
@@ -36,6 +42,11 @@ export class Showcase {
   /** The number of connections that have ended. */
   get ended(): number {
     return this.#ended;
+  }
+
+  /** Lets further connections wait. A member would dial a closed port many times a second, which delays its other handshakes. */
+  silence(): void {
+    this.#isSilent = true;
   }
 
   close(): void {
