@@ -83,14 +83,26 @@ export class Callers {
 
   /** Over HTTP/1, on a connection of its own. */
   post(url: string, body: Buffer | string, headers = {}): ClientRequest {
-    const options = { method: "POST", agent: false, ...TLS, headers };
+    const call = this.#request("POST", url, headers);
+    call.write(body);
+    return call;
+  }
+
+  /** Reads the response and drops it. */
+  read(url: string, headers = {}): ClientRequest {
+    return this.#request("GET", url, headers)
+      .on("response", (response) => response.resume())
+      .end();
+  }
+
+  #request(method: string, url: string, headers: Record<string, string>): ClientRequest {
+    const options = { method, agent: false, ...TLS, headers };
     const call = (url.startsWith("https:") ? secureRequest : request)(url, options).on("error", this.#onError);
     call.on("response", (response) => {
       if (response.statusCode === 200) return;
       this.errors.add(`status ${response.statusCode}`);
       response.on("data", (text) => this.errors.add(String(text)));
     });
-    call.write(body);
     this.#open.push(call);
     return call;
   }

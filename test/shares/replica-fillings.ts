@@ -79,13 +79,24 @@ const FORWARDED = {
   entries: [Entry.create({ data: encode(InternalRaftRequest, LARGE_PUT) })],
 };
 
+/** Reads the entries for the stopped follower. Otherwise the size of the socket buffers would limit what the leader sends. */
+async function readEntries(stage: Stage, from: bigint): Promise<void> {
+  const headers = { ...(await peerHeaders(stage, from)), "X-Raft-To": (await memberIdOf(stage.client)).toString(16) };
+  await answered(stage.callers.read(`${stage.leader.peerUrl}/raft/stream/msgapp/${from.toString(16)}`, headers));
+}
+
 /** The metric, in units of `unitBytes`, must grow by the limit and by less than one more entry. */
 const withoutMajority = (metric: string, unitBytes: number): Filling => ({
   members: 2,
   async fill(stage, limit) {
     await stage.client.put("k", "");
     const before = await stage.metric(metric);
+    const from = await memberIdOf(stage.cluster.client(stage.follower));
     const send = await replaceFollower(stage);
+    await readEntries(stage, from);
+    // On a new stream, the leader sends only one message until it gets an answer.
+    const { raftTerm: term, raftIndex: index } = await stage.client.status();
+    await send({ type: MessageType.MsgAppResp, term, index });
     for (let bytes = 0; bytes < 2 * limit; bytes += LARGE.length) await send(FORWARDED);
     await stage.reaches(metric, before + limit / unitBytes);
     expect(((await stage.metric(metric)) - before) * unitBytes).toBeLessThan(limit + LARGE.length);

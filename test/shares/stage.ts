@@ -19,6 +19,9 @@ export const PREFIX = { key: "/k/", rangeEnd: "/k0" };
 export const keyOf = (number: number): string => `/k/${String(number).padStart(7, "0")}`;
 export const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 
+/** A follower that was stopped may have to read more entries than it has memory. */
+const CATCH_UP_MS = 300_000;
+
 /** Fills a share, and asserts that its limit was reached. */
 export interface Filling {
   /** Default: 1. */
@@ -101,9 +104,13 @@ export async function survive(
   await use(stage).finally(() => stage.callers.close());
   for (const member of cluster.members) member.signal("SIGCONT");
   for (const client of cluster.clients) {
-    await until("the member serves writes", async () => {
-      expect(cluster.members.filter(({ running }) => !running).map(({ name }) => name)).toEqual([]);
-      return (await outcomeOf(client.put("after", ""))) === "OK";
-    });
+    await until(
+      "the member serves writes",
+      async () => {
+        expect(cluster.members.filter(({ running }) => !running).map(({ name }) => name)).toEqual([]);
+        return (await outcomeOf(client.put("after", ""))) === "OK";
+      },
+      CATCH_UP_MS,
+    );
   }
 }
