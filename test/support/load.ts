@@ -63,10 +63,19 @@ export abstract class Writers {
     return work.finally(() => (this.#isFast = false));
   }
 
-  /** Resolves when `more` further puts were acknowledged. Each writer that is not retrying then has a put in flight. */
+  /**
+   * Resolves when `more` further puts were acknowledged. Each writer that is not retrying then has a put in flight. The timeout
+   * applies to each put, so it does not limit the speed.
+   */
   progress(more: number, timeoutMs = 60_000): Promise<void> {
     const goal = this.acknowledged.length + more;
-    return this.atFullSpeed(until(`${more} more puts`, () => this.acknowledged.length >= goal, timeoutMs));
+    const wait = async (): Promise<void> => {
+      while (this.acknowledged.length < goal) {
+        const { length } = this.acknowledged;
+        await until(`the next of ${goal - length} more puts`, () => this.acknowledged.length > length, timeoutMs);
+      }
+    };
+    return this.atFullSpeed(wait());
   }
 
   async stop(): Promise<void> {
