@@ -4,11 +4,13 @@
  * imports only Node's own modules.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..");
+/** Each complete build writes the version of its Node into this file. */
+export const built = join(root, "dist", ".quorate-built");
 const NEEDED = [20, 19];
 
 export function ensure() {
@@ -41,7 +43,6 @@ export function install() {
 
 /** Compiles the sources into dist/ if one of them, or the version of Node, changed since the last build. */
 export function build() {
-  const built = join(root, "dist", ".quorate-built");
   const sources = ["proto", "raft", "storage", "src", "scripts", "tsconfig.json", "tsconfig.build.json"];
   // A build contains its commit. Git appends to this file whenever HEAD moves.
   sources.push(".git/logs/HEAD");
@@ -51,7 +52,6 @@ export function build() {
     say("building");
     // The compiler prints its errors on stdout, which `npm ci` above discards.
     run("npm", ["run", "--silent", "build"], { stdio: ["inherit", 2, 2] });
-    writeFileSync(built, process.version);
   }
 }
 

@@ -2,10 +2,11 @@
  * Bundles the modules in dist/ into a few files, because Node needs twice as long to load the four hundred modules one by one.
  * dist/program/ has the program that bin/quorate and the single executable run, and dist/library/ what other programs import.
  */
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { require as loadTypeScript } from "tsx/cjs/api";
+import { built } from "../ensure.mjs";
 import { bundleAsCommonJs, markAsCommonJs } from "./bundler.mjs";
 import { writeCodeCache } from "./code-cache.mjs";
 import { library } from "./modules.mjs";
@@ -31,3 +32,4 @@ loadTypeScript("./package-sbom.ts", import.meta.url).writePackageSbom(root, "dis
 });
 keepTypes(join(dist, "types"), Object.values(library));
 markAsCommonJs(join(dist, "types"));
+writeFileSync(built, process.version);
