@@ -27,8 +27,10 @@ jobs:
     # The tests take their tools from Debian's packages, and create namespaces and control groups.
     container:
       image: node:24-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
     env:
+      # In version 2, only the root group can have both processes and groups with limits.
+      QUORATE_CGROUP: /sys/fs/cgroup
       # The checkout belongs to another user than the container's.
       GIT_CONFIG_COUNT: 1
       GIT_CONFIG_KEY_0: safe.directory

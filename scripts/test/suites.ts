@@ -16,7 +16,7 @@ export interface Suite {
   readonly cores: number;
   /** These files wait for timeouts most of the time, and count as half a core. */
   readonly waiting?: readonly string[];
-  /** Its files share one vitest, and use the Node at hand. All other suites but `static` use the Node that ships. */
+  /** Its files share one vitest, and use the Node at hand. Other suites outside of `npm test` use the Node that ships. */
   readonly isUnit?: boolean;
   /** Its part of `npm run soak -- --minutes N`. */
   readonly share?: number;
@@ -30,7 +30,8 @@ const NETWORK: readonly Tool[] = ["ip", "nft", "namespaces"];
 const IN_DOCKER = "scripts/with-engine.sh npm run test:docker -- FILES";
 
 export const SUITES: Readonly<Record<string, Suite>> = {
-  static: { tier: "quick", command: "npm run check", cores: 2 },
+  static: { tier: "quick", command: "npm run check:sources", cores: 1 },
+  generated: { tier: "quick", command: "npm run generate:check", cores: 1 },
   unit: { tier: "quick", rest: "*", cores: 1, isUnit: true },
 
   tools: {
@@ -50,7 +51,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   browser: { tier: "ci", files: ["console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
-  shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4", cores: 2 },
+  shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
 
   "long-alone": { tier: "all", files: ["e2e/client-load.long"], tools: CLUSTER, cores: 2 },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
@@ -58,7 +59,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   long: {
     tier: "all",
     rest: "*.long",
-    tools: [...CLUSTER, ...NETWORK, "newer etcd", "age", "minio", "seaweedfs", "h2load"],
+    tools: [...CLUSTER, ...NETWORK, "newer etcd", "h2load"],
     cores: 1,
   },
 
@@ -72,7 +73,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   },
   patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
   conformance: { tier: "release", command: "npm run test:conformance", cores: 1 },
-  programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "prometheus"], cores: 1 },
+  programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
   seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },
   "join-seeds": {
@@ -96,7 +97,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: [...CLUSTER, ...NETWORK, "newer etcd"],
     cores: ALL_CORES,
   },
-  endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, ...NETWORK], cores: 2 },
+  endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio"], cores: 2 },
 
   floods: { tier: "bench", command: "npm run test:floods", cores: ALL_CORES },
   limits: { tier: "bench", command: "npm run bench -- --limits shutdown defragment algorithms", cores: ALL_CORES },
