@@ -69,7 +69,7 @@ const PATIENT_MS = 5_000;
  *
  * Therefore this member ignores the messages of a peer until that peer has answered that it does not know this member
  * from before. Lost messages are harmless, and a peer without this knowledge has no vote or entry that depends on it.
- * If such peers are a majority with this member, nothing distinguishes that from a first start (docs/repair.md).
+ * If such peers are a majority with this member, nothing distinguishes that from a first start (docs/design.md).
  *
  * The check ends when this member is about to announce its client URLs. From then on, the others may know them from
  * this incarnation. By then the member has applied all entries that were committed before, which would have shown a former one.
