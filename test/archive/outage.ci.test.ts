@@ -1,10 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { readCatalogs } from "../../src/archive/catalog.ts";
+import { simulator } from "../simulator/bundled.ts";
 import type { Pod } from "../simulator/joining/fleet.ts";
-import { createStage } from "../simulator/joining/run.ts";
 import { drawSetup } from "../simulator/joining/scene.ts";
 import { converge, writeAt } from "../simulator/joining/stage.ts";
-import { World } from "../simulator/world.ts";
+
+const { World, createStage } = simulator;
 
 /** Enough for an election and several rounds of the archive, in simulated time. */
 const SETTLE_MS = 20_000;
