@@ -82,7 +82,8 @@ describe("a report page", () => {
   }
 
   test("opens at the failure of a mutant, and shows terms and messages", async () => {
-    const mutant = "vote-not-replayed";
+    // Many seeds find this mutant, so the search is short.
+    const mutant = "read-does-not-wait-for-apply";
     // The command fails if the recording changes the trace hash.
     const run = simulate("--seed", await failingSeed(mutant, folder), "--mutants", mutant, "--report", file);
     const [, atMs, checker, message = ""] = /failed at (\S+) ms: (.*)\n(.*)/.exec(run.stdout) ?? [];
