@@ -106,7 +106,7 @@ const TOOLS = {
     if (process.versions.node.split(".")[0] === SHIPPED_NODE_VERSION.split(".")[0]) return;
     // npm looks for the settings of the machine next to the Node that runs it.
     const settings = execFileSync("npm", ["config", "get", "globalconfig"], { encoding: "utf8" });
-    process.env.npm_config_globalconfig = settings.trim();
+    process.env.NPM_CONFIG_GLOBALCONFIG = settings.trim();
     install("node", SHIPPED_NODE_VERSION);
   },
 };

@@ -46,12 +46,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   shell: { tier: "ci", command: "shellcheck -x --severity=warning SCRIPTS", tools: ["shellcheck"], cores: 1 },
   workflows: { tier: "ci", command: "actionlint", tools: ["actionlint"], cores: 1 },
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
-  containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: 1 },
   archive: { tier: "ci", files: ["archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
   browser: { tier: "ci", files: ["console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
   shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
+  containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
   "long-alone": { tier: "all", files: ["e2e/client-load.long"], tools: CLUSTER, cores: 2 },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
@@ -94,10 +94,10 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   thorough: {
     tier: "soak",
     command: "env THOROUGH=1 node node_modules/vitest/vitest.mjs related --run test/support/effort.ts",
-    tools: [...CLUSTER, ...NETWORK, "newer etcd"],
+    tools: [...CLUSTER, "h2load"],
     cores: ALL_CORES,
   },
-  endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio"], cores: 2 },
+  endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio", "seaweedfs"], cores: 2 },
 
   floods: { tier: "bench", command: "npm run test:floods", cores: ALL_CORES },
   limits: { tier: "bench", command: "npm run bench -- --limits shutdown defragment algorithms", cores: ALL_CORES },

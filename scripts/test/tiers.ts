@@ -43,9 +43,8 @@ const workers = (machine: number, coresOfEach: number) => ({
   TEST_WORKERS: `${Math.max(1, Math.floor(machine / coresOfEach))}`,
 });
 
-function stepsOfSuite(name: string, suite: Suite, machine: number, minutes: number): Step[] {
+function stepsOfSuite(name: string, suite: Suite, files: string[], machine: number, minutes: number): Step[] {
   const { tools = [], cores, share = 0 } = suite;
-  const files = filesOf(name);
   if (suite.command !== undefined) {
     const values: Record<string, () => string | string[]> = {
       npm: () => ["npm", "--silent"],
@@ -58,18 +57,22 @@ function stepsOfSuite(name: string, suite: Suite, machine: number, minutes: numb
     return [{ name, tools, cores, command: [program, ...words] }];
   }
   if (suite.isUnit) return [{ name, cores: ALL_CORES, command: [...VITEST, ...files], env: workers(machine, cores) }];
-  const waiting = matching(suite.waiting);
+  const waiting = matching(suite.waiting).filter((file) => files.includes(file));
   // Steps start in order, so those with half a core must be next to each other.
   return [...new Set([...waiting, ...files])].map((file) => {
     return { name, file, tools, cores: waiting.includes(file) ? 0.5 : cores, command: [...VITEST, file] };
   });
 }
 
+/** `names` are those of suites and of single files. */
 function stepsOfSuites(names: readonly string[], machine: number, minutes = SOAK_MINUTES): Step[] {
   const [atHand, shipped] = [[BUILD], [BUILD_AS_SHIPPED]];
   for (const [name, suite] of Object.entries(SUITES)) {
-    if (!names.includes(name)) continue;
-    (suite.isUnit || suite.tier === "quick" ? atHand : shipped).push(...stepsOfSuite(name, suite, machine, minutes));
+    const files = filesOf(name).filter((file) => names.includes(name) || names.includes(file));
+    if (!names.includes(name) && files.length === 0) continue;
+    (suite.isUnit || suite.tier === "quick" ? atHand : shipped).push(
+      ...stepsOfSuite(name, suite, files, machine, minutes),
+    );
   }
   return [atHand, shipped].filter((steps) => steps.length > 1).flat();
 }
@@ -114,9 +117,9 @@ export async function stepsOf(command: Command, given: readonly string[], machin
   const { line, tiers } = COMMANDS[command];
   const words = given.flatMap((word) => (word === "quick" ? suitesOf(["quick"]) : word.split("=")));
   const minutes = command === "soak" ? takeMinutes(words) : undefined;
-  if (!words.every((word) => Object.hasOwn(SUITES, word))) {
+  if (!words.every((word) => Object.hasOwn(SUITES, word) || TEST_FILES.includes(word))) {
     const options = command === "soak" ? " [--minutes N]" : "";
-    throw new UsageError(`usage: ${line}${options} [SUITE...]\nThe suites are: ${suitesOf(tiers).join(", ")}.`);
+    throw new UsageError(`usage: ${line}${options} [SUITE | FILE]...\nThe suites are: ${suitesOf(tiers).join(", ")}.`);
   }
   return stepsOfSuites(words.length > 0 ? words : suitesOf(tiers), machine, minutes);
 }

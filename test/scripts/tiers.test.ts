@@ -53,6 +53,12 @@ test("chosen files get the tools of their suite, and flags alone choose the unit
   await expect(steps("quick", "./test/raft", "test/nope")).rejects.toThrow('no test file has "test/nope"');
 });
 
+test("a single file runs as it does in its suite", async () => {
+  const file = "test/e2e/crash.ci.test.ts";
+  const whole = await steps("ci", "clusters");
+  expect(await steps("ci", file)).toEqual([whole[0], whole.find((step) => step.file === file)]);
+});
+
 test("soak divides its minutes among the fresh seeds", async () => {
   const words = (await steps("soak", "--minutes", "20")).flatMap(({ command }) => command);
   const minutes = words.filter((_, i) => words[i - 1] === "--minutes");
