@@ -25,7 +25,7 @@ export const doctorDescription: Description = {
   notes: [
     "It changes nothing, and also works without a majority. A member has 2s to answer, and 8s if nothing else explains its silence.",
     "--command-timeout replaces both limits.",
-    `Exit code: 0 if the cluster is healthy or there are only notices, ${DOCTOR_EXIT_CODES.warning} for warnings, ${DOCTOR_EXIT_CODES.critical} for critical problems.`,
+    `Exit code: 0 if it found no problem or only notices, ${DOCTOR_EXIT_CODES.warning} for warnings, ${DOCTOR_EXIT_CODES.critical} for critical problems.`,
   ],
   flags: doctorFlags,
 };
