@@ -53,12 +53,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
   containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
-  "long-alone": { tier: "all", files: ["e2e/client-load.long"], tools: CLUSTER, cores: 2 },
+  "long-alone": { tier: "all", files: ["e2e/{client-load,long-log}.long"], tools: CLUSTER, cores: 2 },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
     tier: "all",
     rest: "*.long",
+    waiting: ["e2e/{distance,membership-errors,no-majority}.long"],
     tools: [...CLUSTER, ...NETWORK, "newer etcd", "h2load"],
     cores: 1,
   },

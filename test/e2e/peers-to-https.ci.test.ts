@@ -9,7 +9,7 @@ import { Certificates } from "../support/secure-cluster.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
-test("members change from http to https, as the manual says, and serve all the time", async () => {
+test("members change from http to https, as the manual says, and lose no write", async () => {
   const { files, path } = new Certificates();
   onTestFinished(() => files.remove());
   const cluster = await startForTest(3);
