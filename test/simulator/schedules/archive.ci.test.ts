@@ -1,0 +1,100 @@
+/** Schedules in which a mistake would lose or expose archived writes. */
+import { expect, test } from "vitest";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ENCRYPTED } from "../../../src/archive/archive.ts";
+import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { Lie } from "../archive-lies.ts";
+import { RECIPIENT } from "../joining/fleet.ts";
+import type { Stage } from "../joining/stage.ts";
+import { ARCHIVE_URL, isObject, objectAt } from "../sim-archive.ts";
+import { joining, restartEmpty, startAll, tryPut } from "./steps.ts";
+
+const ARCHIVE = [`--archive=${ARCHIVE_URL}`, "--archive-interval=1s"];
+const UPLOADED_MS = 4_000;
+
+const pathsIn = ({ archive }: Stage): string[] => [...archive.stored.objects.keys()].filter(isObject);
+
+/** The last entry that the log objects reach from the first base, without a hole. */
+async function archivedIndex(stage: Stage): Promise<number> {
+  const [base, ...later] = await Promise.all(pathsIn(stage).map(objectAt));
+  let index = base?.index ?? 0;
+  for (const each of later) if (each && "first" in each && each.first <= index + 1) index = Math.max(index, each.index);
+  return index;
+}
+
+async function startAndWrite(host: Host, { sleep }: Stage, ...flags: string[]): Promise<void> {
+  host.start(...flags);
+  await host.serves();
+  await host.put("key", 3);
+  await sleep(UPLOADED_MS);
+}
+
+test("a leader that is cut off uploads no entry that it could not commit", () =>
+  play([FOUNDERS, ...ARCHIVE, "--election-timeout=5000"], async (hosts, stage) => {
+    const [leader] = await startAll(hosts);
+    await stage.sleep(UPLOADED_MS);
+    await leader.put("key", 1);
+    leader.links("cut");
+    void tryPut(leader, "uncommitted");
+    await stage.sleep(UPLOADED_MS);
+    expect(await archivedIndex(stage)).toBe(leader.server.state.appliedIndex);
+  }));
+
+test("a new leader uploads the entries that the former one has left out", () =>
+  play([FOUNDERS, ...ARCHIVE], async (hosts, stage) => {
+    const [former, other] = await startAll(hosts);
+    await stage.sleep(UPLOADED_MS);
+    await former.put("first", 3);
+    former.kill();
+    await stage.sleep(UPLOADED_MS);
+    await other.put("second", 3);
+    await stage.sleep(UPLOADED_MS);
+    expect(await archivedIndex(stage)).toBe(other.server.state.appliedIndex);
+  }));
+
+test("an empty founder waits while the store answers everything with nothing", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+    const { archive, random, counts, sleep } = stage;
+    await startAndWrite(founder, stage);
+    archive.stored.lie = new Lie(random, counts, "empty answer");
+    restartEmpty(founder);
+    await sleep(10_000);
+    archive.stored.lie = undefined;
+    await founder.serves();
+    expect(founder.count("key")).toBe(3);
+  }));
+
+test("the last intact base stays while all later ones are damaged", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-retention=10s"], async ([host], stage) => {
+    await startAndWrite(host, stage);
+    const { objects } = stage.archive.stored;
+    const bases = () => pathsIn(stage).filter((path) => path.includes("/base/"));
+    const intact = bases().at(-1);
+    const store = objects.set.bind(objects);
+    objects.set = (path, bytes) => store(path, path.includes("/base/") ? bytes.subarray(0, 100) : bytes);
+    for (let second = 0; second < 40; second++) {
+      await host.put("key", 1);
+      await stage.sleep(1_000);
+    }
+    expect(bases()).toContain(intact);
+    expect(bases().at(-1)).not.toBe(intact);
+  }));
+
+test("a member without the recipient adds nothing to an encrypted archive", () =>
+  play([...joining(1), ...ARCHIVE], async ([host], stage) => {
+    await startAndWrite(host, stage, `--archive-recipient=${RECIPIENT}`);
+    host.kill();
+    await startAndWrite(host, stage);
+    expect(new Set(pathsIn(stage).map((path) => path.endsWith(ENCRYPTED)))).toEqual(new Set([true]));
+  }));
+
+test("a login is archived without its token", () =>
+  play([...joining(1), ...ARCHIVE], async ([host], stage) => {
+    await startAndWrite(host, stage);
+    const authenticate = { name: "root", password: "", simpleToken: "SecretOfTheLogin" };
+    await expect(host.server.propose({ authenticate }, PATIENT)).rejects.toThrow("authentication is not enabled");
+    await host.put("later", 1);
+    await stage.sleep(UPLOADED_MS);
+    const bytes = Buffer.concat([...stage.archive.stored.objects.values()]);
+    expect([bytes.includes("later0"), bytes.includes(authenticate.simpleToken)]).toEqual([true, false]);
+  }));

@@ -1,0 +1,35 @@
+/** Steps that the schedules in this folder share. */
+import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ApiError } from "../../../src/api/errors.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import type { Host, Hosts } from "../../member/lifecycle/history/branch-scene.ts";
+import { peerUrl } from "../sim-network.ts";
+
+export const joining = (...founders: number[]): string[] => [
+  `--join=${founders.map((number) => peerUrl(number))}`,
+  "--join-token-file=/token",
+];
+
+/** Returns the leader first. */
+export async function startAll(hosts: Hosts): Promise<Hosts> {
+  for (const host of hosts) host.start();
+  for (const host of hosts) await host.serves();
+  return hosts.toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader)) as Hosts;
+}
+
+export function restartEmpty(host: Host, ...flags: string[]): void {
+  host.kill();
+  host.pod.disk = new MemoryDisk();
+  host.start(...flags);
+}
+
+export async function tryPut({ server }: Host, key: string): Promise<"acknowledged" | "failed"> {
+  try {
+    await server.propose({ put: PutRequest.create({ key }) }, PATIENT);
+    return "acknowledged";
+  } catch (error) {
+    if (error instanceof ApiError) return "failed";
+    throw error;
+  }
+}
