@@ -1,13 +1,28 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { runPassing } from "./bundled.ts";
-import { addTo, createSummary, shortfall } from "./summary.ts";
+import { EXPECTED_LOOKS } from "./expected-looks.ts";
+import { addTo, createSummary, shortfall, tooRare } from "./summary.ts";
 import { drawPlan, FAULT_CLASSES } from "./swarm.ts";
 
-const PLANS = Array.from({ length: 20 }, (_, i) => ({ ...drawPlan(`short ${i + 1}`), safetyMs: 26_000 }));
+/** Chosen so that they contain every class of faults and every operation. */
+const SEEDS = Array.from({ length: 24 }, (_, i) => `fixed ${i + 1}`);
 
-test("short plans with every class of faults pass", { timeout: 400_000 }, async () => {
-  expect(new Set(PLANS.flatMap(({ faults }) => faults))).toEqual(new Set(FAULT_CLASSES));
-  const summary = createSummary();
-  for (const plan of PLANS) addTo(summary, { result: await runPassing(plan), again: undefined });
-  expect(shortfall(summary, [])).toBeUndefined();
+const summary = createSummary();
+const faultsDrawn = new Set<string>();
+
+describe("clusters under simulated faults", () => {
+  test.each(SEEDS)("seed %s", async (seed) => {
+    const plan = drawPlan(seed);
+    const result = await runPassing(plan);
+    addTo(summary, { result, again: undefined });
+    for (const fault of plan.faults) faultsDrawn.add(fault);
+  });
+
+  test("the seeds contain enough checks and every class of faults", () => {
+    expect(shortfall(summary, [])).toBeUndefined();
+    expect(tooRare(summary, EXPECTED_LOOKS)).toEqual([]);
+    expect([...faultsDrawn].sort()).toEqual([...FAULT_CLASSES].sort());
+    expect(summary.operations["put"]).toBeGreaterThan(1_000);
+    expect(summary.operations["range"]).toBeGreaterThan(1_000);
+  });
 });

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { World } from "../world.ts";
-import { createStage } from "./run.ts";
+import { simulator } from "../bundled.ts";
 import { drawSetup } from "./scene.ts";
+
+const { World, createStage } = simulator;
 
 test("five idle members make fewer than 5,000 requests to their archive in a day", { timeout: 600_000 }, async () => {
   const failures: unknown[] = [];
