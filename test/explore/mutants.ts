@@ -1,9 +1,7 @@
 /** The planted mistakes that the search must find. They show that a search without a fault means something. */
-import type { Mutant } from "../simulator/mutants/mutant.ts";
+import type { Mistake } from "../simulator/mutants/mutant.ts";
 import { regressions } from "../simulator/mutants/regressions.ts";
 import { mutants } from "../simulator/mutants/table.ts";
-
-export type Mistake = Pick<Mutant, "name" | "file" | "from" | "to">;
 
 const own: readonly Mistake[] = [
   {

@@ -46,10 +46,11 @@ const USAGE = `usage: npm run simulate -- [options]
   --released        some members run the last released version
   --join            members with --join found, grow, shrink and heal a cluster
   --archive         like --join, but all seeds have an archive and its mistakes
-  --mutants [NAME]  plant the known mistakes one by one and look for each;
+  --mutants [NAME]  plant the known mistakes one by one and look for each with its scenario;
+                    with --seeds, --from or --record, search seeds for all of them instead;
                     --seeds: as many for one at most;
                     the recorded seeds come first, unless --from is given
-  --record          with --mutants: record the seeds that find them
+  --record          with --mutants: record the seeds that find them, in a file that git ignores
   --json            the summary as JSON
   --report FILE     the summary so far as JSON, every minute and at the end
   --report PAGE.html  with --seed: a page that shows the seed; with --mutants NAME: under that mistake
@@ -87,7 +88,9 @@ async function main(ended: AbortSignal): Promise<number> {
   return await withFolder(async (folder) => {
     if (options.mutants) {
       const maxSeeds = wholeNumber("seeds", options.seeds ?? DEFAULT_SEEDS_FOR_A_MUTANT);
-      const seeds = { firstSeed: firstSeedOf(options), maxSeeds, triesRecorded: options.from === undefined };
+      const usesScenarios = (options.seeds ?? options.from ?? options.record) === undefined;
+      const firstSeed = usesScenarios ? 1 : firstSeedOf(options);
+      const seeds = { usesScenarios, firstSeed, maxSeeds, triesRecorded: options.from === undefined };
       const allFound = await runMutants({ ...seeds, records: options.record === true, names, jobs, ended, folder });
       return exitCodeOf(ended) ?? (allFound ? 0 : 1);
     }

@@ -14,6 +14,7 @@ export const archiveMutants: readonly Mutant[] = [
       const { index } = marks.at(-1) as Mark;`,
     why: "The leader ships the end of its log, which the next leader may replace.",
     seenBy: ["archive"],
+    scenario: ["simulator/schedules/archive", "uploads no entry that it could not commit"],
     direct: only(["isolate"], { archive: archive(600_000), workload: { thinkMs: 60 } }),
   },
   {
@@ -24,6 +25,7 @@ export const archiveMutants: readonly Mutant[] = [
     return { history, term, bases, end: own, objects, ...surveyed };`,
     why: "The entries between the last upload of the former leader and the election are missing.",
     seenBy: ["archive"],
+    scenario: ["simulator/schedules/archive", "a new leader uploads the entries"],
     direct: only(["kill"], { archive: archive(600_000), workload: { thinkMs: 60 } }),
   },
   {
@@ -33,6 +35,7 @@ export const archiveMutants: readonly Mutant[] = [
     to: `? undefined : bases[bases.indexOf(base) + 1];`,
     why: "The oldest moments of the retention need the last base before it.",
     seenBy: ["archive"],
+    scenario: ["archive/catalog", "pruning keeps the base before the retention, the newest state, and other histories"],
     direct: only([], { archive: archive(4_000) }),
   },
   {
@@ -42,6 +45,7 @@ export const archiveMutants: readonly Mutant[] = [
     to: `if (index > (bases.at(-1) as Base).index) break;`,
     why: "The base that stays is useless without the log after it.",
     seenBy: ["archive"],
+    scenario: ["archive/catalog", "pruning keeps the base before the retention, the newest state, and other histories"],
     direct: only([], { archive: archive(4_000) }),
   },
 ];

@@ -1,8 +1,8 @@
 import { readFile, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import type { Mutant } from "./mutant.ts";
+import type { Mistake } from "./mutant.ts";
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
@@ -17,7 +17,7 @@ export const BUILD_OPTIONS = {
 } as const;
 
 /** Returns the text of the file with the mistake. Throws unless the place exists exactly once. */
-export function plant({ name, from, to }: Pick<Mutant, "name" | "from" | "to">, text: string, file: string): string {
+export function plant({ name, from, to }: Omit<Mistake, "file">, text: string, file: string): string {
   const at = text.indexOf(from);
   if (at < 0) throw new Error(`mutant ${name}: ${file} has no such place:\n${from}`);
   if (text.indexOf(from, at + 1) >= 0) throw new Error(`mutant ${name}: ${file} has this place twice:\n${from}`);
@@ -28,18 +28,14 @@ export function plant({ name, from, to }: Pick<Mutant, "name" | "from" | "to">, 
  * Bundles one file with everything that `entry` (a path from the root) imports, including the mutant. Does not change
  * the source files. Throws if the mutant's file is not imported.
  */
-export async function bundle(
-  entry: string,
-  mutant: Pick<Mutant, "name" | "file" | "from" | "to"> | undefined,
-  outfile: string,
-): Promise<void> {
+export async function bundle(entry: string, mutant: Mistake | undefined, outfile: string): Promise<void> {
   let planted = false;
   const planting: Plugin = {
     name: "planting",
     setup(context) {
       if (mutant === undefined) return;
       const path = join(ROOT, mutant.file);
-      context.onLoad({ filter: /\.ts$/ }, async (args) => {
+      context.onLoad({ filter: new RegExp(`${basename(path)}$`) }, async (args) => {
         if (args.path !== path) return undefined;
         planted = true;
         return { contents: plant(mutant, await readFile(path, "utf8"), mutant.file), loader: "ts" };

@@ -11,6 +11,7 @@ export const healingMutants: readonly Mutant[] = [
     to: `void memberAttributes;`,
     why: "The state of a donor that is behind lacks entries that the healed member has acknowledged.",
     seenBy: ["durability"],
+    scenario: ["simulator/schedules/members", "does not heal from a donor that lacks a write"],
     direct: only(["lostDisk", "isolate", "slowDisk"], { heals: true, faultEveryMs: 1_000, syncMs: 12 }),
   },
   {
@@ -20,6 +21,7 @@ export const healingMutants: readonly Mutant[] = [
     to: `(error) => this.#failed(error)),`,
     why: "A member that meets damage while it sends its state stops, although the receiver is down already.",
     seenBy: ["store"],
+    scenario: ["storage/transfer", "a damaged block is not sent, and its store goes on"],
     direct: only(["lostDisk", "secondFault"], {
       heals: true,
       scrubMs: 0,
@@ -36,6 +38,7 @@ export const healingMutants: readonly Mutant[] = [
     to: `repair.isDisputed || repair.hasLostRows ? undefined :`,
     why: "Members that are all damaged wait for each other, although each revision has an intact copy.",
     seenBy: ["liveness"],
+    scenario: "harms no data",
     direct: (plan) => withFaults(plan, "damageEverywhere"),
   },
 ];

@@ -14,6 +14,7 @@ export const historyMutants: readonly Mutant[] = [
     to: `other === undefined || isClaim(other);`,
     why: "A member with its old data follows the leader of members that have founded the cluster again, or leads them.",
     seenBy: ["histories"],
+    scenario: ["simulator/schedules/members", "stays out of a cluster that was founded again"],
     direct: losingMajority,
   },
   {
@@ -23,6 +24,7 @@ export const historyMutants: readonly Mutant[] = [
     to: `isOpen && report.claim !== NEW`,
     why: "A member whose data is older than history ids joins a cluster that was founded again.",
     seenBy: ["histories"],
+    scenario: ["simulator/schedules/members", "stays out of a cluster that was founded again"],
     direct: losingMajority,
   },
 ];

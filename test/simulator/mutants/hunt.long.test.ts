@@ -1,9 +1,18 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { withFolder } from "../../support/harness.ts";
-import { runMutants } from "./run.ts";
+import { ROOT } from "./bundle.ts";
 
-test("a search finds a mutant with a seed that passes without it", async () => {
-  const search = { names: ["log-reads-the-clock"], firstSeed: 1, maxSeeds: 3, triesRecorded: true, records: false };
-  const ended = new AbortController().signal;
-  expect(await withFolder((folder) => runMutants({ ...search, jobs: 1, ended, folder }))).toBe(true);
+const WORDS = ["--import", "tsx", "test/simulator/main.ts", "--jobs=1", "--mutants"];
+const simulate = (...words: string[]) => promisify(execFile)(process.execPath, [...WORDS, ...words], { cwd: ROOT });
+
+test("a mutant is found by its scenario", async () => {
+  const { stdout } = await simulate("commits-older-terms-by-count");
+  expect(stdout).toMatch(/"figure 8 of the paper": .* expect commit/);
+});
+
+test("with --from, a search finds mutants with seeds that pass without them", async () => {
+  const { stdout } = await simulate("log-reads-the-clock", "a-majority-founds", "--from=1");
+  expect(stdout).toMatch(/a-majority-founds: \d+ seeds, seed \d+, (histories|branches)/);
+  expect(stdout).toContain("2 of 2 mutants found");
 });

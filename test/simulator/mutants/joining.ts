@@ -16,6 +16,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `if (2 * objections.length >= answers.size)`,
     why: "Founders that have lost their disks found a second cluster while the member with the data does not answer.",
     seenBy: ["histories"],
+    scenario: ["member/lifecycle/decide", "m3:2380 does not answer"],
     aim: only("lost majority", 3),
   },
   {
@@ -25,6 +26,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `typeof answer === "string" ? answer : answer.phase === "empty" ? undefined : objectionOf(own, url, answer, answers);`,
     why: "The name of the founder with the data leads to an empty member, whose answer counts twice.",
     seenBy: ["histories"],
+    scenario: ["member/lifecycle/decide", "must have that URL"],
     aim: only("lost majority", 3),
   },
   {
@@ -34,6 +36,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `?? now) >= 0;`,
     why: "The only founder has lost its disk, and founds a second cluster before the members that joined it can call it.",
     seenBy: ["histories"],
+    scenario: ["simulator/schedules/members", "the only founder loses its disk"],
     aim: only("lost minority", 1, 3),
   },
   {
@@ -43,6 +46,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `await this.#context.channel.survey(urls, CALL_ELECTIONS`,
     why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
     seenBy: ["histories"],
+    scenario: ["simulator/schedules/members", "while calls to another member hang"],
     aim: only("lost majority", 1, 3),
   },
   {
@@ -52,6 +56,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `urls.push();`,
     why: "The only founder was removed, starts with an empty disk, and founds a second cluster.",
     seenBy: ["histories"],
+    scenario: ["simulator/schedules/members", "no second cluster after its removal"],
     aim: { ...only("member remove", 1, 2), flags: "plain" },
   },
   {
@@ -61,6 +66,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `hasMoved &&`,
     why: "A machine with the data of a cluster of one serves it at the address of a member of another cluster.",
     seenBy: ["second life"],
+    scenario: ["simulator/schedules/members", "the data of a cluster of one is refused"],
     aim: only("data of another cluster", 3),
   },
   {
@@ -70,6 +76,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `void new ConfigError(twinRefusal(answer));`,
     why: "A process with a copy of a member's data misses that member at its start, and is never refused.",
     seenBy: ["liveness", "second life"],
+    scenario: ["simulator/schedules/members", "a clone that starts while it is cut off"],
     aim: only("second process", 3),
   },
   {
@@ -79,6 +86,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `void new ConfigError(twinRefusal(copy));`,
     why: "A clone has taken the place of a member. The original misses it at its start, and stays as a second voter with that id.",
     seenBy: ["liveness", "second life"],
+    scenario: ["simulator/schedules/members", "an original that starts while it is cut off"],
     aim: { ...only("clone while its original is down", 3), faults: [] },
   },
   {
@@ -88,6 +96,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `config.join?.size !== 1`,
     why: "The only founder crashes while it heals. It then knows no other member, and exits at each start.",
     seenBy: ["member"],
+    scenario: "harms no data",
     aim: { ...only("member remove", 1, 2), episodes: 3, faults: ["crash at a disk operation"] },
   },
   {
@@ -97,6 +106,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `conditionOf(first) !== "running") return false;`,
     why: "A cluster shrinks from two members to one, which has no majority to remove the other.",
     seenBy: ["liveness"],
+    scenario: ["member/lifecycle/joining/decisions", "these wait before they stop"],
     aim: only("new size", 2),
   },
   {
@@ -106,6 +116,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `byLatestLog(b.view, a.view) ||`,
     why: "After the loss of a majority, writes are lost although a remaining member had them.",
     seenBy: ["durability"],
+    scenario: ["member/lifecycle/joining/decisions", "a recovery prefers the later term to the longer log"],
     aim: only("lost majority", 5),
   },
   {
@@ -115,6 +126,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `members.every(isNew)`,
     why: "A founder is set back to before its cluster grew. It leads a branch of its own, although the other members answer.",
     seenBy: ["durability", "branches"],
+    scenario: ["member/lifecycle/decide", "runs beside its learner, and is an older copy if that has become a voter"],
     aim: only("set back to before a growth", 1),
   },
   {
@@ -124,6 +136,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `if (isOnlyVoter() || !isUnexplained()) return;`,
     why: "A founder is set back to before its cluster grew, and starts while it is cut off. It serves beside its cluster for good.",
     seenBy: ["liveness"],
+    scenario: ["member/lifecycle/history/branches", "the only voter of an old copy withdraws when a later member"],
     aim: only("set back to before a growth", 1),
   },
   {
@@ -133,6 +146,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `digest !== undefined && digestAt(log, index) === -1;`,
     why: "A member is set back while another is down, so a term is used twice. The third member splices both branches.",
     seenBy: ["branches", "durability"],
+    scenario: ["member/lifecycle/history/branches", "a longer branch does not lead a member of the other one"],
     aim: only("set back while another is down", 3),
   },
   {
@@ -142,6 +156,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `isIntended(first, view, running)`,
     why: "A new cluster shares the token, and reuses the address of a dead member. The running cluster calls it and absorbs it.",
     seenBy: ["second cluster"],
+    scenario: ["member/lifecycle/decide", "a cluster with another --join"],
     aim: only("second cluster", 3),
   },
   {
@@ -151,6 +166,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `isNew ? "healing" : "joining"`,
     why: "A member that only joins logs the line on which operators alert.",
     seenBy: ["false alert"],
+    scenario: ["member/lifecycle/decide", "heals if it has run before, and otherwise only joins"],
     aim: only("restart of all", 1, 2),
   },
   {
@@ -160,6 +176,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `[]`,
     why: "Behind a proxy that answers everything with nothing, founders serve an empty cluster.",
     seenBy: ["durability"],
+    scenario: ["simulator/schedules/archive", "the store answers everything with nothing"],
     aim: { ...archived("all disks lost"), lie: "empty answer" },
   },
   {
@@ -169,6 +186,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `catalogs.slice(-1);`,
     why: "Production comes back with the data of staging, whose revisions are higher.",
     seenBy: ["archive"],
+    scenario: ["archive/catalog", "a replaced history that grows leaves the newest state in doubt"],
     aim: archived("second cluster on the archive"),
   },
   {
@@ -179,6 +197,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   if (through.index > 0) return { isReplayed: false };`,
     why: "The last good base is pruned behind a damaged one.",
     seenBy: ["archive"],
+    scenario: ["simulator/schedules/archive", "the last intact base stays"],
     aim: { ...archived("lying store"), lie: "damaged upload", retentionSeconds: 15 },
   },
   {
@@ -188,6 +207,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: ``,
     why: "A clock that is a year ahead deletes the moments of the retention.",
     seenBy: ["archive"],
+    scenario: ["archive/catalog", "pruning keeps the base before the retention, the newest state, and other histories"],
     aim: { ...archived("wrong clocks"), episodes: 3, retentionSeconds: 15 },
   },
   {
@@ -197,6 +217,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `undefined`,
     why: "A member without --archive-recipient uploads plain text.",
     seenBy: ["archive"],
+    scenario: ["simulator/schedules/archive", "a member without the recipient"],
     aim: { ...archived("other archive settings"), encrypts: true },
   },
   {
@@ -206,6 +227,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     to: `entry.data`,
     why: "Each reader of the archive can use the running cluster.",
     seenBy: ["archive"],
+    scenario: ["simulator/schedules/archive", "a login is archived without its token"],
     aim: archived("restart of all"),
   },
 ];

@@ -13,6 +13,7 @@ export const membershipMutants: readonly Mutant[] = [
       "This is correct for odd numbers. During membership changes there are even ones, and two halves may not " +
       "overlap.",
     seenBy: ["leader-per-term", "log-matching", "durability"],
+    scenario: ["raft/scripts", "half of the voters elect no leader"],
   },
   {
     name: "learner-counts-for-commit",
@@ -21,6 +22,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `for (const pr of leadership.progress) matches.push(pr.match);`,
     why: "An entry on the leader and a learner may be on a minority of the voters.",
     seenBy: ["durability", "log-matching"],
+    scenario: ["raft/scripts", "learners commit nothing"],
     direct: changing(["slowDisk"], { promotes: 0.05, sizes: [3, 1, 2, 4, 3] }),
   },
   {
@@ -30,6 +32,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `if (pr.recentActive || pr.id === raft.id) active++;`,
     why: "A leader that hears only its learners never steps down, so its clients do not look for the new one.",
     seenBy: ["stranded leader"],
+    scenario: ["raft/scripts", "learners keep no leader in office"],
     direct: withStrandedLeaders,
   },
   {
@@ -39,6 +42,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `progress.map((pr) => (pr.id === raft.id || !voters.includes(pr) ?`,
     why: "A round does not ask learners, and counts them as confirmed. So a leader answers reads without its voters.",
     seenBy: ["stranded leader"],
+    scenario: ["raft/scripts", "read index confirmations of learners do not count"],
     direct: withStrandedLeaders,
   },
   {
@@ -48,6 +52,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `leadership.pendingConfIndex > lastIndex(raft.log)`,
     why: "With two unapplied changes, majorities may not overlap.",
     seenBy: ["leader-per-term", "log-matching", "durability"],
+    scenario: ["raft/scripts", "one membership change at a time"],
     direct: changing([], { pairs: 0.7, slowApply: true }),
   },
   {
@@ -57,6 +62,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: "",
     why: "A leader that has applied its own removal accepts no proposals, and prevents the election of another.",
     seenBy: ["leader-per-term", "liveness"],
+    scenario: ["raft/scripts", "removed leader steps down"],
     direct: changing([], { pairs: 0.7, slowApply: true }),
   },
   {
@@ -66,6 +72,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `return isMember(raft, id);`,
     why: "A learner without a leader campaigns, and the voters elect it.",
     seenBy: ["leader-per-term", "liveness"],
+    scenario: ["raft/scripts", "add a learner and promote it"],
     direct: changing(["succession"], { promotes: 0.05, maxLearners: 2 }),
   },
   {
@@ -75,6 +82,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `const learners = [...raft.learners];`,
     why: "It votes, but the leader does not count its acknowledgements. Two majorities may not overlap.",
     seenBy: ["durability", "log-matching", "leader-per-term"],
+    scenario: ["raft/scripts", "add a learner and promote it"],
     direct: changing(["slowDisk"], { promotes: 0.5 }),
   },
   {
@@ -84,6 +92,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: `      if (this.#point.index === 0) this.#backend.put("meta", CONF_STATE, Buffer.from(confStateJson(confState)));\n`,
     why: "After a restart, a member counts votes by an old membership, which it considers that of its applied index.",
     seenBy: ["leader-per-term", "durability", "liveness", "member", "log-matching"],
+    scenario: ["state/cluster", "a restart finds members, versions and confState again"],
   },
   {
     name: "learner-promoted-far-behind",
@@ -92,6 +101,8 @@ export const membershipMutants: readonly Mutant[] = [
     to: "",
     why: "A voter with almost no entries counts in every majority, but cannot acknowledge anything yet.",
     seenBy: ["members"],
+    scenario: "harms no data",
+    direct: changing([], { promotes: 0.5 }),
   },
   {
     name: "removed-id-accepted-again",
@@ -100,6 +111,7 @@ export const membershipMutants: readonly Mutant[] = [
     to: "",
     why: "Within a second, the same URL gets the same id again, and no member talks to a removed id.",
     seenBy: ["members"],
+    scenario: ["state/cluster", "a removed id is refused for good, for every kind of change"],
   },
   {
     name: "removed-member-stays",
@@ -108,6 +120,8 @@ export const membershipMutants: readonly Mutant[] = [
     to: `this.#isLeaving = true;\nif (because === "applied") return;`,
     why: "A member that has applied its own removal ignores later notifications of it, and never ends.",
     seenBy: ["liveness"],
+    scenario: "harms no data",
+    direct: changing([]),
   },
   {
     name: "change-in-force-before-its-commit-is-stored",
@@ -118,6 +132,7 @@ export const membershipMutants: readonly Mutant[] = [
       "One of two members is removed and ends. The power of the other one fails before its disk has the commit " +
       "of that change. After its restart, it needs the votes of both, and never leads again.",
     seenBy: ["liveness", "progress", "members"],
+    scenario: ["raft/scripts", "removal is in force when its commit is on disk"],
     direct: changing(["lastVoter"], { sizes: [1, 2, 3, 2] }),
   },
 ];

@@ -1,20 +1,26 @@
 import type { Plan } from "../swarm.ts";
 
-/**
- * A planted mistake: one place of the product as an engineer could have written it by mistake. The simulator must find
- * each of them, which shows that a run without failures is meaningful.
- */
-export interface Mutant {
+/** One place of the product as an engineer could have written it by mistake. */
+export interface Mistake {
   readonly name: string;
   /** The path from the root. */
   readonly file: string;
   /** The exact text, which exists only once in the file. */
   readonly from: string;
   readonly to: string;
+}
+
+/** A test that forces the situation in which a mistake shows: its file below test/ without the endings, and a part of its name. */
+export type Scenario = readonly [file: string, name: string];
+
+/** A planted mistake. The simulator must be able to find each of them, which shows that a run without failures is meaningful. */
+export interface Mutant extends Mistake {
   /** The consequence of the mistake and, if it is not obvious, the sequence of events that shows it. */
   readonly why: string;
   /** The checkers that can detect it. Violations of others do not count. */
   readonly seenBy: readonly Checker[];
+  /** A mistake that can lose, mix or expose data, or return stale data, needs a scenario. Seeds are searched for the others. */
+  readonly scenario: Scenario | "harms no data";
   /** Directs a plan at the mistake, so that a search takes seconds. plans.ts has common ones. */
   readonly direct?: (plan: Plan) => Plan;
 }

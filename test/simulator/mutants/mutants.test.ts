@@ -1,11 +1,11 @@
-import { readFile } from "node:fs/promises";
+import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { withFolder } from "../../support/harness.ts";
 import { bundle, plant, ROOT } from "./bundle.ts";
 import type { Mutant } from "./mutant.ts";
 import { regressions } from "./regressions.ts";
-import { recordedSeeds } from "./seeds.ts";
+import { fileOf, judge } from "./scenario.ts";
 import { mutants } from "./table.ts";
 
 test("there are enough mutants, each with a name and a reason", () => {
@@ -19,8 +19,30 @@ test("there are enough mutants, each with a name and a reason", () => {
   }
 });
 
-test("each mutant has a seed: npm run simulate -- --mutants NAME --record", () => {
-  expect(Object.keys(recordedSeeds())).toEqual(mutants.map(({ name }) => name).sort());
+test("each scenario names a test that CI runs", async () => {
+  const scripts = (await readdir(join(ROOT, "test/raft/scripts"))).join().replaceAll("-", " ");
+  for (const { name, scenario } of [...mutants, ...regressions]) {
+    if (scenario === "harms no data") continue;
+    const text = scenario[0] === "raft/scripts" ? scripts : await readFile(join(ROOT, fileOf(scenario)), "utf8");
+    expect(text.includes(scenario[1]), `${name}: there is no test ${scenario.join(": ")}`).toBe(true);
+  }
+});
+
+test("a mutant that a checker of data sees has a scenario", () => {
+  const ofData =
+    /leader-per-term|log-matching|commit|durability|hash|revisions|linearizability|serializable|permi|store|slices|archive|histories|branches|second|damaged/;
+  const without = mutants.filter(({ scenario, seenBy }) => scenario === "harms no data" && ofData.test(seenBy.join()));
+  expect(without.map(({ name }) => name)).toEqual([]);
+});
+
+test("a scenario counts only if it passes without its mutant, and fails with it by a check", () => {
+  const ending = (error?: string) => [{ name: "test", error }];
+  const wrong = ending("AssertionError: expected 1 to be 2");
+  expect(judge(ending(), wrong).isFound).toBe(true);
+  for (const original of [[], wrong]) expect(judge(original, wrong).isFound).toBe(false);
+  for (const mutated of [[], ending(), ending("ReferenceError: a"), ending("Error: Test timed out in 1ms")]) {
+    expect(judge(ending(), mutated).isFound).toBe(false);
+  }
 });
 
 test("the place of each mutant exists exactly once", async () => {

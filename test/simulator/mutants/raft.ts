@@ -13,6 +13,7 @@ export const raftMutants: readonly Mutant[] = [
     type: "MsgVoteResp",`,
     why: "A voter crashes before its vote is on disk, and then votes for another candidate in the same term.",
     seenBy: ["leader-per-term", "durability"],
+    scenario: ["raft/scripts", "unwritten vote is forgotten unsent"],
     direct: brokenPromises,
   },
   {
@@ -25,6 +26,7 @@ export const raftMutants: readonly Mutant[] = [
       "the same term again, its voters repeat their votes, and it writes a different entry at an index that it " +
       "has used.",
     seenBy: ["leader-per-term", "log-matching", "durability"],
+    scenario: ["raft/scripts", "candidate asks only when its vote is on disk"],
     direct: brokenPromises,
   },
   {
@@ -34,6 +36,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `mustSync: log.unsettledChange > 0 || entries.length > 0 || snapshot !== undefined, thenSend`,
     why: "The term and the vote are written, but not synced before the response. A power failure loses them.",
     seenBy: ["leader-per-term", "durability"],
+    scenario: ["raft/scripts", "a sent vote survives a power failure"],
     direct: brokenPromises,
   },
   {
@@ -43,6 +46,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `this.#hardState = { term: state.term, vote: 0n, commit: state.commit };`,
     why: "After a restart, a member does not know its vote, and votes again in the same term.",
     seenBy: ["leader-per-term", "durability"],
+    scenario: ["storage/wal-log", "writes a commit index that nothing waits for without a sync"],
   },
   {
     name: "votes-for-whoever-asks",
@@ -51,6 +55,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const free = raft.leader === NONE || future;`,
     why: "A member that has voted also votes for the next candidate of the term.",
     seenBy: ["leader-per-term", "member", "durability"],
+    scenario: ["raft/scripts", "vote survives restart"],
   },
   {
     name: "vote-without-looking-at-the-log",
@@ -59,6 +64,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const granted = free && hasAll;`,
     why: "A member without the committed entries is elected and replaces them.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "vote is refused to a shorter log"],
     direct: successions,
   },
   {
@@ -70,6 +76,7 @@ export const raftMutants: readonly Mutant[] = [
       "A long log with uncommitted entries of an old term wins over a shorter one with committed entries of a " +
       "newer term.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "vote is refused to a shorter log"],
     direct: successions,
   },
   {
@@ -79,6 +86,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `return term >= own;`,
     why: "A member without the last committed entries of the term is elected.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "a shorter log of the same term gets no vote"],
     direct: successions,
   },
   {
@@ -87,9 +95,10 @@ export const raftMutants: readonly Mutant[] = [
     from: `  raft.votes.clear();\n`,
     to: "",
     why:
-      "The responses to the pre-vote are still there when the candidate counts votes. It wins as soon as its own " +
-      "vote is written.",
+      "The responses to the pre-vote are still there when the candidate counts votes. It wins with the next " +
+      "response, even a refusal.",
     seenBy: ["leader-per-term", "log-matching", "member"],
+    scenario: ["raft/scripts", "granted prevotes are no votes"],
   },
   {
     name: "vote-outlives-its-term",
@@ -100,6 +109,7 @@ export const raftMutants: readonly Mutant[] = [
       "The vote of an old term is still valid in the new one. Members that voted for different candidates can no " +
       "longer elect a leader.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "split vote is resolved"],
   },
   {
     name: "older-term-heard",
@@ -108,6 +118,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (message.term < 0) {`,
     why: "Entries of a deposed leader are accepted, and old acknowledgements are counted.",
     seenBy: ["log-matching", "durability", "member", "liveness"],
+    scenario: ["raft/scripts", "stale terms are refused"],
     direct: successions,
   },
   {
@@ -119,6 +130,7 @@ export const raftMutants: readonly Mutant[] = [
       "The term of a disconnected member has increased by its campaigns. It ignores the leader, and the others " +
       "ignore it because they have a leader. It never returns.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "without prevote a returning member deposes the leader"],
     direct: only(["isolate"], {
       preVote: false,
       faultEveryMs: 10_000,
@@ -135,6 +147,7 @@ export const raftMutants: readonly Mutant[] = [
       "A leader that receives no messages stays leader. If only one direction is cut, it prevents a quorum from " +
       "electing another.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "check quorum steps down"],
     direct: only(["succession", "oneWay"], {
       faultLastsMs: 15_000,
       faultEveryMs: 5_000,
@@ -151,6 +164,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (termAt(log, index) === undefined) {`,
     why: "Entries are appended after an entry of another term. Two logs are equal at an index, but not before it.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    scenario: ["raft/scripts", "figure 8 of the paper"],
     direct: successions,
   },
   {
@@ -160,6 +174,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (term !== undefined) continue;`,
     why: "An entry of a deposed leader stays in the log, and is committed by the new leader's commit index.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    scenario: ["raft/scripts", "stale leader cannot commit"],
     direct: successions,
   },
   {
@@ -169,6 +184,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "A delayed MsgApp removes entries that the follower has acknowledged since.",
     seenBy: ["durability", "log-matching", "liveness", "member"],
+    scenario: ["raft/scripts", "old append does not truncate"],
     direct: only(["duplicate", "reorder", "delay"]),
   },
   {
@@ -178,6 +194,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `raft.outbox.push({`,
     why: "A follower acknowledges entries that a power failure can still remove.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["raft/scripts", "follower acknowledges only when persisted"],
   },
   // "min(commit, lastIndex)" and an acknowledgement of lastIndex would not be mistakes here. The first MsgApp that a
   // follower accepts from a leader begins where their logs differ, so it replaces all entries of older leaders.
@@ -188,6 +205,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `commitTo(log, message.commit);`,
     why: "A follower that catches up in parts commits entries that it does not have yet.",
     seenBy: ["member", "log-matching"],
+    scenario: ["raft/scripts", "conflict behind the window takes one probe"],
   },
   {
     name: "heartbeat-commit-not-bounded",
@@ -196,6 +214,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const commit = commitInForce(raft.log);`,
     why: "A heartbeat commits entries of an old leader that other members have replaced.",
     seenBy: ["log-matching", "state-hash", "durability", "member", "liveness"],
+    scenario: ["raft/scripts", "heartbeat never commits what is not known to match"],
   },
   {
     name: "lost-probe-never-repeated",
@@ -204,6 +223,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "If a probe is lost, the leader sends no further MsgApp to the follower.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "conflict behind the window takes one probe"],
   },
   {
     name: "lost-append-unnoticed",
@@ -212,6 +232,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "If the last MsgApp before a pause is lost, no member notices that, and the follower stays behind.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "full window recovers from loss"],
     direct: only(["drop"], { tellsLoss: 0, tinyLimits: true }),
   },
   {
@@ -221,6 +242,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (message.last >= index) break;`,
     why: "The last message of the window counts as unacknowledged. A window of one message stays full.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "in flight window is bounded"],
   },
   {
     name: "replaced-bytes-still-counted",
@@ -231,6 +253,7 @@ export const raftMutants: readonly Mutant[] = [
       "Each replaced entry reduces the limit permanently. At some point this member, as leader, accepts no " +
       "proposals.",
     seenBy: ["member", "liveness"],
+    scenario: ["raft/scripts", "figure 8 of the paper"],
     direct: successions,
   },
   {
@@ -240,6 +263,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "A leader that transfers its leadership to a missing member refuses proposals for the rest of its term.",
     seenBy: ["liveness"],
+    scenario: ["raft/scripts", "leadership transfer times out"],
     direct: only(["lastTransfer"]),
   },
 
@@ -251,6 +275,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `if (index <= log.commit) return;`,
     why: "An entry of an older term on a majority of members can still be replaced (figure 8 of the Raft paper).",
     seenBy: ["log-matching", "durability", "member"],
+    scenario: ["raft/scripts", "figure 8 of the paper"],
     direct: only(["succession"], { tinyLimits: true, windowEntries: 5 }),
   },
   {
@@ -260,6 +285,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const index = progressOf(leadership, raft.id)?.match ?? majorityIndex(matches);`,
     why: "The leader responds before a quorum has the write.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "stale leader cannot commit"],
   },
   {
     name: "leader-counts-itself-before-disk",
@@ -268,6 +294,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `onAcknowledged(own, lastIndex(raft.log));`,
     why: "With one follower, an entry counts as committed while the leader is still writing it, and can be lost.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "a finished write of the leader covers no later entry"],
     direct: slowSyncs,
   },
   {
@@ -277,6 +304,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `log.stable = Math.max(log.stable, log.writing);`,
     why: "A finished write also confirms writes that started later.",
     seenBy: ["durability", "log-matching", "member"],
+    scenario: ["raft/scripts", "persisted of replaced entries counts for nothing"],
     direct: slowSyncs,
   },
   {
@@ -288,6 +316,7 @@ export const raftMutants: readonly Mutant[] = [
       "A write that was in progress when its entries were replaced confirms the new entries (the ABA problem at " +
       "the top of log.ts).",
     seenBy: ["durability", "member"],
+    scenario: ["raft/scripts", "persisted of replaced entries counts for nothing"],
     direct: only(["succession", "stalledDisk", "slowDisk"], { syncMs: 12 }),
   },
   {
@@ -297,6 +326,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const entries = entriesBetween(log, log.applying + 1, commitInForce(log), maxBytes);`,
     why: "The state store is ahead of the log from which it is recovered.",
     seenBy: ["durability", "member"],
+    scenario: ["raft/scripts", "follower acknowledges only when persisted"],
   },
   {
     name: "promises-sent-with-the-write",
@@ -305,6 +335,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const { hardState, entries, mustSync, snapshot } = persist;\nthis.#send(persist.thenSend);`,
     why: "Votes and acknowledgements are sent while their data is still being written.",
     seenBy: ["durability", "leader-per-term"],
+    scenario: ["simulator/schedules/members", "the disks of both followers hang"],
   },
 
   // Reads.
@@ -315,6 +346,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `readRounds[0].number <= lastReadRound`,
     why: "A deposed leader that does not know the new one serves reads.",
     seenBy: ["linearizability"],
+    scenario: ["raft/scripts", "read index needs a majority"],
     direct: lateReads,
   },
   {
@@ -324,6 +356,7 @@ export const raftMutants: readonly Mutant[] = [
     to: "",
     why: "The commit index of a new leader may be lower than that which its predecessor acknowledged.",
     seenBy: ["linearizability"],
+    scenario: ["raft/scripts", "read index waits for the first commit of the term"],
     direct: lateReads,
   },
   {
@@ -333,6 +366,7 @@ export const raftMutants: readonly Mutant[] = [
     to: `const number = leadership.lastReadRound;`,
     why: "A response to a heartbeat from before a round does not show who led when the round started.",
     seenBy: ["linearizability"],
+    scenario: ["raft/scripts", "read index late confirmation says nothing of later rounds"],
     direct: only(["succession"], {
       safetyMs: 120_000,
       workload: { clients: 16, thinkMs: 800, keys: 2 },

@@ -12,6 +12,7 @@ export const rareRequestMutants: readonly Mutant[] = [
     to: `success.some(serializable) || (success.every(serializable) && failure.every(serializable));`,
     why: "A member that is behind answers the linearizable ranges of a transaction from its old state.",
     seenBy: ["linearizability"],
+    scenario: ["services/kv", "a transaction of ranges never enters the log"],
     direct: only(["isolate"], RARE),
   },
   {
@@ -21,6 +22,7 @@ export const rareRequestMutants: readonly Mutant[] = [
     to: "",
     why: "MoveLeader succeeds although its target is cut off. The operator then stops the member that still leads.",
     seenBy: ["leader-moves"],
+    scenario: "harms no data",
     direct: only(["isolate"], RARE),
   },
   {
@@ -30,6 +32,7 @@ export const rareRequestMutants: readonly Mutant[] = [
     to: "",
     why: "After a restart, one member refuses the entries that the others apply.",
     seenBy: ["state-hash", "linearizability", "revisions"],
+    scenario: ["state/entries", "activate, get by type or all, deactivate exactly; each survives a restart"],
     direct: only(["kill"], RARE),
   },
 ];

@@ -1,17 +1,22 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inParallel } from "../../support/harness.ts";
-import { getOrCreate } from "../collections.ts";
+import { append, getOrCreate } from "../collections.ts";
 import { drawPlan } from "../swarm.ts";
 import { bundle } from "./bundle.ts";
 import { type Finding, type Hunt, hunt } from "./hunt.ts";
-import { type Checker, directed, type Mutant } from "./mutant.ts";
+import { type Checker, directed, type Mistake, type Mutant } from "./mutant.ts";
+import { type Regression, regressions } from "./regressions.ts";
+import { fileOf, judge, type Verdict } from "./scenario.ts";
 import { promisingSeeds, recordSeed } from "./seeds.ts";
 import { mutantNamed, mutants } from "./table.ts";
+import { TestRunner } from "./test-runner.ts";
 
 export interface MutantsOptions {
   /** If it is empty, all mutants. */
   readonly names: readonly string[];
+  /** If it is false, seeds are searched also for the mutants that have a scenario. */
+  readonly usesScenarios: boolean;
   readonly firstSeed: number;
   /** The maximum of seeds for one mutant. */
   readonly maxSeeds: number;
@@ -29,29 +34,75 @@ export interface MutantsOptions {
 /** The program in which the mistakes are planted. */
 export const ENTRY = "test/simulator/worker.ts";
 
-/**
- * Searches for every mutant, each in its own process, and prints the number of seeds that were necessary. A seed counts
- * only if it passes without the mutant. Returns true if all were found, and no seed failed without its mutant.
- */
+type OnVerdict = (mistake: Mistake, verdict: Verdict) => void;
+
+/** Plants each mutant, and prints how it was found. Returns true if all were found, and nothing failed without its mutant. */
 export async function runMutants(options: MutantsOptions): Promise<boolean> {
-  const { names, jobs, folder, ended } = options;
-  const chosen = names.length === 0 ? mutants : names.map(mutantNamed);
+  const { names, usesScenarios } = options;
+  const all = usesScenarios ? [...mutants, ...regressions] : mutants;
+  const named = (name: string) => all.find((each) => each.name === name) ?? mutantNamed(name);
+  const chosen = names.length === 0 ? all : [...new Set(names)].map(named);
+  const verdicts = new Map<Mistake, Verdict>();
+  const onVerdict: OnVerdict = (mistake, verdict) => {
+    verdicts.set(mistake, verdict);
+    console.log(`${String(verdicts.size).padStart(3)}/${chosen.length} ${mistake.name}: ${verdict.text}`);
+  };
+  const isPlayed = (each: Mutant | Regression): each is Regression =>
+    usesScenarios && each.scenario !== "harms no data";
+  await playScenarios(chosen.filter(isPlayed), options, onVerdict);
+  const searched = mutants.filter((each) => chosen.includes(each) && !isPlayed(each));
+  const controlsPass = await searchSeeds(searched, options, onVerdict);
+  const missed = chosen.filter((each) => !verdicts.get(each)?.isFound);
+  console.log(`\n${chosen.length - missed.length} of ${chosen.length} mutants found`);
+  for (const each of missed) console.log(`  ${each.name}: ${verdicts.get(each)?.text ?? "not tried"}`);
+  return missed.length === 0 && controlsPass;
+}
+
+/** Runs the scenarios of each file once without a mistake, and then each one with its own. */
+async function playScenarios(
+  chosen: readonly Regression[],
+  { ended }: MutantsOptions,
+  onVerdict: OnVerdict,
+): Promise<void> {
+  const byFile = new Map<string, Regression[]>();
+  for (const each of chosen) append(byFile, fileOf(each.scenario), each);
+  const runner = new TestRunner();
+  try {
+    for (const [file, mistakes] of byFile) {
+      const original = await runner.run(
+        file,
+        mistakes.map(({ scenario: [, name] }) => name),
+      );
+      for (const mistake of mistakes) {
+        if (ended.aborted) return;
+        const [, name] = mistake.scenario;
+        const own = original.filter((test) => test.name.includes(name));
+        onVerdict(mistake, judge(own, await runner.run(file, [name], mistake)));
+      }
+    }
+  } finally {
+    await runner.close();
+  }
+}
+
+/** Searches for each mutant in its own process. Returns false if a seed fails without its mutant. */
+async function searchSeeds(chosen: readonly Mutant[], options: MutantsOptions, onVerdict: OnVerdict): Promise<boolean> {
+  const { jobs, folder, ended } = options;
+  if (chosen.length === 0 || ended.aborted) return true;
   const original = join(folder, "original.cjs");
   await bundle(ENTRY, undefined, original);
   const controls = new Map<string, Promise<boolean>>();
   const control = createControl(original, controls, ended);
-  const hunts = new Map<Mutant, Hunt>();
   const waiting = [...chosen];
   await inParallel(jobs, async () => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const hunted = await huntFor(mutant, control, options);
       if (ended.aborted) return;
-      hunts.set(mutant, hunted);
       if (options.records && hunted.found !== undefined) recordSeed(mutant.name, hunted.found.seed);
-      console.log(`${String(hunts.size).padStart(3)}/${chosen.length} ${mutant.name}: ${describe(hunted)}`);
+      onVerdict(mutant, { isFound: hunted.found !== undefined, text: describe(hunted) });
     }
   });
-  return report(chosen, hunts) && (await Promise.all(controls.values())).every(Boolean);
+  return (await Promise.all(controls.values())).every(Boolean);
 }
 
 /** Returns whether a seed passes without the mutant. Runs each plan once. */
@@ -113,18 +164,4 @@ function describe({ found, seeds, simulatedMs }: Hunt): string {
 function summary({ checker, message }: Finding): string {
   const [line = ""] = message.split("\n");
   return `${checker}: ${line.slice(0, 200)}`;
-}
-
-function report(chosen: readonly Mutant[], hunts: ReadonlyMap<Mutant, Hunt>): boolean {
-  console.log("\n| mutant | file | seeds to find it | seen by |\n|---|---|---|---|");
-  let survivors = 0;
-  for (const mutant of chosen) {
-    const hunted = hunts.get(mutant);
-    const found = hunted?.found;
-    if (found === undefined) survivors++;
-    const seeds = hunted === undefined ? "not hunted" : `${found === undefined ? "survived " : ""}${hunted.seeds}`;
-    console.log(`| ${mutant.name} | ${mutant.file} | ${seeds} | ${found?.finding.checker ?? ""} |`);
-  }
-  console.log(`\n${chosen.length - survivors} of ${chosen.length} mutants found`);
-  return survivors === 0;
 }

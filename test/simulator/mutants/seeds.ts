@@ -1,13 +1,13 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mutants } from "./table.ts";
 
-/** Written by `npm run simulate -- --mutants --record`. */
+/** Written by `npm run simulate -- --mutants --record`. Git ignores it, because most changes of the product change what a seed does. */
 const FILE = join(import.meta.dirname, "seeds.json");
 
 /** The seed that found each mutant, by its name. */
-export function recordedSeeds(): Record<string, number> {
-  return JSON.parse(readFileSync(FILE, "utf8"));
+function recordedSeeds(): Record<string, number> {
+  return existsSync(FILE) ? JSON.parse(readFileSync(FILE, "utf8")) : {};
 }
 
 export function recordSeed(mutant: string, seed: number): void {

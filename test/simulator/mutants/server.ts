@@ -11,6 +11,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `this.leaderEntryApplied(soft.term);`,
     why: "A command that an earlier leader received may still be committed, and is then executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
+    scenario: ["replica/request-schedules", "a proposal is repeated only after the first entry of a later term"],
     direct: successions,
   },
   {
@@ -20,6 +21,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (this.#submittedTerm > term) return;`,
     why: "A command that follows the first entry of its leader counts as lost, and is executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
+    scenario: ["replica/request-schedules", "a proposal is repeated only after the first entry of a later term"],
     direct: successions,
   },
   {
@@ -29,6 +31,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A delayed proposal reaches a member that leads again. Its proposer has repeated it, so it is executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
+    scenario: ["replica/proposed-again", "a proposal that reaches its leader in a later term is not applied a second"],
     direct: only(["transfer", "delay", "reorder"], {
       faultEveryMs: 30,
       faultLastsMs: 100,
@@ -50,6 +53,7 @@ export const serverMutants: readonly Mutant[] = [
       "The index of the round was recorded before the read arrived, and may be older than a write that the " +
       "client knows.",
     seenBy: ["linearizability"],
+    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
     direct: lateReads,
   },
   {
@@ -59,6 +63,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "round === undefined",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
+    scenario: ["replica/reads", "an answer to a round whose reads have all timed out does not count for the next"],
     direct: only(["duplicate", "reorder", "delay"], {
       faultEveryMs: 700,
       meanLatencyMs: 8,
@@ -73,6 +78,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "number === this.#lastId",
     why: "If the answer of a distant leader takes longer than the delay before a repetition, no answer ever counts.",
     seenBy: ["liveness", "progress"],
+    scenario: ["replica/reads", "an unanswered round is repeated, and the answer to any of its requests counts"],
     direct: only([], { heartbeatMs: 300, electionMs: 3_000, distance: 0.5, tinyLimits: false }),
   },
   {
@@ -82,6 +88,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (point.index <= this.#appliedIndex() + 1) this.#resolve(round.readers);`,
     why: "Off by one: the read may miss the last committed entry.",
     seenBy: ["linearizability"],
+    scenario: ["replica/request-schedules", "a read waits even if only one entry is not applied"],
     direct: lateReads,
   },
   {
@@ -94,6 +101,7 @@ export const serverMutants: readonly Mutant[] = [
   }`,
     why: "A lost wake-up: reads that arrive during a round wait until the next read arrives.",
     seenBy: ["progress", "liveness"],
+    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
   },
   {
     name: "read-transaction-without-round",
@@ -102,6 +110,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A read-only transaction returns the state of this member, which may be outdated.",
     seenBy: ["linearizability"],
+    scenario: ["services/kv", "a transaction of ranges never enters the log"],
     direct: lateReads,
   },
   {
@@ -111,6 +120,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `pairs.response({ header: { ...header, revision: this.#mvcc.currentRevision }, more,`,
     why: "A range that takes several turns reports a later revision than that of its pairs.",
     seenBy: ["linearizability", "serializable"],
+    scenario: ["services/kv", "fetches a large result in slices, at a single revision"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,
@@ -126,6 +136,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (!hasRun(members.find((member) => member.id === -id))) return;`,
     why: "A member that lost its disk returns with the same id, without its acknowledged entries.",
     seenBy: ["second life", "durability"],
+    scenario: ["datadir/join", "the id of a member that has already run"],
     direct: only(["lostDisk"]),
   },
 
@@ -139,6 +150,7 @@ export const serverMutants: readonly Mutant[] = [
       "A leader proposes the revoke of an expired lease, and is blocked. When it resumes, it forwards the revoke to its " +
       "successor, where the lease has got its full time again.",
     seenBy: ["leases"],
+    scenario: ["replica/proposals", "a command for the leader of one term fails on other members"],
     // Long turns, so that a leader is often blocked just after it has proposed a revoke. The successor is elected fast, and
     // clients ask it for the remaining time of the lease. Leases are short, because each election restarts them.
     direct: (plan) => ({ ...shortLeases(plan, { leaseTimeToLive: 5 }), faults: ["blockedLoop"], turnMs: 5 }),
@@ -150,6 +162,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `const confirmed = Promise.resolve();`,
     why: "A paused leader acknowledges a renewal that its successor does not know.",
     seenBy: ["leases"],
+    scenario: ["member/leases/lease-clock", "a leader that is deposed before the confirmation acknowledges nothing"],
     direct: only(["succession"], {
       safetyMs: 60_000,
       workload: { clients: 16, thinkMs: 400 },
@@ -163,6 +176,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "The leader acknowledges the renewals of a follower, and the leases keep their old deadlines.",
     seenBy: ["leases"],
+    scenario: ["simulator/schedules/leases", "a renewal at a follower extends the lease"],
     direct: (plan) => ({ ...shortLeases(plan), faults: [] }),
   },
   {
@@ -174,6 +188,7 @@ export const serverMutants: readonly Mutant[] = [
       "A renewal is acknowledged while the remaining time from before it is on its way into the log. The next leader " +
       "counts only that.",
     seenBy: ["leases"],
+    scenario: ["member/leases/lease-clock", "a renewal is answered when no checkpoint from before it can follow in"],
     // Only the first checkpoint after a renewal counts. It takes a second from the lease, so the next leader must come sooner.
     direct: (plan) => ({
       ...shortLeases(plan),
@@ -190,6 +205,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `const seconds = lease.remainingSeconds;`,
     why: "With a new leader, every lease expires after an election timeout.",
     seenBy: ["leases"],
+    scenario: ["member/leases/lease-clock", "a new leader counts every lease from its election"],
     direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
@@ -199,6 +215,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `    if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) {`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
+    scenario: ["member/leases/lease-clock", "an expired lease is not renewed"],
     direct: only(["slowDisk"], {
       members: 1,
       syncMs: 12,
@@ -213,6 +230,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `this.#scanning = this.#deadlines === undefined;`,
     why: "A scan that is interrupted by a lost leadership is the last one of this member.",
     seenBy: ["leases"],
+    scenario: "harms no data",
     // A leader that is cut off waits for its confirmation, and leads again later in the same process.
     direct: (plan) => ({ ...shortLeases(plan), faults: ["isolate"], faultLastsMs: 1_000, calmMs: 30_000 }),
   },
@@ -223,6 +241,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `if (answer.status !== 200) return renewals.forEach((renewal) => renewal.succeed(0));`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
+    scenario: ["member/leases/lease-requests", "repeats the request while there is no leader or the member no longer"],
     direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
@@ -234,6 +253,7 @@ export const serverMutants: readonly Mutant[] = [
       "The term in a header is that of the last applied entry (H-1). A member may know a later term without " +
       "entries.",
     seenBy: ["headers"],
+    scenario: "harms no data",
     direct: only(["transfer", "succession"], { mix: { leaseGrant: 3, leaseKeepAlive: 8, serializableRange: 9 } }),
   },
   {
@@ -243,6 +263,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `raftAppliedIndex: commit,`,
     why: "Clients use this index to wait until a member has caught up. They would read outdated data.",
     seenBy: ["status"],
+    scenario: ["simulator/schedules/leases", "a leader that cannot apply a committed entry"],
     direct: slowSyncs,
   },
   {
@@ -252,6 +273,7 @@ export const serverMutants: readonly Mutant[] = [
     to: `[...this.#deadlines.values()].filter(({ expiresAt }) => expiresAt > this.#deps.env.now())`,
     why: "A lease exists and keeps its keys until it is revoked.",
     seenBy: ["lease-lists"],
+    scenario: "harms no data",
     direct: (plan) => ({ ...shortLeases(plan, { leaseLeases: 1 }), faults: [] }),
   },
   {
@@ -261,6 +283,7 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A keep-alive that waits for the revoke of an expired lease gets no response (L-4).",
     seenBy: ["progress"],
+    scenario: ["member/leases/lease-clock", "an expired lease is not renewed"],
     direct: (plan) => ({ ...shortLeases(plan), faults: [], safetyMs: 20_000, calmMs: 30_000 }),
   },
 
@@ -275,6 +298,7 @@ export const serverMutants: readonly Mutant[] = [
       "A founder that starts late knows what this member has announced in the meantime. The member takes this for a " +
       "former life, and stops.",
     seenBy: ["member"],
+    scenario: ["replica/lost-disk-check", "does not stop if a late peer knows what it has announced in this life"],
     // One of many founders is late. It catches up fast, and the others ask it at different times.
     direct: (plan) => ({
       ...plan,

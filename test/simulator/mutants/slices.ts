@@ -10,6 +10,7 @@ const mistakes: readonly Mutant[] = [
     to: `written`,
     why: "After a crash, the store has some rows of an entry that the member applies again.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "no row of an unfinished revision"],
   },
   {
     name: "snapshot-has-half-an-entry",
@@ -18,6 +19,7 @@ const mistakes: readonly Mutant[] = [
     to: `before(\n      undefined,`,
     why: "A backup or a follower gets rows of an entry after the index of its snapshot.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "no row of an unfinished revision"],
   },
   {
     name: "finished-entry-stays-unfinished",
@@ -26,6 +28,7 @@ const mistakes: readonly Mutant[] = [
     to: "",
     why: "Flushes and snapshots have the index of an entry, but not its rows.",
     seenBy: ["store", "member"],
+    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
   {
     name: "lease-shows-half-an-entry",
@@ -34,6 +37,7 @@ const mistakes: readonly Mutant[] = [
     to: `record.keys = draft;`,
     why: "A client that asks for the keys of a lease sees some changes of an unfinished entry.",
     seenBy: ["slices"],
+    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
   {
     name: "key-count-shows-half-an-entry",
@@ -42,6 +46,7 @@ const mistakes: readonly Mutant[] = [
     to: `this.keyCount--;`,
     why: "The number of keys falls before the delete has its revision.",
     seenBy: ["slices"],
+    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
 ];
 

@@ -11,6 +11,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const starts = [flushingSince,",
     why: "A leader whose log hangs stays in office, and applies nothing.",
     seenBy: ["slow leader"],
+    scenario: "harms no data",
     direct: playing(3, "log is slow", "log hangs"),
   },
   {
@@ -20,6 +21,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const starts = [this.#appendsSince[0],",
     why: "A leader whose store hangs stays in office, although its stage is full and it applies nothing.",
     seenBy: ["slow leader"],
+    scenario: "harms no data",
     direct: playing(3, "store hangs"),
   },
   {
@@ -29,6 +31,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const loopMs = 0;",
     why: "A leader that hardly gets a processor stays in office, and delays every request.",
     seenBy: ["slow leader"],
+    scenario: ["replica/stall-detector", "repeated blocks are trouble when they have taken two election timeouts"],
     direct: playing(3, "loop is blocked"),
   },
   {
@@ -38,6 +41,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const BETTER_SHARE = 25;",
     why: "If all disks are slow, each leader starts an election, which is slow, too.",
     seenBy: ["slow leader"],
+    scenario: "harms no data",
     direct: playing(3, "all logs are slow"),
   },
   {
@@ -47,6 +51,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "better.length + 1 >= majority(voters.length)",
     why: "The leader counts itself. Its successor cannot be elected without the disk that hangs.",
     seenBy: ["slow leader"],
+    scenario: "harms no data",
     direct: playing(5, "too few are well"),
   },
   {
@@ -56,6 +61,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "",
     why: "A slow leader whose successor does not campaign stays in office.",
     seenBy: ["slow leader"],
+    scenario: "harms no data",
     direct: playing(3, "log hangs", "log is slow", "store hangs"),
   },
   {
@@ -65,6 +71,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "(waits ? 0 : 0)",
     why: "A member that has just given up its office for being slow wins the next election.",
     seenBy: ["slow leader"],
+    scenario: ["raft/scripts", "unfit member campaigns last"],
     direct: playing(5, "log hangs", "log is slow", "store hangs"),
   },
   {
@@ -74,6 +81,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const held = undefined;\n    const confirmed",
     why: "A renewal arrives in time, and the lease expires while the leader waits for its quorum.",
     seenBy: ["slow leader"],
+    scenario: ["member/leases/lease-clock", "extends the lease by the whole time-to-live, counted from the answer"],
     direct: playing(3, "quorum is late"),
   },
   {
@@ -83,6 +91,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "",
     why: "The leader answers no renewal. It never sees those that a client sends only after a response, and ends their leases.",
     seenBy: ["slow leader"],
+    scenario: ["simulator/schedules/leases", "a leader that cannot apply a committed entry"],
     direct: playing(3, "all stores hang"),
   },
   {
@@ -92,6 +101,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "env: clock,",
     why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
     seenBy: ["slow leader"],
+    scenario: ["simulator/schedules/leases", "one long pause"],
     direct: playing(1, "leader is paused"),
   },
   {
@@ -101,6 +111,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
     to: "const LATE_ELECTIONS = 0.6;",
     why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait for earlier responses.",
     seenBy: ["slow leader"],
+    scenario: ["simulator/schedules/leases", "many short blocks"],
     direct: (plan) =>
       playing(
         5,

@@ -11,6 +11,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `const FIRST_SENT = 1;`,
     why: "The log of restored data begins with the members, so a new member that applies it has none of the data.",
     seenBy: ["state-hash"],
+    scenario: ["simulator/schedules/members", "a new member gets the data that is not in the log"],
     direct: (plan) => growingFrom("adopted", plan),
   },
   {
@@ -20,6 +21,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `Math.max(through, windowStart(), this.#deps.point().index)`,
     why: "A power failure removes entries that were applied and not flushed, and the log starts after them.",
     seenBy: ["member", "durability"],
+    scenario: ["replica/snapshots/log-cutter", "the log keeps the entries of the last flush"],
     // Segments fill within seconds, while the store is flushed rarely.
     direct: (plan) => ({
       ...plan,
@@ -36,6 +38,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (this.#stopped) this.offer();`,
     why: "A leader that starts with a cut log knows no snapshot to send, so members that are behind stay behind.",
     seenBy: ["liveness", "progress"],
+    scenario: ["replica/snapshots/log-cutter", "a member that starts with a cut log"],
     direct: (plan) =>
       growingFrom("adopted", only(["transfer"], { keepSegments: 0, workload: { thinkMs: 2_000 } })(plan)),
   },
@@ -46,6 +49,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `    if (log === undefined || (known !== undefined && known !== term)) {`,
     why: "After a restart, the log is the old one, which does not match the state.",
     seenBy: ["member", "durability"],
+    scenario: ["storage/wal-cut", "restarts the log after it, immediately and after a restart"],
     direct: lagging,
   },
   {
@@ -55,6 +59,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `const decided = start && received.at(-1);`,
     why: "After a crash before the log starts from the snapshot, the state is ahead of its log.",
     seenBy: ["member", "durability"],
+    scenario: ["datadir/install", "survives a crash or a full disk at any operation"],
     // Members often need a snapshot, and crash while they take it.
     direct: (plan) => ({ ...lagging(plan), syncMs: 12, faults: ["farBehind", "crashAtBoundary"] }),
   },
@@ -65,6 +70,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `await onReceived(`,
     why: "The log starts from a state that does not exist.",
     seenBy: ["member", "durability"],
+    scenario: ["replica/snapshots/snapshot-receiver", "Raft gets the position of the received state"],
     direct: lagging,
   },
   {
@@ -74,6 +80,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `if (snapshot === undefined || seq > 0) this.enqueue({ kind: "persisted", seq });`,
     why: "The member continues instead of restarting, and applies the entries after the snapshot to the old state.",
     seenBy: ["state-hash", "member"],
+    scenario: ["replica/node", "earlier entries are applied while the record of a snapshot is written"],
     direct: lagging,
   },
   {
@@ -83,6 +90,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: `          if (bucket !== "lease") this.put(bucket, key, value);`,
     why: "Keys have leases that the member does not know.",
     seenBy: ["state-hash", "leases", "lease-lists", "hash-kv", "member", "linearizability"],
+    scenario: ["storage/segment-schedules", "has all its buckets"],
     direct: lagging,
   },
   {
@@ -92,6 +100,7 @@ export const snapshotMutants: readonly Mutant[] = [
     to: ``,
     why: "Raft waits forever for a failed snapshot, and sends nothing to the follower.",
     seenBy: ["liveness", "progress"],
+    scenario: ["replica/snapshots/snapshot-sender", "does not send a store that is found to be corrupt while its"],
     direct: only(["farBehind", "crashAtBoundary"], {
       keepSegments: 1,
       segmentBytes: 4_096,

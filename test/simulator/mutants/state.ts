@@ -10,6 +10,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `if (succeeded) break;`,
     why: "One true comparison of several is enough.",
     seenBy: ["linearizability", "revisions"],
+    scenario: ["state/lock-conditions", "one false comparison fails a transaction"],
   },
   {
     name: "transaction-does-not-see-itself",
@@ -18,6 +19,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `mvcc.currentRevision;`,
     why: "A range after a put in the same transaction returns the old pair.",
     seenBy: ["linearizability", "revisions"],
+    scenario: ["state/txn", "headers of {range x; put x; range x; del missing; put y; range x..z} at revision 8"],
   },
   {
     name: "transaction-puts-to-a-lease-that-is-gone",
@@ -26,6 +28,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "The key stays forever, although its lease does not exist.",
     seenBy: ["leases", "linearizability", "revisions"],
+    scenario: ["state/lock-conditions", "a lease that is gone"],
   },
   {
     name: "nested-transaction-needs-no-permission",
@@ -34,6 +37,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "Users can access every key with a nested transaction.",
     seenBy: ["permissions", "answers-permitted"],
+    scenario: ["state/auth/applied-permissions", "a nested transaction needs the permissions"],
     direct: only([], { members: 1, users: { everyMs: 200 }, mix: { txn: 60 }, workload: { thinkMs: 60 } }),
   },
   {
@@ -43,6 +47,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `return revision < 0 ? errors.oldAuthRevision : undefined;`,
     why: "A command that was proposed before authentication was enabled, or by a user who was deleted and added again since, is applied.",
     seenBy: ["permissions"],
+    scenario: ["state/auth/applied-permissions", "a command from before a change of the roles"],
   },
   {
     name: "remembered-permissions",
@@ -51,6 +56,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A user keeps the permissions that a role had at the user's first request.",
     seenBy: ["permissions", "answers-permitted"],
+    scenario: ["state/auth/applied-permissions", "a permission that was used ends with its revocation"],
   },
   {
     name: "count-stops-at-the-limit",
@@ -59,6 +65,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `cursor.count(maxEntries);`,
     why: "The count of a range with a limit contains only the visited keys, not all keys in the range (R-5).",
     seenBy: ["linearizability", "serializable"],
+    scenario: ["state/range", "a limit after a filter"],
   },
   {
     name: "descending-cut-first",
@@ -67,6 +74,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `request, revision, isBackwards && request.limit === 0);`,
     why: "A descending range with a limit returns the smallest keys instead of the greatest.",
     seenBy: ["linearizability", "serializable"],
+    scenario: ["state/range", "a limit after sorting"],
   },
   {
     name: "key-stays-on-its-old-lease",
@@ -75,6 +83,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A key that was put again without a lease, or with another one, is deleted with its old lease.",
     seenBy: ["leases", "linearizability", "member", "revisions"],
+    scenario: ["state/lessor", "the last put wins"],
   },
   {
     name: "grant-not-stored",
@@ -84,6 +93,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `    return record;`,
     why: "After a restart, the lease is unknown to this member, and its later entries have other effects.",
     seenBy: ["state-hash", "leases", "member", "revisions", "linearizability"],
+    scenario: ["state/lessor", "the TTL is answered, stored and told to the timers"],
     direct: restartsWithLeases,
   },
   {
@@ -93,6 +103,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "After a restart, a revoked lease exists again, on this member only.",
     seenBy: ["state-hash", "leases", "member", "revisions", "linearizability"],
+    scenario: ["state/lessor", "all keys go in one revision, in key order, with the lease; H-2"],
     direct: restartsWithLeases,
   },
   {
@@ -102,6 +113,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member knows the leases, but not their keys. A revoke deletes no keys there.",
     seenBy: ["state-hash", "revisions", "leases", "hash-kv", "member", "linearizability"],
+    scenario: ["state/lessor", "a restart finds the keys of each lease in their newest versions"],
     direct: restartsWithLeases,
   },
   {
@@ -111,6 +123,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member attaches keys to leases that they no longer have. A revoke deletes too many keys there.",
     seenBy: ["state-hash", "member", "hash-kv", "linearizability", "revisions"],
+    scenario: ["state/lessor", "a restart finds the keys of each lease in their newest versions"],
     direct: restartsWithLeases,
   },
   {
@@ -120,6 +133,7 @@ export const stateMutants: readonly Mutant[] = [
     to: `for (const key of lease.keys.toArray().reverse()) {`,
     why: "The deletes of a revoke have other sub-revisions than on members of etcd.",
     seenBy: ["watch", "hash-kv"],
+    scenario: ["state/lessor", "all keys go in one revision, in key order, with the lease; H-2"],
     direct: restartsWithLeases,
   },
   {
@@ -129,6 +143,7 @@ export const stateMutants: readonly Mutant[] = [
     to: "",
     why: "A restarted member knows no voters, and never votes or leads again.",
     seenBy: ["liveness", "member"],
+    scenario: ["state/cluster", "a restart finds members, versions and confState again"],
     direct: restartsWithLeases,
   },
 ];

@@ -11,6 +11,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `file.write(writer.bytes, offset)`,
     why: "A write without a sync: acknowledged data is not on disk yet.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-log", "combines all batches that arrive during a sync into one write and one sync"],
   },
   {
     name: "group-synced-when-its-last-wants-it",
@@ -21,6 +22,7 @@ export const storageMutants: readonly Mutant[] = [
       "The last batch decides for the whole group. If it has only a commit index, the entries of the others are " +
       "not synced.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-schedules", "a commit index follows them in their group"],
     direct: only(["slowDisk", "stalledDisk", "crashAfterPromise"], {
       members: 5,
       heartbeatMs: 50,
@@ -38,6 +40,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (mustSync && !tail.synced) void this.#sync();`,
     why: "A missing `await` after a commit index that was written alone: acknowledged data is not on disk yet.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-schedules", "an append after an unsynced write"],
     direct: only(["crashAfterPromise", "crashAtBoundary", "powerLoss"], {
       syncMs: 12,
       workload: { thinkMs: 1_500, maxValueBytes: 2_000 },
@@ -52,6 +55,7 @@ export const storageMutants: readonly Mutant[] = [
       "A write syncs itself, but not the unsynced one before it. After a power failure, there is a gap before " +
       "acknowledged data.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-schedules", "an append after an unsynced write"],
   },
   {
     name: "failed-sync-retried",
@@ -62,6 +66,7 @@ export const storageMutants: readonly Mutant[] = [
       "After a failed fsync, the kernel may have dropped unwritten data. A second fsync that succeeds proves " +
       "nothing.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-schedules", "an append fails with its sync"],
     direct: only(["failingSync", "powerLoss"]),
   },
   {
@@ -73,6 +78,7 @@ export const storageMutants: readonly Mutant[] = [
       "A crash can leave an incomplete record in a segment that is not the last, and the member refuses its own " +
       "log.",
     seenBy: ["member", "durability"],
+    scenario: ["storage/wal-schedules", "a new segment after an unsynced write"],
   },
   {
     name: "segment-named-before-its-head-is-synced",
@@ -82,6 +88,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `    const sequence = this.#tail.segment.sequence + 1;`,
     why: "After a crash, there is a segment without its first records.",
     seenBy: ["member"],
+    scenario: ["storage/wal-schedules", "a new segment after an unsynced write"],
   },
   {
     name: "segment-name-not-synced",
@@ -91,6 +98,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `    this.#prepared = undefined;`,
     why: "A power failure removes the name of the new segment, and with it everything that was acknowledged since.",
     seenBy: ["durability", "member", "log-matching"],
+    scenario: ["storage/wal-schedules", "a new segment after an unsynced write"],
   },
   {
     name: "checksum-not-continued-after-a-restart",
@@ -99,6 +107,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `this.#writer = new RecordWriter(0);`,
     why: "The third life of a member cannot read the records of its second life.",
     seenBy: ["member", "durability"],
+    scenario: ["storage/wal-log", "combines all batches that arrive during a sync into one write and one sync"],
   },
 
   // Reading it back.
@@ -109,6 +118,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (frame.kind !== "record") {`,
     why: "An incomplete or damaged record is accepted.",
     seenBy: ["log-matching", "state-hash", "durability", "member"],
+    scenario: ["storage/wal-schedules", "a start erases the rest of a torn write"],
     direct: only(["powerLoss", "logDamage"], { segmentBytes: 65_536, workload: { maxValueBytes: 2_000 } }),
   },
   {
@@ -120,6 +130,7 @@ export const storageMutants: readonly Mutant[] = [
       "The rest of an incomplete write stays after the end of the log. The next start finds it after newer " +
       "records.",
     seenBy: ["member"],
+    scenario: ["storage/wal-schedules", "a start erases the rest of a torn write"],
     direct: tornWrites,
   },
   {
@@ -132,6 +143,7 @@ export const storageMutants: readonly Mutant[] = [
   if (contentEnd >= 0) return undefined;`,
     why: "After a bit flip, the member silently removes all acknowledged records that follow.",
     seenBy: ["damaged log", "durability"],
+    scenario: ["storage/wal-schedules", "a changed byte in a synced entry is refused"],
     direct: only(["logDamage", "slowStore"], {
       members: 5,
       faultEveryMs: 400,
@@ -150,6 +162,7 @@ export const storageMutants: readonly Mutant[] = [
     to: "",
     why: "Entries that a later leader replaced return at the start.",
     seenBy: ["member", "log-matching"],
+    scenario: ["storage/wal-schedules", "reads and the next start see a replacement"],
     direct: only(["succession", "kill"], { faultEveryMs: 3_000 }),
   },
   {
@@ -184,6 +197,7 @@ export const storageMutants: readonly Mutant[] = [
       "A process is killed between write and sync. The next one reads the bytes, considers them durable and " +
       "acknowledges them. Then the power fails.",
     seenBy: ["durability", "member"],
+    scenario: ["storage/wal-schedules", "entries that a killed process has not synced"],
     direct: tornWrites,
   },
   {
@@ -193,6 +207,7 @@ export const storageMutants: readonly Mutant[] = [
     to: "",
     why: "A member that serves a follower from its disk sends entries that were replaced.",
     seenBy: ["member"],
+    scenario: ["storage/wal-log", "accepts a replacement before the requested entries, and one that is replaced again"],
     direct: only(["succession", "farBehind"], { tinyLimits: true, windowEntries: 5, keepSegments: 0 }),
   },
   {
@@ -206,6 +221,7 @@ export const storageMutants: readonly Mutant[] = [
       "If the term changes between two reads, a follower that is far behind rejects the entries of the leader " +
       "again and again.",
     seenBy: ["liveness", "log-matching"],
+    scenario: ["storage/wal-schedules", "reads and the next start see a replacement"],
     direct: only(["succession", "farBehind"], { tinyLimits: true, windowEntries: 5, keepSegments: 0 }),
   },
   {
@@ -215,6 +231,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (frame.kind !== "record") {`,
     why: "A bit flip on the leader's disk gets into the log of a follower that is far behind.",
     seenBy: ["log-matching", "state-hash"],
+    scenario: ["storage/wal-log", "refuses data that has changed since it was written"],
     direct: only(["logRot"], {
       members: 5,
       faultEveryMs: 3_000,
@@ -237,6 +254,7 @@ export const storageMutants: readonly Mutant[] = [
       "The batch contains the effect of an entry and the index of the previous one. A restart applies the entry " +
       "twice.",
     seenBy: ["state-hash", "revisions", "member", "durability"],
+    scenario: ["state/entries", "index and term are staged with every entry, whatever its content and result"],
   },
 
   // Keys and revisions.
@@ -247,6 +265,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `return newestUpTo(generation.revisions, target) + 1;`,
     why: "The version that a read at the compact revision needs is also removed.",
     seenBy: ["linearizability", "state-hash", "member", "hash-kv", "watch"],
+    scenario: ["storage/mvcc", "a slice removes a limited number of rows, also of a single key"],
   },
   {
     name: "compaction-takes-the-tombstone-at-its-revision",
@@ -255,6 +274,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `  if (generation.closed && lastMain(generation) === target) return count;\n`,
     why: "A watch from exactly the compact revision misses the deletes of that revision (C-2).",
     seenBy: ["watch", "state-hash", "hash-kv", "member"],
+    scenario: ["storage/mvcc", "keeps a tombstone at exactly the revision, and removes earlier ones"],
     direct: manyWatches,
   },
   {
@@ -264,6 +284,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `removed(revisions[i * 2] as number, revisions[i * 2 + 1] as number, closed && i === dropped - 1);`,
     why: "The last row of a slice is mistaken for the tombstone. Its put stays in the store, and a restart finds it.",
     seenBy: ["state-hash", "linearizability", "hash-kv", "member", "watch"],
+    scenario: ["storage/mvcc", "keeps a tombstone at exactly the revision, and removes earlier ones"],
     direct: rewrites,
   },
   {
@@ -273,6 +294,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `newGeneration(main, sub, index.createRevision, 1,`,
     why: "A key that was deleted and put again keeps its old create revision.",
     seenBy: ["linearizability"],
+    scenario: ["state/lock-conditions", "a key that is created again"],
   },
   {
     name: "range-includes-its-end",
@@ -281,6 +303,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `leaf.lowerBound(to + "\\0"));`,
     why: "A range or a delete includes the key at its end.",
     seenBy: ["linearizability", "revisions", "state-hash"],
+    scenario: ["state/range", "the end is excluded"],
   },
   {
     name: "read-at-the-compact-revision-refused",
@@ -289,6 +312,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (revision <= mvcc.compactRevision) return { kind: "error", error: errors.compacted };`,
     why: "The compact revision itself must be readable (C-1). If it is the current one, nothing can be read any more.",
     seenBy: ["linearizability", "serializable"],
+    scenario: ["state/range", "revisions before the compact revision and after the current one are errors"],
   },
   {
     name: "history-forgets-the-last-change",
@@ -297,6 +321,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (event === "end" || (sub > Math.max(0, holesThrough) && !readEvent(backend, main, sub + 1))) return bytes;`,
     why: "A watch that catches up misses the last of several changes in a revision.",
     seenBy: ["watch"],
+    scenario: ["storage/mvcc", "a slice has whole revisions, and at least one"],
   },
   {
     name: "previous-pair-is-the-new-one",
@@ -305,6 +330,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `this.get(key, revision.main);`,
     why: "Watches with prev_kv get the pair after the event.",
     seenBy: ["watch"],
+    scenario: ["storage/mvcc", "a put that creates a key has none, even if the same change deleted the key"],
   },
   {
     name: "pinned-too-high",
@@ -313,6 +339,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `#pinned(this.#mvcc.currentRevision, context, async (job, share) => {`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
+    scenario: ["services/old-range", "keeps its old revision from a compaction"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,
@@ -328,5 +355,6 @@ export const storageMutants: readonly Mutant[] = [
     to: `if (this.#writer.length > 0 && performance.now() >= 0) await`,
     why: "Code that reads the real clock makes two runs of a seed differ.",
     seenBy: ["member"],
+    scenario: "harms no data",
   },
 ];

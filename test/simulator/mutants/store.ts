@@ -38,6 +38,7 @@ export const storeMutants: readonly Mutant[] = [
     for (const { segment } of grown) await segment.file.sync();`,
     why: "After a power failure between the two, the table lists rows that the segment does not have.",
     seenBy: ["member"],
+    scenario: ["storage/segment-schedules", "a power failure during a flush"],
     direct: rewriting("storeTrap", "powerLoss"),
   },
   {
@@ -47,6 +48,7 @@ export const storeMutants: readonly Mutant[] = [
     to: ``,
     why: "After a power failure, the table lists a file that does not exist.",
     seenBy: ["member"],
+    scenario: ["storage/segment-schedules", "the name of a new segment is synced"],
     direct: rewriting("powerLoss"),
   },
   {
@@ -56,6 +58,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `state.segment.committed = state.segment.state;`,
     why: "Rows that were added during a flush count as written. They are lost unless the segment changes again.",
     seenBy: ["store", "member"],
+    scenario: ["storage/segment-schedules", "a row that arrives during a flush"],
     direct: rewrites,
   },
   {
@@ -65,6 +68,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `const changes = this.#table.beginFlush();`,
     why: "The store contains effects and the index of an earlier flush. A restart applies entries twice.",
     seenBy: ["store", "state-hash", "revisions", "member", "durability"],
+    scenario: ["storage/segment-schedules", "a flush stores drops and the applied index"],
     direct: rewrites,
   },
   {
@@ -74,6 +78,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `Buffer.alloc(RECORD_BYTES)`,
     why: "The record of a segment lacks its bits. Revisions that a compaction has dropped return at the next start.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "a flush stores drops and the applied index"],
     direct: rewrites,
   },
 
@@ -85,6 +90,7 @@ export const storeMutants: readonly Mutant[] = [
     to: ``,
     why: "Revisions return whose drop was staged when the copy replaced their segment.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "a drop that is staged during a rewrite"],
     direct: rewriting(),
   },
   {
@@ -94,6 +100,7 @@ export const storeMutants: readonly Mutant[] = [
     to: ``,
     why: "Revisions whose drop was committed during a rewrite return after a crash before the next flush.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "a drop that is flushed during a rewrite"],
     direct: rewriting("storeTrap", "kill"),
   },
   {
@@ -103,6 +110,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `group.map(({ state }) => state);`,
     why: "After a crash before the next flush, the store is back before a compaction, but lacks revisions that it dropped.",
     seenBy: ["store"],
+    scenario: ["storage/segment-faults", "a rewrite does not commit deletes that are only staged"],
     direct: only(["defragment", "storeTrap", "starved"], {
       members: 1,
       faultEveryMs: 400,
@@ -123,6 +131,7 @@ export const storeMutants: readonly Mutant[] = [
     to: ``,
     why: "The running flush lists the old segments again, or writes the table at the same time.",
     seenBy: ["store", "member"],
+    scenario: ["storage/segment-schedules", "a copy that is complete during a flush"],
     direct: rewriting("kill"),
   },
   {
@@ -132,6 +141,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `    for (const segment of originals) this.#retired.add(segment);\n    await this.release(originals);\n`,
     why: "After a crash before the commit of a rewrite, the table lists files that are gone.",
     seenBy: ["member"],
+    scenario: ["storage/segment-schedules", "a power failure during a rewrite"],
     direct: rewriting("storeTrap", "kill"),
   },
 
@@ -143,6 +153,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `--segment.users >= 0`,
     why: "A rewrite removes its originals at once, although a backup or a hash still reads a snapshot of them.",
     seenBy: ["member"],
+    scenario: ["storage/segment-store", "a rewrite keeps the files that a slow getMany reads"],
     direct: rewriting(),
   },
   {
@@ -152,6 +163,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `dropped: this.#dropped }`,
     why: "A snapshot shares the bits of a segment. It lacks revisions that a compaction drops while it is read.",
     seenBy: ["store"],
+    scenario: ["storage/segment-schedules", "a snapshot keeps the rows that are dropped after it"],
     direct: rewriting("kill"),
   },
   {
@@ -161,6 +173,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `if (isRead && `,
     why: "A bit that flips after the start reaches clients and other members.",
     seenBy: ["store"],
+    scenario: ["storage/segment-faults", "finds a bit that flips while the store is open"],
     direct: (plan) => {
       const directed = rewriting("storeRot")(plan);
       return { ...directed, heals: true, store: { ...directed.store, minSaving: 1 } };
@@ -175,6 +188,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `row < 0 && segment.drop(row)`,
     why: "The receiver has revisions that a compaction has dropped.",
     seenBy: ["store"],
+    scenario: ["storage/transfer", "a store that gets the files and the later rows of a snapshot equals it"],
     direct: sending,
   },
   {
@@ -184,6 +198,7 @@ export const storeMutants: readonly Mutant[] = [
     to: `successor(last.segment.index.key(last.segment.index.count - 1))`,
     why: "The receiver lacks the revisions that the sender had only in memory.",
     seenBy: ["store"],
+    scenario: ["storage/transfer", "a store that gets the files and the later rows of a snapshot equals it"],
     direct: (plan) => ({ ...sending(plan), flushMs: 1_000 }),
   },
 ];

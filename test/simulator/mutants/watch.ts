@@ -10,6 +10,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `watcher.next = Math.max(watcher.next, end + 1);`,
     why: "A revision is lost between the history and the live events.",
     seenBy: ["watch"],
+    scenario: ["watch/catch-up", "ten thousand watches of single keys: each turn reads a bounded number of events"],
   },
   {
     name: "catch-up-repeats",
@@ -20,6 +21,7 @@ export const watchMutants: readonly Mutant[] = [
       "A watch that is processed together with one further behind, or with a start in the future, gets events " +
       "that it did not request.",
     seenBy: ["watch"],
+    scenario: ["watch/catch-up", "a stream that fills in the middle of a publish"],
   },
   {
     name: "watch-from-the-current-revision-misses-it",
@@ -28,6 +30,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `else if (watcher.next < this.#current) this.#fallBehind(watcher, watcher.next);`,
     why: "A watch from exactly the current revision does not get that revision.",
     seenBy: ["watch"],
+    scenario: ["watch/catch-up", "a watch of a deleted key from the compact revision gets the delete"],
   },
   {
     name: "watch-from-now-repeats-the-last",
@@ -36,6 +39,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `next = startRevision === 0 ? this.#current : startRevision;`,
     why: "A watch without a start revision begins with the revision in the response to its creation.",
     seenBy: ["watch"],
+    scenario: ["watch/create", "an event applied between create and the first take follows the created reply"],
   },
   {
     name: "progress-of-a-watch-that-catches-up",
@@ -44,6 +48,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `;`,
     why: "A watch gets a progress response for a revision before it has all events up to it.",
     seenBy: ["watch"],
+    scenario: ["watch/progress", "silence: no watch, a watch that is not caught up, a start in the future"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,
@@ -59,6 +64,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `if (watcher.next <= this.#source.compactRevision) this.#kill(watcher);`,
     why: "A watch from exactly the compact revision is refused, although it can be served (W-6).",
     seenBy: ["watch"],
+    scenario: ["watch/catch-up", "a watch of a deleted key from the compact revision gets the delete"],
     direct: manyWatches,
   },
   {
@@ -70,6 +76,7 @@ export const watchMutants: readonly Mutant[] = [
     if (watcher.next <= this.#current)`,
     why: "A watch from a compacted revision starts after the compaction, without reporting the missing events.",
     seenBy: ["watch"],
+    scenario: ["watch/create", "a start below the compact revision"],
   },
   {
     name: "compaction-does-not-cancel-a-watch-that-catches-up",
@@ -78,6 +85,7 @@ export const watchMutants: readonly Mutant[] = [
     to: "",
     why: "A watch reads history that a compaction has removed since its creation.",
     seenBy: ["member", "watch"],
+    scenario: ["watch/catch-up", "compaction overtakes a watch in the middle of catching up"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,
@@ -93,6 +101,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `(event.type === "put" ? watcher.noDelete : watcher.noPut);`,
     why: "A watch without deletes gets deletes and no puts.",
     seenBy: ["watch"],
+    scenario: ["watch/events", "NOPUT and NODELETE; nothing is sent if nothing is left; unknown filters mean nothing"],
   },
   {
     name: "canceled-watch-goes-on",
@@ -101,6 +110,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `if (watcher.state !== "synced") this.#synced.delete(watcher);`,
     why: "Events follow after the response that the watch was canceled.",
     seenBy: ["watch"],
+    scenario: ["watch/canceled", "a canceled watch gets no event"],
   },
   {
     name: "interval-hidden-by-a-rotation",
@@ -116,6 +126,7 @@ export const watchMutants: readonly Mutant[] = [
       "After a rotation, the root of the tree does not know the ends of the intervals below it. A wide watch " +
       "misses keys.",
     seenBy: ["watch"],
+    scenario: ["watch/range-set", "a key is found in exactly the ranges that a plain search finds"],
     direct: manyWatches,
   },
   {
@@ -126,6 +137,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `else if (watcher.next <= this.#current) this.#fallBehind(watcher, watcher.next);`,
     why: "A lost wake-up: a watch of old revisions gets nothing before the next write.",
     seenBy: ["watch", "liveness"],
+    scenario: ["watch/create", "a watch that starts at the very current revision"],
     // Writes, progress notifications and other streams would wake the watch.
     direct: only([], { members: 1, progressNotifyMs: 600_000, workload: { clients: 2, thinkMs: 2_000, watchers: 1 } }),
   },
@@ -136,6 +148,7 @@ export const watchMutants: readonly Mutant[] = [
     to: `if (stream.liveCount < 0 && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));`,
     why: "A client that waits until it has received everything waits forever (W-11).",
     seenBy: ["watch"],
+    scenario: ["watch/progress", "a progress reply stands behind every event it speaks of"],
   },
   {
     name: "dead-watch-blocks-progress",
@@ -146,6 +159,7 @@ export const watchMutants: readonly Mutant[] = [
       "After a compaction has canceled one watch, no other watch on its stream gets progress responses any more, " +
       "as in etcd (W-11).",
     seenBy: ["watch"],
+    scenario: ["watch/progress", "dead watches are ignored, and alone they are no watch"],
     direct: manyWatches,
   },
 ];

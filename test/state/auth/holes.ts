@@ -1,7 +1,7 @@
 import type { Mutant } from "../../simulator/mutants/mutant.ts";
 
 /** A mistake that gives a user more than the permissions do. The comparison has to find each of them. */
-export type Hole = Omit<Mutant, "seenBy">;
+export type Hole = Omit<Mutant, "seenBy" | "scenario">;
 
 export const holes: readonly Hole[] = [
   {
