@@ -20,7 +20,7 @@ export const regressions: readonly Regression[] = [
     file: "src/member/cluster/membership.ts",
     from: `(reasonOf(errors.stopped.message))) throw errors.timeoutLeaderFailure;`,
     to: `(reasonOf(errors.stopped.message))) return undefined;`,
-    scenario: ["member/cluster/membership", "does not repeat a request that the leader may have processed"],
+    scenario: ["simulator/schedules/members", "a follower does not repeat a promotion"],
   },
   {
     name: "campaign-while-the-disk-hangs",

@@ -1,7 +1,9 @@
 /** Schedules in which a mistake would lose writes, or let a second history serve. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
+import { errors } from "../../../src/api/errors.ts";
 import { HISTORY_FILE } from "../../../src/datadir/history-file.ts";
+import type { Membership } from "../../../src/member/cluster/membership.ts";
 import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { configOf } from "../../member/lone-member.ts";
 import { expectRefusal, TWIN_HOST } from "../joining/episodes.ts";
@@ -153,4 +155,11 @@ test("the data of a cluster of one is refused at the address of a member of anot
     third.kill();
     third.links("mend");
     await expectRefusal(stage, third.pod, thirdMemberAt(third.pod), "is a cluster of its own");
+  }));
+
+test("a follower does not repeat a promotion that a stopping leader may have proposed", () =>
+  play([FOUNDERS], async (hosts) => {
+    const [leader, follower] = await startAll(hosts);
+    vi.spyOn(leader.server.membership as Membership, "promoteHere").mockRejectedValueOnce(errors.stopped);
+    await expect(follower.server.membership.promote(4n, PATIENT)).rejects.toBe(errors.timeoutLeaderFailure);
   }));
