@@ -11,6 +11,7 @@ import type { AuditLine } from "../../src/platform/logging/audit-line.ts";
 import { createAuthority } from "../support/certificates.ts";
 import { type Cluster, createCluster, MemberProcess, quorate, startAll } from "../support/cluster.ts";
 import { METHOD_NAMES, outcomeOf } from "../support/every-method.ts";
+import { NOT_STRICT } from "../support/reconfigure.ts";
 import { deleteOp, enableAuth, memberIdOf, PATIENCE, putOp } from "../support/requests.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
 
@@ -110,7 +111,7 @@ test("a joiner is recorded with a wrong token and with the right one, and both m
   for (const member of cluster.members) {
     const { name, dataDir, clientPort, peerPort } = member;
     const flags = member.flags.filter((flag) => !flag.startsWith("--initial-cluster"));
-    cluster.replace(member, new MemberProcess(name, dataDir, clientPort, peerPort, flags));
+    cluster.replace(member, new MemberProcess(name, dataDir, clientPort, peerPort, [...flags, NOT_STRICT]));
   }
   const [first, second, client] = [cluster.member(0), cluster.member(1), cluster.client()];
   second.start();
