@@ -1,7 +1,8 @@
 import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { joinCluster, peerUrlOf, readiness } from "./join-cluster.ts";
+import { until } from "../support/until.ts";
+import { joinCluster, loseDisk, peerUrlOf, readiness } from "./join-cluster.ts";
 
 const size = (count: number) => [`--cluster-size=${count}`];
 
@@ -54,6 +55,33 @@ test("--stop-wait keeps a member for the majority, but not when all members stop
   for (const member of [a, b]) member.signal("SIGTERM");
   await Promise.all([a.exited(), b.exited()]);
 }, 180_000);
+
+test("members tell the cluster their new addresses: one, all at once, and one without its data", async () => {
+  const { places, start, startThree, expectKey, list, voters } = await joinCluster();
+  const [a, b, c] = await startThree();
+  const hasAddresses = (...members: (typeof a)[]) =>
+    until("the new addresses", async () => {
+      const listed = await list(members[0] as typeof a);
+      return members.every(({ name, peerUrl }) =>
+        listed.some((each) => each.name === name && `${each.peerURLs}` === peerUrl),
+      );
+    });
+  await c.kill();
+  const moved = start(6, [], "m3");
+  await hasAddresses(a, moved);
+
+  await Promise.all([a, b, moved].map((member) => member.kill()));
+  const founders = [`--join=${places.slice(2, 5).map(peerUrlOf)}`];
+  const all = [start(4, founders, "m1"), start(5, founders, "m2"), start(3, founders, "m3")] as const;
+  await expectKey(...all);
+  await hasAddresses(...all);
+
+  await loseDisk(all[0]);
+  const empty = start(1, founders, "m1");
+  await expectKey(empty);
+  await hasAddresses(empty);
+  expect(await voters(empty)).toBe("m1,m2,m3");
+});
 
 test("with --cluster-size, a member whose peer URL leads nowhere does not keep another one from stopping", async () => {
   const { cluster, places, startThree, expectKey } = await joinCluster();
