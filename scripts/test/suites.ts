@@ -53,7 +53,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
   containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
-  "long-alone": { tier: "all", files: ["e2e/{client-load,long-log}.long"], tools: CLUSTER, cores: 2 },
+  "long-alone": {
+    tier: "all",
+    files: ["doctor/problems.long", "e2e/{client-load,long-log}.long"],
+    tools: CLUSTER,
+    cores: 2,
+  },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
@@ -72,8 +77,9 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     command: "npm run test:kubernetes -- FILES",
     cores: ALL_CORES,
   },
+  installs: { tier: "release", files: ["e2e/install.release"], tools: CLUSTER, cores: 2 },
   patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
-  conformance: { tier: "release", command: "npm run test:conformance", cores: 1 },
+  conformance: { tier: "release", command: "npm run test:conformance", cores: 2 },
   programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
   seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },
