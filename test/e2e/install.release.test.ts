@@ -74,8 +74,8 @@ async function withInstallScripts(folder: string): Promise<string[]> {
   const { packages } = JSON.parse(await readFile(join(folder, "package-lock.json"), "utf8")) as {
     packages: Record<string, { hasInstallScript?: boolean; inBundle?: boolean }>;
   };
-  return Object.entries(packages).flatMap(([path, it]) =>
-    it.hasInstallScript && !it.inBundle ? [basename(path)] : [],
+  return Object.entries(packages).flatMap(([path, entry]) =>
+    entry.hasInstallScript && !entry.inBundle ? [basename(path)] : [],
   );
 }
 
