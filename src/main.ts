@@ -56,6 +56,7 @@ async function loadStores(): Promise<Stores> {
       import("../storage/store/level-backend.ts"),
       import("./client-port/rpc/grpc-state-source.ts"),
     ]);
+  (await import("./platform/memory/dead-buffers.ts")).freeDeadBuffers();
   (await import("./platform/process/tune-engine.ts")).tuneEngine();
   return { disk, readOnlyDisk, openSource, openBackend: (path) => openLevelBackend(path) };
 }

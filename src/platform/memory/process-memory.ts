@@ -17,7 +17,7 @@ interface OwnMemory extends ProcessMemory {
 type Collect = ProcessMemory["collect"];
 
 /** Undefined in a chroot without /proc. The tools for a collection are loaded when the first one is needed. */
-export function processMemory(log: Logger): OwnMemory | undefined {
+export function processMemory(log?: Logger): OwnMemory | undefined {
   const isLinux = process.platform === "linux";
   if (isLinux && !existsSync(STATUS)) return undefined;
   let tools: { collect: Collect; trim: (() => void) | undefined } | undefined;
@@ -32,7 +32,7 @@ export function processMemory(log: Logger): OwnMemory | undefined {
     residentBytes: isLinux ? statusReader() : process.memoryUsage.rss,
     collect(objects) {
       collect(objects);
-      if (trimError) log.warn({ error: trimError }, "cannot ask the C library to return free memory to the system");
+      if (trimError) log?.warn({ error: trimError }, "cannot ask the C library to return free memory to the system");
       trimError = undefined;
     },
     returnIfIdle: idleReturn(() => collect("young"), {
