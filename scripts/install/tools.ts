@@ -6,6 +6,7 @@ import { delimiter, join } from "node:path";
 /** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
 const NEWER_ETCD_VERSION = "3.6.17";
+const NEWEST_ETCD_VERSION = "3.7.4";
 /** Its major version is that of the Dockerfile and of the release workflow. */
 export const SHIPPED_NODE_VERSION = "24.24.0";
 const KUBERNETES_VERSION = "1.34";
@@ -80,6 +81,9 @@ const TOOLS = {
   },
   "newer etcd": (): void => {
     process.env.NEWER_ETCD_BIN ||= join(unpack("etcd", NEWER_ETCD_VERSION), "etcd");
+  },
+  "newest etcd": (): void => {
+    process.env.NEWEST_ETCD_BIN ||= join(unpack("etcd", NEWEST_ETCD_VERSION), "etcd");
   },
   actionlint: fromConda("actionlint", ["actionlint"]),
   age: fromConda("age", ["age"], ["age", "age-keygen"]),

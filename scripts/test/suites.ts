@@ -65,7 +65,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tier: "all",
     rest: "*.long",
     waiting: ["e2e/{distance,membership-errors,no-majority}.long"],
-    tools: [...CLUSTER, ...NETWORK, "newer etcd", "h2load"],
+    tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd", "h2load"],
     cores: 1,
   },
 

@@ -22,6 +22,9 @@ export const etcdBinary = pathOf(named);
 /** An etcd 3.6, for what 3.5 lacks: Quorate's dialect of JSON, EdDSA, and discovery by a registry. */
 export const newerEtcdBinary = process.env["NEWER_ETCD_BIN"] || "no NEWER_ETCD_BIN: use npm test -- FILE";
 
+/** An etcd 3.7. Its etcdctl and etcdutl are in the same folder. */
+export const newestEtcdBinary = process.env["NEWEST_ETCD_BIN"] || "no NEWEST_ETCD_BIN: use npm test -- FILE";
+
 export function pathOf(program: string): string {
   if (program.includes("/")) return program;
   const places = (process.env["PATH"] ?? "").split(delimiter).map((place) => join(place, program));
