@@ -41,6 +41,9 @@ export class NotReady extends Refusal {}
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
 export const REFUSAL_TRAILER = "quorate-refused";
 
+/** With this metadata, a call says that its client reads that trailer, and chooses another member by itself. */
+export const READS_REFUSALS = "quorate-reads-refusals";
+
 const nameOfCode = new Map<number, string>(Object.entries(Code).map(([name, code]) => [code, name]));
 
 /** Formats an error as Go's gRPC library does. Clients get this text as the reason of a canceled watch. */

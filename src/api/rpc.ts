@@ -145,9 +145,9 @@ export function stream<Request, Response>(
 export interface RpcServer {
   /**
    * Serves a connection, plain or TLS. The socket's next bytes must be the preface of HTTP/2. Calls `used` when the client
-   * sends its first request.
+   * sends its first request. With `sendsOn`, tells the client to make its next calls on another connection.
    */
-  accept(connection: import("node:net").Socket, used: () => void): void;
+  accept(connection: import("node:net").Socket, used: () => void, sendsOn?: boolean): void;
   /** Tells all clients, also later ones, to make their next calls elsewhere. Calls are still served. */
   sendClientsOn(): void;
   /** The open connections whose clients have confirmed this. No call of theirs is on its way. */

@@ -53,7 +53,8 @@ export async function listenClient(
 interface Serving {
   readonly rpc: RpcServer;
   readonly endKeepAlive: (() => void) | undefined;
-  accept(socket: Socket, isHttp2: boolean): void;
+  /** For `isLast`, see WaitingRoom.admit. */
+  accept(socket: Socket, isHttp2: boolean, isLast: boolean): void;
   /** Waits for running requests, at most graceMs, and closes the connections. */
   finish(graceMs: number): Promise<void>;
 }
@@ -126,13 +127,15 @@ export class ClientListener {
     // A server without WebSockets must have no listener: Node would leave the upgrade to it.
     if (http?.listenerCount("upgrade")) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
     const requests = http && countRequests(http);
+    const lastUses = new WeakSet<Socket>();
     const httpSockets = new Set<Socket>();
     return {
       rpc,
-      endKeepAlive: http && keepAliveSwitch(http),
-      accept: (socket, isHttp2) => {
-        if (isHttp2) return rpc.accept(socket, () => this.#listener.used(socket));
+      endKeepAlive: http && keepAliveSwitch(http, lastUses),
+      accept: (socket, isHttp2, isLast) => {
+        if (isHttp2) return rpc.accept(socket, () => this.#listener.used(socket), isLast);
         if (http === undefined) return void socket.destroy();
+        if (isLast) lastUses.add(socket);
         httpSockets.add(socket);
         socket.once("close", () => httpSockets.delete(socket));
         http.emit("connection", socket);
@@ -155,13 +158,13 @@ export class ClientListener {
     socket.once("close", () => this.#undecided.delete(socket));
     const late = (): void => this.#listener.logLate(socket, "it sent no request");
     peek(socket, { env, timeoutMs, late, decide: protocolOf }, (protocol) => {
-      const serve = (): void => {
+      const serve = (isLast: boolean): void => {
         this.#undecided.delete(socket);
         const serving = this.#servings[position];
         if (serving === undefined || socket.destroyed) socket.destroy();
-        else serving.accept(socket, protocol === "http2");
+        else serving.accept(socket, protocol === "http2", isLast);
       };
-      if (waitingRoom === undefined) serve();
+      if (waitingRoom === undefined) serve(false);
       else waitingRoom.admit(socket, protocol === "http2", serve);
     });
   }
@@ -174,13 +177,16 @@ function protocolOf(seen: Buffer): "http1" | "http2" | undefined {
   return compared < PREFACE.length ? undefined : "http2";
 }
 
-/** Returns a function after whose call every response that has not begun closes its connection, and says so. */
-function keepAliveSwitch(http: HttpServer): () => void {
+/**
+ * Returns a function after whose call every response that has not begun closes its connection, and says so. The responses on
+ * `lastUses` always do that.
+ */
+function keepAliveSwitch(http: HttpServer, lastUses: WeakSet<Socket>): () => void {
   const latest = new Map<Socket, ServerResponse>();
   let isOff = false;
   http.on("connection", (socket) => socket.once("close", () => latest.delete(socket)));
   http.prependListener("request", ({ socket }, response) => {
-    if (isOff) response.setHeader("connection", "close");
+    if (isOff || lastUses.has(socket)) response.setHeader("connection", "close");
     else latest.set(socket, response);
   });
   return () => {

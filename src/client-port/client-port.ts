@@ -12,7 +12,7 @@ import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
 import { Accounting } from "../services/usage/accounting.ts";
-import { absentRoutes, absentServices, meansReady, withoutKeepAlive } from "./absence.ts";
+import { absentRoutes, absentServices, meansReady } from "./absence.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -36,7 +36,7 @@ export interface ClientPortOptions {
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
-  readonly holdNext?: () => void;
+  readonly holdNext?: (host: string) => void;
 }
 
 interface Stage {
@@ -101,7 +101,7 @@ export function clientServers(
 
 /** Creates the servers of the client port for the time in which the member has no state to answer from. */
 export function absentClientServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
-  return withoutKeepAlive(serversOf(config, absentServices(options.observer), absentRoutes(options.observer), options));
+  return serversOf(config, absentServices(options.observer), absentRoutes(options.observer), options);
 }
 
 /** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */

@@ -5,12 +5,10 @@ import { formatAddress } from "../platform/network/address.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
 import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
-import { WaitingRoom } from "./waiting-room.ts";
+import { type Offer, WaitingRoom } from "./waiting-room.ts";
 
 /** A member whose cluster has a leader is usually ready this long after it has read its data. */
 const USUAL_START_MS = 1_000;
-/** A member reads millions of keys in this time. If its next incarnation takes longer, clients had better try another member. */
-const RESTART_MS = 20_000;
 const REPLAY_CHECK_MS = 50;
 /** For the answers that are being sent when the member takes over. */
 const ABSENT_GRACE_MS = 500;
@@ -32,12 +30,22 @@ export class MemberPorts {
   readonly #options: MemberPortsOptions;
   readonly #room: WaitingRoom;
   #listeners: Listeners | undefined;
+  #isReady = false;
+  /** From when on clients get in for the status. Undefined until the log is replayed. */
+  #statusAt: number | undefined;
   #isStopping = false;
 
   constructor(config: Config, options: MemberPortsOptions) {
     this.#config = config;
-    this.#room = new WaitingRoom(options.env);
+    this.#room = new WaitingRoom(options.env, () => this.#offer(), config.limits.memberReceivingBytes);
     this.#options = { ...options, holdNext: this.#room.holdNext };
+  }
+
+  #offer(): Offer {
+    const { env, observer } = this.#options;
+    if (this.#isReady) return "everything";
+    if (this.#statusAt !== undefined) return env.now() < this.#statusAt ? "soon" : "status";
+    return observer.state.reason === undefined ? "soon" : "nothing";
   }
 
   /** Does nothing if they are open. No port is open if it rejects. */
@@ -68,6 +76,7 @@ export class MemberPorts {
     const { clients, metrics } = await this.open();
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
+    const statusAt = env.now() + USUAL_START_MS;
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
     const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);
@@ -76,19 +85,20 @@ export class MemberPorts {
     const takeOver = (): void => {
       const stage = { stopping, isStarting: () => isStarting };
       clientsReplaced ??= clients.replace(clientServers(config, server, stage, options), ABSENT_GRACE_MS);
-      room.offer(isStarting ? "status" : "everything");
+      this.#statusAt = statusAt;
     };
     const checkReplay = (): void => {
       if (isReplayed()) takeOver();
       else timer = env.setTimer(checkReplay, REPLAY_CHECK_MS);
     };
     let timer = env.setTimer(checkReplay, REPLAY_CHECK_MS);
-    room.expect(USUAL_START_MS);
     return {
       ready: () => {
         timer.cancel();
         isStarting = false;
         takeOver();
+        this.#isReady = true;
+        room.release();
         logReady(logger, clients);
       },
       close: async (graceMs, isReplaced) => {
@@ -100,8 +110,8 @@ export class MemberPorts {
 
   async #detach(graceMs: number): Promise<void> {
     const [config, options] = [this.#config, this.#options];
-    this.#room.offer("nothing");
-    this.#room.expect(RESTART_MS);
+    this.#isReady = false;
+    this.#statusAt = undefined;
     await Promise.all([
       this.#listeners?.clients.replace(absentClientServers(config, options), graceMs),
       this.#listeners?.metrics.replace(absentMetricsServers(config, options), graceMs),

@@ -1,113 +1,124 @@
 import type { Socket } from "node:net";
 import type { Env } from "../platform/env.ts";
-import { FrameType, PREFACE } from "./rpc/http2/protocol.ts";
+import { hostOf, remoteOf } from "../platform/network/address.ts";
+import { type FirstRequest, firstRequestOf } from "./first-request.ts";
 
 const CHECK_MS = 250;
-/** Each gRPC connection waits at least this long. A client dials its next address after 250 ms, so it uses a ready member first. */
+/** A member reads millions of keys in this time. gRPC clients give up a connection after it. */
+const MAX_WAIT_MS = 20_000;
+/** The wait for the status. A gRPC client dials its next address after 250 ms, so it uses a ready member first. */
 const MIN_WAIT_MS = 400;
 /** Refused clients return at once, so a crowd waits longer, or it would slow down the start. Commands dial for 2 s. */
 const CROWD = { connections: 20, waitMs: 1_200 };
-/** gRPC clients give up a connection after this time. */
-const MAX_WAIT_MS = 20_000;
 /** A refused client connects again within this time. */
 const RETURN_MS = 500;
-/** With the buffers of their sockets, this many connections need less than 200 MB. */
-const MAX_WAITING = 1_000;
+export const MAX_WAITING = 1_000;
+/** A connection that has sent more is paused. The others are read, so that they leave when their client does. */
 const MAX_READ_BYTES = 4_096;
-const FRAME_HEAD_BYTES = 9;
-const PROBE = /^GET \/(livez|readyz|health|metrics)/;
-
-/** What the member can serve: no gRPC method, only its status and member list, or everything. */
-type Offer = "nothing" | "status" | "everything";
+/** Node reads 64 KiB at a time, and goes on until a paused socket has that much in its buffer. */
+export const PAUSED_BYTES = MAX_READ_BYTES + 3 * 65_536;
 
 /**
- * Delays the connections to a member that is not ready. A gRPC client uses a connection only after the server's SETTINGS, so it
- * sends its calls to other members meanwhile. Probes do not wait for SETTINGS, and are served at once. A connection must get in
- * to ask for the status. Any other call ends it (`Http2Server.sendAway`), and the next connection waits here again.
+ * What the member can serve besides probes. "soon" and "nothing" both mean no call, but with "nothing" the member waits for
+ * something else than its own start.
+ */
+export type Offer = "nothing" | "soon" | "status" | "everything";
+
+/**
+ * Holds the connections to a member that is not ready, as etcd does. The rule is the same for gRPC and JSON: a probe gets in at
+ * once, and any other request when the member can serve it. After MAX_WAIT_MS, or if the room is full, it gets in to be refused.
+ *
+ * A client that waits for SETTINGS has sent no request, and uses other members meanwhile. It may want the status, so it gets in
+ * like a request for the status. If it then makes a call, `Http2Server.sendAway` makes it connect again.
  */
 export class WaitingRoom {
   readonly #env: Env;
-  /** Each connection with the function that lets it in. The oldest is first. */
-  readonly #waiting = new Map<Socket, () => void>();
-  #offer: Offer = "nothing";
-  #expectedUntil = 0;
-  #holdsUntil = 0;
+  readonly #offer: () => Offer;
+  readonly #maxPaused: number;
+  /** The oldest is first. */
+  readonly #waiting = new Set<{ enter(): void; dismiss(): void }>();
+  readonly #paused = new Set<Socket>();
+  /** The hosts of `holdNext`, each with the end of its time. The earliest is first. */
+  readonly #returning = new Map<string, number>();
 
-  constructor(env: Env) {
+  /** `maxBytes` limits the memory for large requests. */
+  constructor(env: Env, offer: () => Offer, maxBytes: number) {
     this.#env = env;
-  }
-
-  readonly isReady = (): boolean => this.#offer === "everything";
-
-  offer(offer: Offer): void {
     this.#offer = offer;
-    if (offer !== "everything") return;
-    this.#expectedUntil = 0;
-    for (const enter of [...this.#waiting.values()]) enter();
+    this.#maxPaused = Math.floor(maxBytes / PAUSED_BYTES);
   }
 
-  /** The member is probably ready within this time, so all clients wait for that. */
-  expect(withinMs: number): void {
-    this.#expectedUntil = Math.max(this.#expectedUntil, this.#env.now() + withinMs);
+  readonly isReady = (): boolean => this.#offer() === "everything";
+
+  /** Must be called when the member has become ready. */
+  release(): void {
+    for (const { enter } of [...this.#waiting]) enter();
   }
 
-  /** For a client that repeats its call only once. Any of the next connections may be its own, so all wait until the member is ready. */
-  readonly holdNext = (): void => {
-    this.#holdsUntil = this.#env.now() + RETURN_MS;
+  /** For a client that repeats its call only once. Any of the next connections of its host may be its own, so all wait like calls. */
+  readonly holdNext = (host: string): void => {
+    const now = this.#env.now();
+    for (const [other, until] of this.#returning) {
+      if (until > now) break;
+      this.#returning.delete(other);
+    }
+    this.#returning.delete(host);
+    this.#returning.set(host, now + RETURN_MS);
   };
 
-  /** Calls `serve` now or later, or closes the connection. The socket is paused, and has all its bytes then. */
-  admit(socket: Socket, isHttp2: boolean, serve: () => void): void {
-    if (this.isReady() || (!isHttp2 && !this.#isExpected)) serve();
+  /**
+   * Calls `serve` now or later, or closes the connection. The socket is paused, and has all its bytes then. With `isLast`, the
+   * client must use a new connection for its next request, which would otherwise not wait here.
+   */
+  admit(socket: Socket, isHttp2: boolean, serve: (isLast: boolean) => void): void {
+    if (this.isReady()) serve(false);
     else this.#hold(socket, isHttp2, serve);
   }
 
-  get #isExpected(): boolean {
-    return this.#env.now() < this.#expectedUntil;
-  }
-
-  #hold(socket: Socket, isHttp2: boolean, serve: () => void): void {
+  #hold(socket: Socket, isHttp2: boolean, serve: (isLast: boolean) => void): void {
     const env = this.#env;
     const since = env.now();
-    const isHeld = since < this.#holdsUntil;
+    const isReturning = since < (this.#returning.get(hostOf(remoteOf(socket))) ?? 0);
     let seen: Buffer = Buffer.alloc(0);
+    let request: FirstRequest = "none";
     const leave = (): void => {
       timer.cancel();
-      this.#waiting.delete(socket);
+      this.#waiting.delete(waiter);
+      this.#paused.delete(socket);
       socket.off("data", onData).off("close", leave);
     };
-    const enter = (): void => {
+    const close = (): void => {
       leave();
-      if (socket.readableEnded) return void socket.destroy();
-      socket.pause().unshift(seen);
-      serve();
+      socket.destroy();
     };
+    const enter = (): void => {
+      if (socket.readableEnded) return void close();
+      leave();
+      socket.pause().unshift(seen);
+      serve(request !== "none" && !this.isReady());
+    };
+    // A request gets a refusal, so that its client knows that it had no effect.
+    const dismiss = (): void => (request === "none" ? close() : enter());
     const onData = (chunk: Buffer): void => {
       seen = Buffer.concat([seen, chunk]);
-      if (isHttp2 ? hasRequest(seen) : PROBE.test(seen.toString("latin1", 0, 16))) enter();
-      else if (seen.length > MAX_READ_BYTES) socket.pause();
+      request = firstRequestOf(seen.subarray(0, MAX_READ_BYTES), isHttp2);
+      if (request === "probe") return void enter();
+      if (seen.length > MAX_READ_BYTES) this.#paused.add(socket.pause());
+      if (this.#paused.size > this.#maxPaused) dismiss();
+      else if (this.#waiting.size > MAX_WAITING) this.#waiting.values().next().value?.dismiss();
     };
     const check = (): void => {
-      const hasAnswer = !isHttp2 || this.#offer === "status";
+      const offer = this.#offer();
+      const waitedMs = env.now() - since;
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
-      const waitMs = isHeld || this.#isExpected ? MAX_WAIT_MS : hasAnswer ? leastMs : 0;
-      if (env.now() < since + waitMs) timer = env.setTimer(check, CHECK_MS);
-      else if (hasAnswer) enter();
-      else socket.destroy();
+      const mayWantStatus = request === "status" || (request === "none" && !isReturning);
+      if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
+      else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();
+      else timer = env.setTimer(check, CHECK_MS);
     };
+    const waiter = { enter, dismiss };
     let timer = env.setTimer(check, CHECK_MS);
-    this.#waiting.set(socket, enter);
+    this.#waiting.add(waiter);
     socket.on("data", onData).on("close", leave).resume();
-    const [oldest] = this.#waiting.keys();
-    if (oldest === undefined || this.#waiting.size <= MAX_WAITING) return;
-    this.#waiting.delete(oldest);
-    oldest.destroy();
   }
-}
-
-function hasRequest(seen: Buffer): boolean {
-  for (let at = PREFACE.length; at + FRAME_HEAD_BYTES <= seen.length; at += FRAME_HEAD_BYTES + seen.readUIntBE(at, 3)) {
-    if (seen[at + 3] === FrameType.headers) return true;
-  }
-  return false;
 }

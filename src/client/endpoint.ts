@@ -1,11 +1,13 @@
 import { encode, Slabs } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { READS_REFUSALS } from "../api/errors.ts";
 import { onAbort } from "./abortable.ts";
 import {
   type CallHead,
   type Cancelable,
   type Channel,
   grpcErrorText,
+  type Metadata,
   type StreamCall,
   type UnaryRpc,
 } from "./channel.ts";
@@ -90,7 +92,7 @@ export class Endpoint {
   ): Promise<Response> {
     const { signal } = plan;
     return new Promise((resolve, reject) => {
-      const call = this.#channel.call(rpc, request, plan, (error, answer) => {
+      const call = this.#channel.call(rpc, request, declared(plan), (error, answer) => {
         removeListener();
         this.#open.delete(call);
         if (error === null) resolve(answer as Response);
@@ -103,7 +105,7 @@ export class Endpoint {
 
   /** Opens a stream in both directions. */
   open<Request, Response>(rpc: UnaryRpc<Request, Response>, head: CallHead): StreamCall<Request, Response> {
-    const call = this.#channel.open(rpc, head, () => this.#open.delete(call));
+    const call = this.#channel.open(rpc, declared(head), () => this.#open.delete(call));
     this.#open.add(call);
     return call;
   }
@@ -124,6 +126,18 @@ export class Endpoint {
       this.#watch();
     });
   }
+}
+
+/** A channel converts each object only once, so equal metadata must stay the same object. */
+const declarations = new WeakMap<Metadata, Metadata>();
+
+function declared(head: CallHead): CallHead {
+  let metadata = declarations.get(head.metadata);
+  if (metadata === undefined) {
+    metadata = { ...head.metadata, [READS_REFUSALS]: "true" };
+    declarations.set(head.metadata, metadata);
+  }
+  return { ...head, metadata };
 }
 
 const slabs = new Slabs();

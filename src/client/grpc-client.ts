@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import { type ChannelOptions, Client, Metadata } from "@grpc/grpc-js";
 import { decode, encode } from "../../proto/codec.ts";
+import { READS_REFUSALS } from "../api/errors.ts";
 import { type Address, parseAddress } from "../platform/network/address.ts";
 import type { ChannelSettings, UnaryRpc } from "./channel.ts";
 import { proxyFor } from "./proxy.ts";
@@ -17,7 +18,7 @@ export function openGrpcClient(endpoint: string, options: ChannelSettings): Clie
     "grpc.enable_http_proxy": 0,
     // A record in the DNS could otherwise make grpc-js repeat writes.
     "grpc.service_config_disable_resolution": 1,
-    // A member that is not ready keeps the connections of this client, which tries another member by itself.
+    // Members of earlier releases look for this name instead of READS_REFUSALS.
     "grpc.primary_user_agent": "quorate",
     "grpc.max_receive_message_length": -1,
     "grpc.keepalive_time_ms": options.keepaliveMs,
@@ -63,6 +64,7 @@ export function callUnary<Request, Response>(
 
 export function metadataOf(token: string | undefined): Metadata {
   const metadata = new Metadata();
+  metadata.set(READS_REFUSALS, "true");
   if (token !== undefined) metadata.set("token", token);
   return metadata;
 }

@@ -1,8 +1,9 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
+import { encode } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { callUnary } from "../../src/client/grpc-client.ts";
+import { READS_REFUSALS } from "../../src/api/errors.ts";
 import { type Cluster, MemberProcess } from "../support/cluster.ts";
 import { etcdBinary, etcdctl } from "../support/etcdctl.ts";
 import { createForTest, startForTest } from "../support/fixtures.ts";
@@ -32,7 +33,18 @@ const WRITERS: Record<string, (endpoints: string[], cluster: Cluster) => Promise
     const options = { "grpc.service_config": JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }) };
     const client = new Client(`ipv4:${endpoints}`, credentials.createInsecure(), options);
     onTestFinished(() => client.close());
-    return () => callUnary(client, rpcs.KVPut, { key: "k" }, { timeoutMs: 60_000 });
+    const { path, request } = rpcs.KVPut;
+    const bytes = encode(request, request.create({ key: "k" }));
+    return () =>
+      new Promise((resolve, reject) => {
+        client.makeUnaryRequest(
+          path,
+          () => bytes,
+          String,
+          {},
+          (error, response) => (error ? reject(error) : resolve(response)),
+        );
+      });
   },
   async etcd3(hosts) {
     const client = new Etcd3({ hosts });
@@ -51,7 +63,7 @@ test.each(Object.entries(WRITERS))("the client %s loses no write to an endpoint 
   const failures: unknown[] = [];
   await until("the starting member has refused several puts", async () => {
     await Promise.all(
-      [1, 2, 3, 4, 5, 6].map(() =>
+      Array.from({ length: 16 }, () =>
         put().then(
           () => puts++,
           (error) => failures.push(error),
@@ -73,7 +85,9 @@ test("a member that starts again without a majority serves no backup, because it
   await until("it tells its status", async () =>
     (await ask(member.clientPort, "/v3/maintenance/status")).startsWith("200"),
   );
-  expect(await ask(member.clientPort, "/v3/maintenance/snapshot")).toMatch(/^503 /);
+  const options = { metadata: { [READS_REFUSALS]: "true" }, timeoutMs: 60_000 };
+  await cluster.client(member).connected();
+  await expect(cluster.client(member).unary(rpcs.MaintenanceSnapshot, {}, options)).rejects.toThrow("no leader");
   expect(await ask(member.clientPort, "/health?serializable=true")).toMatch(/^200 /);
 });
 
@@ -84,7 +98,8 @@ test("a member that starts again without a majority knows that users must log in
   await Promise.all(cluster.members.map((each) => each.kill()));
   member.start();
   await member.logged("joined the cluster's peers");
-  for (const path of ["/v3/maintenance/status", "/v3/cluster/member/list", "/v3/maintenance/snapshot"]) {
-    expect(await ask(member.clientPort, path)).toMatch(/user name is empty|the member is starting/);
+  const paths = ["/v3/maintenance/status", "/v3/cluster/member/list", "/v3/maintenance/snapshot"];
+  for (const answer of await Promise.all(paths.map((path) => ask(member.clientPort, path)))) {
+    expect(answer).toMatch(/user name is empty|the member is starting/);
   }
 });

@@ -1,6 +1,13 @@
 import type { Socket } from "node:net";
 import { unreachable } from "../../../../raft/assert.ts";
-import { type ApiError, errors, type NotReady, Refusal, stoppedBeforeStart } from "../../../api/errors.ts";
+import {
+  type ApiError,
+  errors,
+  type NotReady,
+  READS_REFUSALS,
+  Refusal,
+  stoppedBeforeStart,
+} from "../../../api/errors.ts";
 import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
@@ -35,7 +42,7 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
   /** See WaitingRoom.holdNext. */
-  readonly holdNext?: (() => void) | undefined;
+  readonly holdNext?: ((host: string) => void) | undefined;
   readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
@@ -90,7 +97,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   // RpcServer
 
-  accept(socket: Socket, used: () => void): void {
+  accept(socket: Socket, used: () => void, sendsOn = false): void {
     if (this.#isClosing || socket.destroyed) {
       socket.destroy();
       return;
@@ -100,7 +107,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     socket.on("error", (error) => this.logger.debug({ peer, error: String(error) }, "client connection failed"));
     this.#connections.add(connection);
     connection.start();
-    if (this.#isSendingOn) connection.sendOn();
+    if (sendsOn || this.#isSendingOn) connection.sendOn();
   }
 
   sendClientsOn(): void {
@@ -192,12 +199,12 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   /**
    * Refuses a call so that its client repeats it, even if it is a write. The answer depends only on what the call declares:
-   * - Quorate's clients know the trailer of a refusal, and choose another member. They keep the connection, to ask for the status.
+   * - Clients with READS_REFUSALS keep the connection, to ask for the status.
    * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
-   * - Every gRPC client repeats a refused stream, but only once. grpc-go waits for its next connection meanwhile.
+   * - Most other gRPC clients repeat a refused stream, but only once. So their next connection must wait for the member.
    */
   sendAway(client: ClientAccount, stream: Http2Stream, { metadata }: CallHead, { code, message }: NotReady): void {
-    if (metadata.get("user-agent")?.startsWith("quorate")) {
+    if (metadata.has(READS_REFUSALS)) {
       stream.fail(code, message, true);
       return;
     }
@@ -206,7 +213,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     connection?.sendOn();
     if (metadata.has("client-api-version")) stream.fail(code, NO_CONNECTION, true);
     else {
-      if (metadata.get("user-agent")?.includes("grpc-go")) this.options.holdNext?.();
+      this.options.holdNext?.(client.host);
       connection?.refuse(stream);
     }
   }

@@ -102,7 +102,7 @@ export function faultOfTrailers(fields: HeaderList): string | undefined {
   return faultOf(fields, new Set());
 }
 
-function firstOf(fields: HeaderList, name: string): string | undefined {
+export function firstOf(fields: HeaderList, name: string): string | undefined {
   for (let at = 0; at < fields.length; at += 2) {
     if (fields[at] === name) return fields[at + 1];
   }

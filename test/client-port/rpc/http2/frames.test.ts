@@ -177,7 +177,7 @@ describe("frames that RFC 9113 allows", () => {
     await until(() => watched.length === 1);
     const closed = port.listener.close(60_000);
     await client.until(() => client.of(FrameType.goaway).length > 0);
-    const ofLibrary = Buffer.concat([requestBlock(KVRange.path), block([["user-agent", "quorate"]])]);
+    const ofLibrary = Buffer.concat([requestBlock(KVRange.path), block([["quorate-reads-refusals", "true"]])]);
     client.send(headers(5, ofLibrary), data(5, range("key"), Flag.endStream));
     const ofEtcd = Buffer.concat([requestBlock(KVRange.path), block([["client-api-version", "3.5"]])]);
     client.send(call(7), headers(9, ofEtcd), data(9, range("key"), Flag.endStream));
