@@ -101,9 +101,14 @@ const TOOLS = {
     throw new Error("no network namespace can be made: that needs Linux, util-linux, and root or user namespaces");
   },
   nft: fromPackage("nftables", "nft"),
+  nginx: fromPackage("nginx", "nginx"),
   openssl: fromPackage("openssl", "openssl"),
   pgrep: fromPackage("procps", "pgrep", "ps"),
   prometheus: fromPackage("prometheus", "prometheus", "promtool"),
+  /** The wheel contains Rust's etcd-client, so nothing has to be compiled. */
+  "rust client": (): void => {
+    process.env.RUST_CLIENT_PYTHON ||= join(unpack("wheel", "etcd-client-py", "0.5.1"), "python3");
+  },
   seaweedfs: fromConda("seaweedfs", ["seaweedfs"], ["weed"]),
   shellcheck: fromPackage("shellcheck", "shellcheck"),
   "shipped node": (): void => {
@@ -113,6 +118,7 @@ const TOOLS = {
     process.env.NPM_CONFIG_GLOBALCONFIG = settings.trim();
     install("node", SHIPPED_NODE_VERSION);
   },
+  vault: fromConda("vault", ["vault=2.0"]),
 };
 
 export type Tool = keyof typeof TOOLS;

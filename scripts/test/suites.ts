@@ -80,6 +80,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   installs: { tier: "release", files: ["e2e/install.release"], tools: CLUSTER, cores: 2 },
   patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
   conformance: { tier: "release", command: "npm run test:conformance", cores: 2 },
+  restarts: {
+    tier: "release",
+    files: ["e2e/programs/*.release"],
+    tools: ["nginx", "rust client", "seaweedfs", "vault"],
+    cores: 1,
+  },
   programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
   seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Installs a prebuilt Python package into an environment in .tools/, and prints the directory of that environment's python3.
+# usage: scripts/install/install-wheel.sh PACKAGE VERSION
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+package=${1:?usage: $0 PACKAGE VERSION}
+version=${2:?usage: $0 PACKAGE VERSION}
+dir=$root/.tools/$package-$version
+fail() { echo "install-wheel: $*" >&2; exit 1; }
+if [ ! -e "$dir/complete" ]; then
+  echo "install-wheel: fetching $package $version" >&2
+  python3 -m venv --clear --without-pip "$dir" >&2 || fail "cannot create an environment with python3"
+  python3 -m pip --python "$dir/bin/python3" install --quiet --disable-pip-version-check --only-binary :all: "$package==$version" >&2 ||
+    fail "cannot install $package $version"
+  touch "$dir/complete"
+fi
+echo "$dir/bin"
