@@ -5895,15 +5895,15 @@ export interface Request {
   readonly val: string;
   readonly dir: boolean;
   readonly prevValue: string;
-  readonly prevIndex: number;
+  readonly prevIndex: bigint;
   readonly prevExist: boolean;
-  readonly expiration: number;
+  readonly expiration: bigint;
   readonly wait: boolean;
-  readonly since: number;
+  readonly since: bigint;
   readonly recursive: boolean;
   readonly sorted: boolean;
   readonly quorum: boolean;
-  readonly time: number;
+  readonly time: bigint;
   readonly stream: boolean;
   readonly refresh: boolean;
 }
@@ -5915,15 +5915,15 @@ export function sizeRequest(m: Request): number {
   size += 1 + sizeString(m.val);
   size += 1 + 1;
   size += 1 + sizeString(m.prevValue);
-  size += 1 + sizeUint(m.prevIndex);
+  size += 1 + sizeBits(m.prevIndex);
   if (m.prevExist) size += 1 + 1;
-  size += 1 + sizeInt(m.expiration);
+  size += 1 + sizeBits(m.expiration);
   size += 1 + 1;
-  size += 1 + sizeUint(m.since);
+  size += 1 + sizeBits(m.since);
   size += 1 + 1;
   size += 1 + 1;
   size += 1 + 1;
-  size += 1 + sizeInt(m.time);
+  size += 1 + sizeBits(m.time);
   size += 2 + 1;
   if (m.refresh) size += 2 + 1;
   return size;
@@ -5943,17 +5943,17 @@ export function writeRequest(m: Request, out: Buffer, start: number): number {
   out[at++] = 50;
   at = writeString(m.prevValue, out, at);
   out[at++] = 56;
-  at = writeUint(m.prevIndex, out, at);
+  at = writeBits(m.prevIndex, out, at);
   if (m.prevExist) {
     out[at++] = 64;
     out[at++] = m.prevExist ? 1 : 0;
   }
   out[at++] = 72;
-  at = writeInt(m.expiration, out, at);
+  at = writeBits(m.expiration, out, at);
   out[at++] = 80;
   out[at++] = m.wait ? 1 : 0;
   out[at++] = 88;
-  at = writeUint(m.since, out, at);
+  at = writeBits(m.since, out, at);
   out[at++] = 96;
   out[at++] = m.recursive ? 1 : 0;
   out[at++] = 104;
@@ -5961,7 +5961,7 @@ export function writeRequest(m: Request, out: Buffer, start: number): number {
   out[at++] = 112;
   out[at++] = m.quorum ? 1 : 0;
   out[at++] = 120;
-  at = writeInt(m.time, out, at);
+  at = writeBits(m.time, out, at);
   out[at++] = 128;
   out[at++] = 1;
   out[at++] = m.stream ? 1 : 0;
@@ -5979,15 +5979,15 @@ export function readRequest(reader: Reader, end: number): Request {
   let val: string = "";
   let dir: boolean = false;
   let prevValue: string = "";
-  let prevIndex: number = 0;
+  let prevIndex: bigint = 0n;
   let prevExist: boolean = false;
-  let expiration: number = 0;
+  let expiration: bigint = 0n;
   let wait: boolean = false;
-  let since: number = 0;
+  let since: bigint = 0n;
   let recursive: boolean = false;
   let sorted: boolean = false;
   let quorum: boolean = false;
-  let time: number = 0;
+  let time: bigint = 0n;
   let stream: boolean = false;
   let refresh: boolean = false;
   while (reader.position < end) {
@@ -6019,7 +6019,7 @@ export function readRequest(reader: Reader, end: number): Request {
         break;
       case 7:
         reader.expect(tag, 0);
-        prevIndex = reader.uint64();
+        prevIndex = reader.uint64Bits();
         break;
       case 8:
         reader.expect(tag, 0);
@@ -6027,7 +6027,7 @@ export function readRequest(reader: Reader, end: number): Request {
         break;
       case 9:
         reader.expect(tag, 0);
-        expiration = reader.int64();
+        expiration = reader.int64Bits();
         break;
       case 10:
         reader.expect(tag, 0);
@@ -6035,7 +6035,7 @@ export function readRequest(reader: Reader, end: number): Request {
         break;
       case 11:
         reader.expect(tag, 0);
-        since = reader.uint64();
+        since = reader.uint64Bits();
         break;
       case 12:
         reader.expect(tag, 0);
@@ -6051,7 +6051,7 @@ export function readRequest(reader: Reader, end: number): Request {
         break;
       case 15:
         reader.expect(tag, 0);
-        time = reader.int64();
+        time = reader.int64Bits();
         break;
       case 16:
         reader.expect(tag, 0);
@@ -6093,15 +6093,15 @@ export const Request: Codec<Request> = {
     val: "",
     dir: false,
     prevValue: "",
-    prevIndex: 0,
+    prevIndex: 0n,
     prevExist: false,
-    expiration: 0,
+    expiration: 0n,
     wait: false,
-    since: 0,
+    since: 0n,
     recursive: false,
     sorted: false,
     quorum: false,
-    time: 0,
+    time: 0n,
     stream: false,
     refresh: false,
     ...init,

@@ -6,8 +6,8 @@ import { hasOnlyNestedPuts } from "../state/nested-puts.ts";
 
 /**
  * Drops forwarded proposals that this version cannot apply. A follower of another kind or version may forward such a
- * command for a client (`etcdctl user add` at a member of etcd). If the leader put it into the log, every Quorate member
- * would have to stop. The client's request times out instead. Returns undefined if nothing is left of the message.
+ * command for a client. If the leader put it into the log, every Quorate member would have to stop, or would skip a write of the
+ * v2 API. The client's request times out instead. Returns undefined if nothing is left of the message.
  */
 export function withoutUnknownCommands(message: Message, log: QuietLog): Message | undefined {
   if (message.type !== "MsgProp" || message.entries.every(isKnownCommand)) return message;

@@ -128,7 +128,8 @@ export class Replica {
     this.#deps = deps;
     const raft = createRaft(raftConfigOf(config, memberId, env), data.restored);
     this.raft = raft;
-    this.disputes = new Disputes(raft, new QuietLog(env, log));
+    const quietLog = new QuietLog(env, log);
+    this.disputes = new Disputes(raft, quietLog);
     const requestOptions = { memberId, maxRequestBytes, requestTimeoutMs: requestTimeoutMs(config), limits, observer };
     this.proposals = new Proposals(env, requestOptions, () => this.#node.wake());
     const askForReads = (id: Uint8Array): void => this.enqueue({ kind: "readIndex", id });
@@ -144,6 +145,10 @@ export class Replica {
         onMembersChanged: () => this.#setPeers(),
         onAppliedIndex: (index) => this.reads.applied(index),
         onEntryApplied: this.#warnings.applied,
+        onV2Write: (index) => {
+          const advice = "move that client to the v3 API, or return the members to etcd with quorate adopt --back";
+          quietLog.warn({ index, advice }, "skipped a write of the v2 API: only members of etcd store it");
+        },
         onTick: (lateMs, writingSince) => this.#ticked(lateMs, writingSince),
         onReads: (points) => this.reads.points(points),
         onSoftState: (state) => this.#roleChanged(state),

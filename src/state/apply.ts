@@ -151,6 +151,7 @@ export class Machine implements StateMachine {
     const decoded = decodeCommand(entry.data);
     if (decoded.kind === "unknown") throw new UnknownCommandError(decoded.what);
     if (decoded.kind === "empty") return { ...this.#applied(entry, 0n, NO_EFFECT), leaderEntry: true };
+    if (decoded.kind === "v2") return { ...this.#applied(entry, 0n, NO_EFFECT), isV2Write: decoded.isWrite };
     const { requestId, command } = decoded;
     const effect = this.#execute(decoded, wanted(requestId));
     if ("result" in effect) return this.#applied(entry, requestId, effect, command.name);

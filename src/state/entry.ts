@@ -24,6 +24,8 @@ export type EntryCommand =
       /** Says which field of the request to apply, and how. */
       readonly command: KnownCommand;
     }
+  /** A request on the keys of the v2 API, which are no part of the state. `isWrite` means that it can create one in etcd. */
+  | { readonly kind: "v2"; readonly request: Request; readonly isWrite: boolean }
   /** `what` names the command in messages to the operator. */
   | { readonly kind: "unknown"; readonly what: string };
 
@@ -36,8 +38,8 @@ const LEASE_GRANT_TAG = 0x42;
 const LAZY_FROM_BYTES = 64 << 10;
 
 /**
- * Reads the data of a normal entry: an InternalRaftRequest, or one of the two requests that members of etcd 3.5 still write
- * in the format of the v2 API.
+ * Reads the data of a normal entry: an InternalRaftRequest, or a request in the format of the v2 API, which members of
+ * etcd 3.5 still write. docs/from-etcd.md lists what a member does with each kind of entry.
  *
  * Ignores unknown fields beside a known command, as etcd does, because clients of an etcd member can put such fields into
  * the log. Members use new fields only when the cluster version permits them, and a member stops before a cluster version
@@ -59,9 +61,11 @@ function commandOf(requestId: bigint, request: InternalRaftRequest): EntryComman
   return command && { kind: "command", requestId, request, command };
 }
 
-/** Whether this version can apply the entry. Does not decode the most frequent commands. */
+/** Whether this version applies the entry with the effect that its proposer expects. Does not decode the most frequent commands. */
 export function isKnownCommand({ type, data }: Pick<Entry, "type" | "data">): boolean {
-  return type !== ENTRY_NORMAL || startsWithKeyValue(data) || decodeCommand(data).kind !== "unknown";
+  if (type !== ENTRY_NORMAL || startsWithKeyValue(data)) return true;
+  const command = decodeCommand(data);
+  return command.kind === "v2" ? !command.isWrite : command.kind !== "unknown";
 }
 
 /** Whether the entry changes only keys and leases. Decodes nothing. */
@@ -131,9 +135,16 @@ export function decodeConfChange(data: Uint8Array): ConfChange | undefined {
 
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-fA-F]{1,16})\/attributes$/;
 const VERSION_PATH = "/0/version";
+/** The keys of the v2 API are below /1, and its users and roles below /2. */
+const CLIENT_PATH = /^\/[12](\/|$)/;
 
-/** Converts a v2 request to the command that members of etcd 3.6 write instead. */
-function readV2({ ID: requestId, method, path, val: value }: Request): EntryCommand {
+/** Converts a v2 request on the cluster to the command that members of etcd 3.6 write instead. */
+function readV2(v2: Request): EntryCommand {
+  const { ID: requestId, method, path, val: value } = v2;
+  const isWrite = method === "PUT" || method === "POST";
+  const changesKey = (isWrite || method === "DELETE") && CLIENT_PATH.test(path);
+  // QGET is a read, which each health probe causes with --enable-v2. SYNC lets keys expire.
+  if (changesKey || method === "QGET" || method === "SYNC") return { kind: "v2", request: v2, isWrite };
   const request = method === "PUT" ? requestOfV2(path, value) : undefined;
   const command = request && commandOf(requestId, request);
   return command ?? { kind: "unknown", what: `the v2 request ${method} ${path}` };

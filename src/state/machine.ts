@@ -65,6 +65,8 @@ export interface Applied {
   readonly confChange: ConfChange | undefined;
   /** Whether this is the empty entry with which a new leader starts its term. */
   readonly leaderEntry: boolean;
+  /** Whether the entry writes a key of the v2 API, which only members of etcd store. */
+  readonly isV2Write?: boolean;
   /** The leases that were granted, revoked or checkpointed, for the timers of a leader. */
   readonly leases: readonly LeaseFact[];
   /** What the entry changed about users, roles and logins. */

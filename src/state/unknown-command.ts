@@ -17,6 +17,6 @@ function messageFor(what: string, index: number): string {
   return (
     `entry ${index} of the log holds ${what}, which this version of Quorate cannot apply. The member stopped before that ` +
     "entry, and its data is intact. Start it with a version that supports the command, or remove the member from the " +
-    "cluster and add one that does"
+    "cluster and add one that does. If etcd wrote the entry, run quorate adopt --back DATA-DIR, and start etcd on the directory"
   );
 }

@@ -141,9 +141,7 @@ describe("the formats of an entry", () => {
     expect(session.machine.cluster.version).toBe("3.5.0");
     for (const [method, path, val] of [
       ["DELETE", "/0/version", ""],
-      ["QGET", "/0/version", ""],
-      ["SYNC", "", ""],
-      ["PUT", "/1/key", "v"],
+      ["PUT", "/10/key", "v"],
       ["PUT", "/0/members/abc/attributes", "{"],
       ["PUT", "/0/members/abcdef0123456789a/attributes", attributes],
     ] as const) {
@@ -154,6 +152,38 @@ describe("the formats of an entry", () => {
     expect(await unknownCommand(session, three)).toBe('the cluster version "three"');
     const unknown = session.apply(bytes(v2("PUT", "/0/members/9/attributes", attributes)));
     expect(unknown.result).toEqual({ kind: "error", error: errors.memberNotFound });
+  });
+
+  test.each([
+    ["QGET", "", false],
+    ["QGET", "/0/version", false],
+    ["SYNC", "", false],
+    ["DELETE", "/1/key", false],
+    ["PUT", "/1/0/version", true],
+    ["POST", "/1", true],
+    ["PUT", "/2/users/ann", true],
+  ])("the v2 request %s %s changes only the index, whatever its fields", async (method, path, isV2Write) => {
+    const content = async () => (await dump(session.backend)).filter((line) => !line.startsWith("meta"));
+    const before = await content();
+    const plain = v2(method, path, "3.5.0");
+    const numbers = { prevIndex: 2n ** 64n - 1n, since: 2n ** 64n - 1n, expiration: -1n, time: 2n ** 62n };
+    const flags = {
+      dir: true,
+      prevExist: true,
+      wait: true,
+      recursive: true,
+      sorted: true,
+      quorum: true,
+      refresh: true,
+    };
+    const full = { ...plain, ...numbers, ...flags, val: "x".repeat(100_000) };
+    for (const data of [plain, full].flatMap((request) => [encode(pb.Request, request), encoded({ v2: request })])) {
+      const index = session.machine.appliedIndex + 1;
+      expect(session.apply(data)).toEqual({ ...NO_EFFECT, index, revision: 1, leaderEntry: false, isV2Write });
+      // A leader drops a forwarded write, and appends the others, for which a probe or a client waits.
+      expect(isKnownCommand({ type: 0, data })).toBe(!isV2Write);
+    }
+    expect(await content()).toEqual(before);
   });
 
   test("a bare v2 request with all of its fields on the wire, as proto2 writes them", () => {
@@ -184,7 +214,7 @@ describe("the formats of an entry", () => {
     }
     session.put("a");
     expect(() => session.apply(later)).toThrow(
-      /^entry 3 of the log holds a command of a newer version \(field 1400\), .* Start it with a version that supports the command/,
+      /^entry 3 of the log holds a command of a newer version \(field 1400\), .* Start it with a version that supports the command.* quorate adopt --back/,
     );
   });
 
