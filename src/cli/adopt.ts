@@ -5,6 +5,7 @@ import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ReturnError, type Returned, returnToEtcd } from "../datadir/etcd/return-to-etcd.ts";
 import { memberDirOf } from "../datadir/state-files.ts";
+import { peerAccess } from "../node-host.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -20,8 +21,9 @@ const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
 
   --check  shows whether a member of Quorate can continue with the data of a
            stopped etcd (see --adopt-etcd), and what prevents it. Changes nothing.
-           The exit code is 0 only if nothing prevents it. With --endpoints, it also
-           compares the data of all running members.
+           It asks the other members for their versions, and says what it could not
+           check and what will stop working. The exit code is 0 only if nothing
+           prevents it. With --endpoints, it also compares the data of all members.
   --back   turns the data directory of a stopped member of Quorate into one of
            etcd. The etcd of the cluster's version then continues as the same
            member, with its old flags.
@@ -33,7 +35,7 @@ ${examplesOf(["adopt"])}
                       the values with which the member was started (--back)
   --endpoints         client URLs of running members (--check)
   --user              NAME:PASSWORD for them, while authentication is enabled
-  --cacert            CA bundle (PEM) for https:// endpoints
+  --cacert            CA bundle (PEM) for https:// endpoints and peer URLs
   --cert, --key       client certificate (PEM) for them, and its private key
   --help              print this and exit
 `;
@@ -44,9 +46,11 @@ export const adopt = ownCommand(USAGE, parse, async ({ isBack, config, access },
       await goBack(config, deps);
       return 0;
     }
-    const { client: secureContext } = new TlsFiles(access.tls, createProgress(deps.err, deps.now).log).current();
+    const tls = new TlsFiles(access.tls, createProgress(deps.err, deps.now).log);
+    const { client: secureContext } = tls.current();
+    const { askPeer } = peerAccess(config, createNodeEnv(), tls);
     const cluster = access.endpoints.length === 0 ? undefined : { ...access, secureContext };
-    return (await reportAdoption(config, cluster, deps)) ? 0 : 1;
+    return (await reportAdoption(config, cluster, askPeer, deps)) ? 0 : 1;
   } catch (error) {
     deps.err(`${isBack ? "Not returned" : "Error"}: ${messageOf(error)}\n`);
     return 1;

@@ -1,12 +1,16 @@
+import { dirname } from "node:path";
 import type { Backend } from "../../storage/backend.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { closing } from "../../storage/disk/files.ts";
 import type { LogPoint } from "../../storage/wal/wal.ts";
-import { type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
+import { lookAtWal, type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
 import { applyWhole } from "../datadir/apply-whole.ts";
+import { newestSnapshot } from "../datadir/etcd/etcd-snap-files.ts";
+import { v2KeysAfter, v2KeysText } from "../datadir/etcd/v2-keys.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { restoreMachine } from "../datadir/restored-machine.ts";
+import { isKeyValueEntry } from "../state/entry.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
 import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./etcd-directory.ts";
@@ -17,7 +21,7 @@ export const importEtcd = makerCommand({
   names: ["import"],
   usage: "import ETCD-DATA-DIR",
   about: [
-    "  Creates the data directory of a member of a new cluster from that of a stopped etcd (3.5 to 3.7), which is not",
+    "  Creates the data directory of a member of a new cluster from that of a stopped etcd (3.4 to 3.7), which is not",
     "  changed. For a cluster of several members, import the same directory for each, with the same --initial-cluster and",
     "  the flags of that member. Then start all of them. If there are several etcds, use the one with the highest RAFT INDEX",
     "  in etcdctl endpoint status before they are stopped.",
@@ -28,7 +32,7 @@ export const importEtcd = makerCommand({
 });
 
 const START_IT_ONCE =
-  "start that etcd again and stop it with SIGTERM, so that its db is complete, or use etcdctl snapshot save and quorate " +
+  "start that etcd again, put a key, and stop it with SIGTERM, so that its db is complete, or use etcdctl snapshot save and quorate " +
   "restore";
 
 async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made> {
@@ -47,9 +51,10 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
       const file = await sourceDisk.open(etcd.database);
       if (file === undefined) throw new RestoreError(`open ${etcd.database}: no such file or directory`);
       await fillFrom(file, backend, deps).finally(() => file.close());
-      const log = await readLogAfter(storedPoint(backend), etcd, config, deps);
+      const log = await readLogAfter(await lastApplied(backend, etcd, deps), etcd, config, deps);
       await closing(log, () => applyLog(log, etcd, backend, config, deps));
       await warnIfRemoved(backend, etcd.walDir, deps);
+      await warnOfV2Keys(etcd, deps);
     } catch (error) {
       // An etcd that was started meanwhile can make the file look damaged.
       if (error instanceof BoltError) await refuseChanged();
@@ -57,6 +62,21 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
     }
     await refuseChanged();
   });
+}
+
+/** The database of etcd 3.4 has only the index of its last entry, so the term is taken from the log. */
+async function lastApplied(backend: Backend, { walDir }: EtcdDirectory, { sourceDisk }: SourceDeps): Promise<LogPoint> {
+  const { index, term } = storedPoint(backend);
+  if (term !== 0) return { index, term };
+  const log = await lookAtWal(sourceDisk, walDir, Number.POSITIVE_INFINITY);
+  return { index, term: log?.content?.index.termAt(index) ?? 0 };
+}
+
+async function warnOfV2Keys({ walDir, database }: EtcdDirectory, { sourceDisk, progress }: SourceDeps): Promise<void> {
+  const snapshot = await newestSnapshot(sourceDisk, walDir, dirname(database));
+  const log = await lookAtWal(sourceDisk, walDir, snapshot?.index ?? 0, { isKept: (entry) => !isKeyValueEntry(entry) });
+  const keys = v2KeysAfter(snapshot?.data, log?.content?.entries ?? [], Number.POSITIVE_INFINITY);
+  if (keys.length > 0) progress.say(`warning: the keys of the v2 API are not imported: ${v2KeysText(keys)}`);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { hasRun, type MemberRecord, parseMembersJson, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
-import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
+import { compareVersions, NEWEST_ETCD_VERSION, OLDEST_ETCD_VERSION } from "../api/versions.ts";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { HISTORY_HEADER } from "../peer/history-claim.ts";
@@ -11,6 +11,7 @@ import type { Logger } from "../platform/logging/log.ts";
 import { stateText } from "../platform/metrics/member-state.ts";
 import { formatUrl, parseAddress } from "../platform/network/address.ts";
 import { HEAL_ADVICE, LostDataError } from "./damaged-data.ts";
+import { oldEtcdAmong, oldEtcdRefusal, type PeerVersions, parseVersions } from "./etcd/old-etcd.ts";
 import type { FirstStart } from "./founding.ts";
 
 export interface ResolveDeps {
@@ -27,7 +28,7 @@ export interface JoinDeps extends ResolveDeps {
 /** The answer of a peer that reads its data. */
 export const OPENING = stateText({ name: "opening" });
 const ASK_MS = 10_000;
-const OLDEST_CLUSTER = "3.0";
+const INCOMPATIBLE = "incompatible with current running cluster";
 
 /** The response of a member to GET /members. */
 export interface Found {
@@ -156,20 +157,37 @@ export function refuseFoundedCluster(config: Config, { clusterId, members }: Fou
 export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstStart, deps: JoinDeps): Promise<void> {
   const members = start.joined.filter(({ id }) => id !== start.memberId);
   const askAll = (path: string) => Promise.all(members.map((member) => askAny(member, path, deps)));
-  const clusters = await askAll("/version");
-  const known = clusters.flatMap((answer = "") => /"etcdcluster":\s*"(\d+\.\d+\.\d+[^"]*)"/.exec(answer)?.[1] ?? []);
+  const peers = await Promise.all(members.map((member) => versionsOf(member, deps)));
+  const old = oldEtcdAmong(peers);
+  if (old !== undefined) {
+    const undo = `The cluster waits for this member: start etcd in its place, or run etcdctl member remove ${hexId(start.memberId)}`;
+    throw new ConfigError(`${INCOMPATIBLE}: ${oldEtcdRefusal(old)}. Nothing was changed. ${undo}`);
+  }
+  const known = peers.flatMap(({ cluster }) => cluster ?? []);
   // `/downgrade/enabled` needs a majority. A cluster of one that has added this member has none, and takes no writes while it waits.
   const isAbove = etcdVersion !== undefined && known.some((version) => compareVersions(version, etcdVersion) > 0);
   const isDowngrading = isAbove && (await askAll("/downgrade/enabled")).includes("true");
   const newest = etcdVersion === undefined || isDowngrading ? NEWEST_ETCD_VERSION : etcdVersion;
-  const fits = (version: string): boolean =>
-    compareVersions(version, OLDEST_CLUSTER) >= 0 && compareVersions(version, newest) <= 0;
+  const fits = (version: string): boolean => compareVersions(version, newest) <= 0;
   if (known.length > 0 && known.every(fits)) return;
-  const speaks = `this member speaks ${OLDEST_CLUSTER} to ${newest}`;
+  const speaks = `this member speaks ${OLDEST_ETCD_VERSION} to ${newest}`;
   throw new ConfigError(
-    `incompatible with current running cluster: its version is ${known.join(", ") || "not known"}, ` +
+    `${INCOMPATIBLE}: its version is ${known.join(", ") || "not known"}, ` +
       `${newest === etcdVersion ? `${speaks} because of --etcd-version` : speaks}`,
   );
+}
+
+/** Throws if one of the other founders that already run is an old etcd. Only members of Quorate claim a history. */
+export async function refuseOldFounders(lists: readonly (Found & { readonly url: string })[], deps: JoinDeps) {
+  const etcds = lists
+    .filter(({ claim }) => claim === undefined)
+    .flatMap(({ url, members }) => members.filter(({ peerURLs }) => peerURLs.includes(url)));
+  const old = oldEtcdAmong(await Promise.all(etcds.map((member) => versionsOf(member, deps))));
+  if (old !== undefined) throw new ConfigError(`${INCOMPATIBLE}: ${oldEtcdRefusal(old)}. Nothing was changed`);
+}
+
+async function versionsOf(member: MemberRecord, deps: JoinDeps): Promise<PeerVersions> {
+  return { name: member.name || hexId(member.id), ...parseVersions((await askAny(member, "/version", deps)) ?? "") };
 }
 
 async function askAny({ id, peerURLs }: MemberRecord, path: string, { askPeer, log }: JoinDeps) {

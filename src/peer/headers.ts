@@ -1,5 +1,6 @@
 /** HTTP headers in which members identify themselves, and the checks for them. */
 import type { NodeId } from "../../raft/types.ts";
+import { OLDEST_ETCD_VERSION } from "../api/versions.ts";
 import { parseAddress } from "../platform/network/address.ts";
 import { claimHeaders, HISTORY_MISMATCH, isForeign } from "./history-claim.ts";
 import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
@@ -13,7 +14,8 @@ export function parseId(text: string): NodeId | undefined {
   return /^[0-9a-fA-F]{1,16}$/.test(text) ? BigInt(`0x${text}`) : undefined;
 }
 
-const MIN_CLUSTER_VERSION = "3.0.0";
+/** An older etcd would crash at the entries of Quorate. With this version in the headers, both sides refuse the connection. */
+const MIN_CLUSTER_VERSION = `${OLDEST_ETCD_VERSION}.0`;
 /** The assumed version of a member that does not state one. */
 const NO_VERSION = "2.0.0";
 

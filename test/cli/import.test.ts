@@ -7,7 +7,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
-import { AuthDisableRequest, Metadata, PutRequest } from "../../proto/generated/etcdserverpb.ts";
+import { AuthDisableRequest, Metadata, PutRequest, Request } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import type { Command } from "../../src/state/command.ts";
@@ -57,12 +57,17 @@ function logOf(behind: readonly Command[]): Buffer {
   return Buffer.concat([writer.bytes, Buffer.alloc(4_096)]);
 }
 
-async function writeEtcd(behind: readonly Command[], auth: Row[] = [], removed: Row[] = []): Promise<void> {
+async function writeEtcd(
+  behind: readonly Command[],
+  auth: Row[] = [],
+  removed: Row[] = [],
+  hasTerm = true,
+): Promise<void> {
   const kv = { key: "from-database", value: Buffer.from("1"), version: 1, createRevision: 2, modRevision: 2 };
   const rows = {
     meta: [
       [CONSISTENT_INDEX, encodeUint64(IN_DATABASE)],
-      [TERM, encodeUint64(2)],
+      ...(hasTerm ? [[TERM, encodeUint64(2)] as const] : []),
     ] satisfies Row[],
     key: [[revisionKey(2, 0), encode(KeyValue, KeyValue.create(kv))]] satisfies Row[],
     auth,
@@ -97,6 +102,14 @@ describe("quorate import", () => {
     expect(second.out).toContain("second: revision 3, 2 keys, 0 leases;");
     expect(second.err).toContain("Quorate has started on");
     expect((await readFile(logFile)).equals(log)).toBe(true);
+  });
+
+  test("reads the database of etcd 3.4, which has no term, and warns of the keys of the v2 API", async () => {
+    const v2 = (method: string) => ({ v2: Request.create({ method, path: `/1/${method}` }) }) as Command;
+    await writeEtcd([v2("QGET"), v2("PUT"), PUT], [], [], false);
+    const { out, err } = await importInto("new");
+    expect(out).toContain("new: revision 3, 2 keys, 0 leases;");
+    expect(err).toContain('warning: the keys of the v2 API are not imported: "/v2/keys/PUT"\n');
   });
 
   test("refuses a directory that a running member of Quorate uses", async () => {

@@ -1,5 +1,6 @@
 /** Data directories of etcd on a simulated disk. */
 import { encode } from "../../proto/codec.ts";
+import { Request } from "../../proto/generated/etcdserverpb.ts";
 import { ConfChange } from "../../proto/generated/raftpb.ts";
 import type { Entry } from "../../raft/types.ts";
 import { clusterAfter, NO_CLUSTER } from "../../src/datadir/etcd/adopted-cluster.ts";
@@ -52,6 +53,10 @@ export function versionChange(index: number, ver: string): Entry {
   const data = encodeCommand({ clusterVersionSet: { ver } }, BigInt(index), 1_000);
   if (data === undefined) throw new Error("too long");
   return { type: 0, term: 2, index, data };
+}
+
+export function v2Request(index: number, method: string, path: string, fields: Partial<Request> = {}): Entry {
+  return { type: 0, term: 2, index, data: encode(Request, Request.create({ ID: 1n, method, path, ...fields })) };
 }
 
 function confChange(index: number, type: number, nodeId: bigint, context: string): Entry {

@@ -145,7 +145,7 @@ describe("a member cannot join with", () => {
     peers.set("http://a:1", member([A, B, C], "3.6.0"));
     peers.delete("http://b:1");
     await expect(joinCluster(configOf(ALL, "--etcd-version=3.5"), deps)).rejects.toThrow(
-      "its version is 3.6.0, this member speaks 3.0 to 3.5 because of --etcd-version",
+      "its version is 3.6.0, this member speaks 3.5 to 3.5 because of --etcd-version",
     );
     // During a downgrade, the cluster still has the version before it. One member that responds is enough.
     peers.set("http://a:1", member([A, B, C], "3.6.0", "true"));
@@ -153,4 +153,19 @@ describe("a member cannot join with", () => {
     peers.set("http://a:1", (path) => (path === "/members" ? member([A, B, C])(path) : undefined));
     await expect(joinCluster(configOf(ALL), deps)).rejects.toThrow("its version is not known");
   });
+});
+
+test.each([
+  ["existing", "3.4.23", "3.4.0", "a runs etcd 3.4.23"],
+  ["existing", "3.4.23", "3.0.0", "a runs etcd 3.4.23"],
+  ["existing", "3.5.36", "3.4.0", "a says that the cluster has version 3.4.0"],
+  ["new", "3.4.23", "not_decided", "a runs etcd 3.4.23"],
+])("a first start as %s is refused beside etcd %s in a cluster of %s", async (state, etcdserver, etcdcluster, why) => {
+  const versions = respond(200, JSON.stringify({ etcdserver, etcdcluster }));
+  const members = [A, B, C].map((each) => ({ ...each, clientURLs: [] }));
+  peers = new Map([["http://a:1", (path) => (path === "/version" ? versions : member(members)(path))]]);
+  const machine = new Machine();
+  const config = configOf(ALL, `--initial-cluster-state=${state}`, "--initial-advertise-peer-urls=http://c:1");
+  await expect(startData(config, { ...machine.deps, ...deps })).rejects.toThrow(new RegExp(`${why}.*quorate import`));
+  expect(machine.disk.paths()).toEqual([]);
 });

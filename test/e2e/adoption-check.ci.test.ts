@@ -27,6 +27,9 @@ describe("quorate adopt --check", () => {
     expect(fine.stdout).toContain("revision 2, 1 keys");
     expect(fine.stdout).toContain("Nothing prevents the adoption");
     expect(fine.stdout).toContain(`no hash     m2 (http://${stopped.endpoint})`);
+    expect(fine.stdout.match(/m[13] reports version 3\./g)).toHaveLength(2);
+    expect(fine.stdout).toContain("Not checked:\n- the flags");
+    expect(fine.stdout).toContain(`This will stop working:\n- backups that copy ${databaseOf(stopped)}`);
     expect(fine.code).toBe(0);
     expect(await digestOf(stopped.dataDir)).toBe(before);
 
@@ -36,6 +39,11 @@ describe("quorate adopt --check", () => {
     const different = await check(endpoints);
     expect(different.stdout).toContain(`- the data of ${stopped.dataDir} differs from that of the other members`);
     expect(different.code).toBe(1);
+
+    await three.member(2).kill();
+    const { stdout } = await check(endpoints);
+    expect(stdout).toContain(`Not checked:\n- the version of m3: ${three.member(2).peerUrl}`);
+    expect(stdout).toContain("2 of 3 hashes could be compared");
   });
 });
 

@@ -50,7 +50,7 @@ describe("a dialled stream", () => {
       "Connection: close",
       "X-Server-From: 1",
       "X-Server-Version: 3.6.14",
-      "X-Min-Cluster-Version: 3.0.0",
+      "X-Min-Cluster-Version: 3.5.0",
       "X-Etcd-Cluster-ID: cdf818194e3a8c32",
       `X-PeerURLs: ${member.url}`,
       "X-Raft-To: 2",

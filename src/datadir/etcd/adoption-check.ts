@@ -3,20 +3,18 @@
 import type { Rows } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { countKeys } from "../../../storage/mvcc-walk.ts";
-import { hexId } from "../../api/ids.ts";
-import { PeerCallError } from "../../peer/transport.ts";
 import { mib } from "../../platform/process/heap-limit.ts";
 import type { JoinDeps } from "../join.ts";
 import type { DataDirs } from "../state-files.ts";
 import { type EtcdMember, type EtcdReaderDeps, ObstacleError, readEtcdMember, withDatabase } from "./etcd-member.ts";
-
-type AskPeer = JoinDeps["askPeer"];
+import { checkPeers } from "./peer-check.ts";
 
 export interface AdoptionCheckDeps extends EtcdReaderDeps {
   /** Returns the id of the process that holds the lock of a member of Quorate. */
   readonly lockHolder: (path: string) => Promise<number | undefined>;
-  /** Without it, the versions of the other members are not checked. */
-  readonly askPeer?: AskPeer;
+  readonly askPeer: JoinDeps["askPeer"];
+  /** As in Config. The other members do not matter then, because the start removes them. */
+  readonly forceNewCluster?: boolean;
 }
 
 export interface AdoptionCheck {
@@ -69,43 +67,6 @@ export async function examineEtcd(place: DataDirs, deps: Omit<AdoptionCheckDeps,
         "database of etcd is kept: free some space, or run etcdutl defrag on the directory first",
     );
   }
-  if (deps.askPeer !== undefined) obstacles.push(...(await oldMembers(member, deps.askPeer)));
-  return { ...member, obstacles, neededBytes, freeBytes };
-}
-
-/** The first patch versions of 3.5 and 3.6 that check nested transactions and all fields of their puts. */
-const FIXED: Readonly<Record<string, number>> = { "3.5": 30, "3.6": 11 };
-const ASK_MS = 2_000;
-
-/**
- * Older releases of etcd apply some transactions that a user may not do, and Quorate refuses them. The data of an etcd does not
- * contain its patch version, so the running members are asked for theirs. Returns what the user has to do.
- */
-async function oldMembers({ nodeID, cluster, isAuthEnabled }: EtcdMember, askPeer: AskPeer): Promise<string[]> {
-  if (!isAuthEnabled) return [];
-  const others = cluster.members().filter(({ id }) => id !== nodeID);
-  const asked = others.map(async ({ id, name, peerURLs }) => {
-    const old = (await Promise.all(peerURLs.map((url) => oldVersionAt(url, askPeer)))).find(Boolean);
-    return old === undefined ? [] : [`${name || hexId(id)} (${old})`];
-  });
-  const names = (await Promise.all(asked)).flat();
-  if (names.length === 0) return [];
-  return [
-    `authentication is enabled, and these members run releases of etcd that apply transactions without checking all ` +
-      `permissions: ${names.join(", ")}. The data of the members could become different. Upgrade them to 3.5.30, 3.6.11 or ` +
-      "newer first",
-  ];
-}
-
-async function oldVersionAt(url: string, askPeer: AskPeer): Promise<string | undefined> {
-  try {
-    const { status, body } = await askPeer(url, "/version", ASK_MS);
-    const [, version = ""] = /"etcdserver":"([\d.]+)/.exec(body.toString("latin1")) ?? [];
-    const [major, minor, patch = 0] = version.split(".").map(Number);
-    return status === 200 && patch < (FIXED[`${major}.${minor}`] ?? 0) ? version : undefined;
-  } catch (error) {
-    // The member does not run, so its version is not known.
-    if (!(error instanceof PeerCallError)) throw error;
-    return undefined;
-  }
+  const asked = await checkPeers(deps.forceNewCluster ? { ...member, peers: [] } : member, deps.askPeer);
+  return { ...member, obstacles: [...asked.obstacles, ...obstacles], asked, neededBytes, freeBytes };
 }

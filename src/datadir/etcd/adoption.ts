@@ -71,9 +71,11 @@ async function adopt(config: Config, deps: AdoptionDeps): Promise<MvccRestore> {
   const memberDir = memberDirOf(config);
   const { building } = stateFiles(memberDir);
   const onProgress = timeLeft(adoption.now, log);
-  const reader = { disk, usage: adoption.usage, maxLearners: config.maxLearners, onProgress, askPeer };
+  const { maxLearners, forceNewCluster } = config;
+  const reader = { disk, usage: adoption.usage, maxLearners, forceNewCluster, onProgress, askPeer };
   const member = await examineEtcd(config, reader);
   if (member.obstacles.length > 0) throw new ObstacleError(member.obstacles.join(". "));
+  for (const peer of member.asked.failures) log.warn({ peer }, "could not check the version of a member");
   refuseLowerVersion(config, member.cluster, member.later);
   await adoption.checkAddresses();
   const { applied, nodeID, clusterID, usedBytes } = member;
@@ -100,6 +102,8 @@ async function adopt(config: Config, deps: AdoptionDeps): Promise<MvccRestore> {
   await disk.removeTree(`${config.walDir}/1.tmp`);
   const fields = { ...about, "etcd-files": posix.join(memberDir, kept) };
   log.info(fields, "adopted the data of an etcd; its former files can be deleted");
+  const advice = "if a job copies this file as a backup, let it run quorate snapshot save instead";
+  log.warn({ advice }, "member/snap/db no longer contains the data");
   return keys;
 }
 

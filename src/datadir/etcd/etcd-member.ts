@@ -8,7 +8,7 @@
 
 import { posix, resolve } from "node:path";
 import { assert } from "../../../raft/assert.ts";
-import type { Entry } from "../../../raft/types.ts";
+import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
 import { BoltError } from "../../../storage/bbolt/format.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
@@ -29,15 +29,17 @@ import type { LogPoint, WalMetadata } from "../../../storage/wal/wal.ts";
 import { lookAtWal, mismatchOf } from "../../../storage/wal/wal-look.ts";
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
-import { isKeyValueEntry, isKnownCommand } from "../../state/entry.ts";
-import type { Cluster } from "../../state/machine.ts";
+import { isUnhashed } from "../../state/auth/password-hash.ts";
+import { decodeCommand, isKeyValueEntry } from "../../state/entry.ts";
+import type { Cluster, ClusterMember } from "../../state/machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type InspectedLog, logOf } from "../inspection.ts";
+import { membersAfter } from "../members-ahead.ts";
 import { type DataDirs, logFilesIn } from "../state-files.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";
 import { type EtcdSnapshot, newestSnapshot } from "./etcd-snap-files.ts";
-import { parseV2Store } from "./v2-store.ts";
+import { v2KeysAfter, v2KeysText } from "./v2-keys.ts";
 
 export interface EtcdReaderDeps {
   readonly disk: Disk;
@@ -60,6 +62,12 @@ export interface EtcdMember extends WalMetadata {
   readonly log: InspectedLog;
   /** The cluster after the entry `applied`. */
   readonly cluster: Cluster;
+  /** The cluster after all committed entries. Its downgrade is that of the database. */
+  readonly committed: Cluster;
+  /** The other members, including those whose addition or removal may not be committed. */
+  readonly peers: readonly ClusterMember[];
+  /** Whether etcd 3.4 or older has written the database. Those versions store an index without its term. */
+  readonly isOldDatabase: boolean;
   /** The entries after `applied`, without those that change only keys and leases. */
   readonly later: readonly Entry[];
   readonly listed: KnownCluster;
@@ -73,7 +81,8 @@ export class ObstacleError extends Error {
   override readonly name = "ObstacleError";
 }
 
-const RUN_ETCD_AGAIN = "start this etcd again, wait until it has caught up, and stop it with SIGTERM";
+/** etcd 3.4 does not store its index after each kind of entry, but always after a put. */
+const RUN_ETCD_AGAIN = "start this etcd again, wait until it has caught up, put a key, and stop it with SIGTERM";
 const REPLACE = "replace this member (etcdctl member remove ID, then etcdctl member add NAME)";
 
 /** From this version of the cluster on, etcd reads the members from the database. */
@@ -109,15 +118,24 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
   };
   const cluster = clusterAt(applied.index);
   // The version may rise in committed entries that the database does not have yet.
-  clusterAt(Math.max(applied.index, content.hardState.commit));
+  const commit = Math.max(applied.index, content.hardState.commit);
+  const committed = clusterAt(commit);
+  const later = content.entries.filter(({ index }) => index > applied.index);
+  const added = membersAfter(cluster, later, Number.MAX_SAFE_INTEGER)
+    .members()
+    .filter(({ id }) => committed.member(id) === undefined);
   const { nodeID, clusterID } = content.metadata;
   if (cluster.isRemoved(nodeID)) {
     obstacles.push(`member ${hexId(nodeID)} was removed from its cluster: add a new member instead`);
   }
-  if (from !== undefined && parseV2Store(from.data).hasKeys) {
-    obstacles.push(`${place.dataDir} has keys of the v2 API, which Quorate does not serve: delete them first`);
+  const v2Keys = v2KeysAfter(from?.data, content.entries, commit);
+  if (v2Keys.length > 0) {
+    obstacles.push(
+      `${place.dataDir} has keys of the v2 API, which Quorate does not serve: delete them first, while this etcd runs. They are ` +
+        `${v2KeysText(v2Keys)}. If they no longer exist, let this etcd write a snapshot: start it once with --snapshot-count=1`,
+    );
   }
-  const unknown = content.entries.find((entry) => entry.index > applied.index && !isKnownCommand(entry));
+  const unknown = later.find(stopsMember);
   if (unknown !== undefined) {
     obstacles.push(
       `the database does not have entry ${unknown.index} of the log yet, which this version of Quorate cannot apply: ` +
@@ -132,11 +150,21 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
     applied,
     log,
     cluster,
-    later: content.entries.filter(({ index }) => index > applied.index),
+    committed,
+    peers: [...committed.members(), ...added].filter(({ id }) => id !== nodeID),
+    isOldDatabase: database.index > 0 && database.term === 0,
+    later,
     listed: database.listed,
     isAuthEnabled: database.isAuthEnabled,
     obstacles,
   };
+}
+
+function stopsMember({ type, data }: Entry): boolean {
+  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  if (command?.kind !== "command") return command?.kind === "unknown";
+  const change = command.request.authUserAdd ?? command.request.authUserChangePassword;
+  return change !== undefined && isUnhashed(change);
 }
 
 async function whyNoEtcd({ dataDir, walDir }: DataDirs, isLogOfEtcd: boolean, disk: Disk): Promise<string> {

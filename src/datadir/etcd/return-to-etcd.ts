@@ -113,7 +113,8 @@ async function convert(config: Config, deps: ReturnDeps) {
   });
   const data = must(found, `the data in ${config.dataDir} has vanished`);
   const work = async () => {
-    await applyCommitted(config, data, signal);
+    const isComplete = await applyCommitted(config, data, signal);
+    if (!isComplete) refuseUnfinishedJoin(data);
     const etcdVersion = etcdVersionFor(config, data);
     const { appliedIndex: index, appliedTerm: term, confState, mvcc } = data.machine;
     const point = { index, term, confState };
@@ -160,8 +161,8 @@ function etcdVersionFor({ dataDir }: Config, { memberId, ahead: { cluster }, mac
   );
 }
 
-/** Stops before a command that only etcd knows. etcd applies the rest of the log. */
-async function applyCommitted(config: Config, data: MemberData, signal: AbortSignal): Promise<void> {
+/** Stops before a command that only etcd knows. etcd applies the rest of the log. Returns false if it has stopped. */
+async function applyCommitted(config: Config, data: MemberData, signal: AbortSignal): Promise<boolean> {
   const { backend, machine, restored } = data;
   for (const entry of restored.entries) {
     if (entry.index > restored.hardState.commit) break;
@@ -174,6 +175,16 @@ async function applyCommitted(config: Config, data: MemberData, signal: AbortSig
     }
   }
   await backend.flush();
+  return machine.appliedIndex >= restored.hardState.commit;
+}
+
+/** A new member can meet such a command in old entries. etcd cannot start from a state without the member. */
+function refuseUnfinishedJoin({ memberId, machine: { cluster } }: MemberData): void {
+  if (cluster.member(memberId) !== undefined || cluster.isRemoved(memberId)) return;
+  throw new ReturnError(
+    `this member has stopped at an entry from before its own addition: run etcdctl member remove ${hexId(memberId)}, add an ` +
+      "etcd, and adopt it when it has caught up",
+  );
 }
 
 /** Writes the files of `member/snap` to a directory that neither program uses. */

@@ -53,8 +53,7 @@ export function v2StoreJson(cluster: Cluster, index: number): string {
 export function parseV2Store(json: string) {
   const { Root } = JSON.parse(json) as { readonly Root?: V2Node };
   const childrenOf = (node: V2Node | undefined): Readonly<Record<string, V2Node>> => node?.Children ?? {};
-  const top = childrenOf(Root);
-  const cluster = childrenOf(top["0"]);
+  const cluster = childrenOf(childrenOf(Root)["0"]);
   const members = Object.entries(childrenOf(cluster["members"])).map(([key, { Children }]) => {
     const { peerURLs, isLearner } = fieldsOf(Children?.["raftAttributes"]);
     const { name, clientURLs } = fieldsOf(Children?.["attributes"]);
@@ -70,9 +69,23 @@ export function parseV2Store(json: string) {
     members,
     removed: Object.keys(childrenOf(cluster["removed_members"])).map(parseMemberKey),
     version: cluster["version"]?.Value,
-    /** Whether there are keys of the v2 API. */
-    hasKeys: Object.entries(top).some(([name, node]) => name !== "0" && Object.keys(childrenOf(node)).length > 0),
   };
+}
+
+export interface V2Key {
+  readonly path: string;
+  /** In milliseconds since 1970, or infinite. */
+  readonly expiresAt: number;
+}
+
+/** Yields all nodes except for directories. */
+export function* keysOfV2Store(json: string): Iterable<V2Key> {
+  const { Root } = JSON.parse(json) as { readonly Root?: V2Node };
+  const nodes = Root === undefined ? [] : [Root];
+  for (const { Path: path, Children, ExpireTime } of nodes) {
+    if (Children) for (const child of Object.values(Children)) nodes.push(child);
+    else yield { path, expiresAt: ExpireTime === NEVER ? Number.POSITIVE_INFINITY : Date.parse(ExpireTime) };
+  }
 }
 
 function fieldsOf(node: V2Node | undefined): Readonly<Record<string, unknown>> {

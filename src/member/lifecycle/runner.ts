@@ -5,7 +5,7 @@ import type { Config } from "../../config/config.ts";
 import { refuseUnprotectedFounding } from "../../config/protection.ts";
 import { setRemovedAside } from "../../datadir/damaged-data.ts";
 import type { FirstStart } from "../../datadir/founding.ts";
-import { refuseOtherVersions } from "../../datadir/join.ts";
+import { refuseOldFounders, refuseOtherVersions } from "../../datadir/join.ts";
 import { MARKS, setMark } from "../../datadir/markers.ts";
 import { release } from "../../datadir/member-data.ts";
 import { JOIN_PATH } from "../../peer/history-claim.ts";
@@ -189,6 +189,7 @@ export class MemberRunner {
       case "found":
         refuseUnprotectedFounding(config.protectionGaps);
         if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
+        else await refuseOldFounders(situation.survey.lists, this.#deps);
         return await this.#inspect(action);
       case "enter":
         await refuseOtherVersions(config, action.start, this.#deps);

@@ -1,10 +1,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { clusterAfter, correctMembers, NO_CLUSTER } from "../../../src/datadir/etcd/adopted-cluster.ts";
 import { checkAdoption } from "../../../src/datadir/etcd/adoption-check.ts";
 import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
 import { v2StoreJson } from "../../../src/datadir/etcd/v2-store.ts";
 import { release } from "../../../src/datadir/member-data.ts";
 import { rowsBesideKeys } from "../../../src/datadir/restored-machine.ts";
+import { encodeCommand } from "../../../src/state/entry.ts";
 import { memberKey, revisionKey } from "../../../storage/schema.ts";
 import { memberJson, parseMemberJson } from "../../../storage/stored-json.ts";
 import { entries, type LogRecord, METADATA, state } from "../../storage/wal-fixtures.ts";
@@ -16,6 +18,7 @@ import {
   promotion,
   removal,
   SNAP_DIR,
+  v2Request,
   versionChange,
   WAL_DIR,
   writeDatabase,
@@ -83,15 +86,25 @@ const CONTINUED = {
   last: 12,
 };
 
+function check() {
+  const { disk, usage, askPeer } = machine;
+  return checkAdoption({ dataDir: "/a", walDir: WAL_DIR }, { disk, usage, askPeer, lockHolder: async () => undefined });
+}
+
+function peersOf(etcdserver: string, etcdcluster = "3.5.0", clusterId = METADATA.clusterID): Machine["askPeer"] {
+  return async (_url, path) => ({
+    status: 200,
+    headers: { "x-etcd-cluster-id": clusterId.toString(16) },
+    body: Buffer.from(path === "/version" ? JSON.stringify({ etcdserver, etcdcluster }) : "[]"),
+  });
+}
+
 async function refusal(): Promise<string> {
   const before = contentOf(machine);
   const error: unknown = await machine.start("--adopt-etcd").catch((reason) => reason);
   expect(error).toMatchObject({ name: "ConfigError" });
   expect(contentOf(machine)).toEqual(before);
-  const { obstacles } = await checkAdoption(
-    { dataDir: "/a", walDir: WAL_DIR },
-    { disk: machine.disk, usage: machine.usage, lockHolder: async () => undefined, askPeer: machine.askPeer },
-  );
+  const { obstacles } = await check();
   expect((error as Error).message).toBe(`--adopt-etcd: ${obstacles.join(". ")}. Nothing was changed`);
   return (error as Error).message;
 }
@@ -267,14 +280,89 @@ describe("refuses, and says what to do", () => {
 
   test("users, if another member runs an etcd that does not check all permissions", async () => {
     await writeEtcd({ applied, isAuthEnabled: true });
-    const version = (text: string) => async () => ({
-      status: 200,
-      headers: {},
-      body: Buffer.from(`{"etcdserver":"${text}","etcdcluster":"3.5.0"}`),
-    });
-    machine.askPeer = version("3.5.29");
+    machine.askPeer = peersOf("3.5.29");
     expect(await refusal()).toContain("m7 (3.5.29), m9 (3.5.29)");
-    machine.askPeer = version("3.5.30");
+    machine.askPeer = peersOf("3.5.30");
     expect(await adopted()).toEqual(CONTINUED);
   });
+});
+
+describe("versions", () => {
+  const applied = { index: 4, term: 2 };
+  const logOf = (version: string) => [...FOUNDING, versionChange(4, version), state(2, 4)];
+
+  test.each([
+    ["3.4.0", undefined, "the cluster has version 3.4.0"],
+    ["3.3.0", undefined, "the cluster has version 3.3.0"],
+    ["3.4.0", peersOf("3.5.36", "3.4.0"), "m7 says that the cluster has version 3.4.0"],
+    ["3.0.0", peersOf("3.4.23", "3.0.0"), "m7 runs etcd 3.4.23, m8 runs etcd 3.4.23"],
+    ["3.5.0", peersOf("3.4.37"), "m7 runs etcd 3.4.37"],
+    ["3.6.0", peersOf("3.8.0-rc.1", "3.8.0"), "supports clusters up to 3.7"],
+  ])("data of version %s is refused (%#)", async (version, askPeer, why) => {
+    await writeEtcd({ applied }, logOf(version));
+    if (askPeer !== undefined) machine.askPeer = askPeer;
+    expect(await refusal()).toContain(why);
+  });
+
+  test("the database shows etcd 3.4 if the cluster has never agreed on a version", async () => {
+    await writeEtcd({ applied: { index: 4, term: 0 } }, logOf("3.0.0"));
+    expect(await refusal()).toMatch(/format of etcd 3.4.*quorate import.*quorate restore.*upgrade all members/);
+    await release(await machine.start("--adopt-etcd", "--force-new-cluster"));
+  });
+
+  test("a downgrade to 3.4 is refused", async () => {
+    await writeEtcd({ applied, downgrade: '{"target-version":"3.4.0","enabled":true}' }, logOf("3.5.0"));
+    expect(await refusal()).toContain("a downgrade to 3.4.0 is enabled");
+  });
+
+  test("an upgrade to 3.5 counts when it is committed", async () => {
+    const log = [...logOf("3.4.0"), versionChange(5, "3.5.0")];
+    await writeEtcd({ applied }, log);
+    expect(await refusal()).toContain("the cluster has version 3.4.0");
+    machine = new Machine();
+    await writeEtcd({ applied }, [...log, state(2, 5)]);
+    expect(await adopted()).toMatchObject({ last: 5 });
+  });
+
+  test("the only member of 3.4 is adopted, unless the rest of its log has another member or a plain password", async () => {
+    const write = (...rest: LogRecord[]) => {
+      machine = new Machine();
+      const log = [addition(1, member(OWN)), versionChange(2, "3.4.0"), state(2, 2), ...rest];
+      return writeEtcd({ applied: { index: 2, term: 0 } }, log);
+    };
+    await write(v2Request(3, "QGET", ""));
+    expect(await adopted()).toMatchObject({ applied: 2, last: 3 });
+    await write(addition(3, member(OTHER)));
+    expect(await refusal()).toContain("the cluster has version 3.4.0");
+    const authUserAdd = AuthUserAddRequest.create({ name: "ann", password: "plain" });
+    await write({ type: 0, term: 2, index: 3, data: encodeCommand({ authUserAdd }, 1n, 1_000) as Buffer });
+    expect(await refusal()).toContain("does not have entry 3 of the log yet");
+  });
+
+  const answering = (status: number, text: string) => async () => ({ status, headers: {}, body: Buffer.from(text) });
+
+  test.each([
+    ["nobody there", new Machine().askPeer],
+    ["status 200 and no version", answering(200, "<html>")],
+    ["status 200 and no version", answering(200, '{"etcdserver":3.5}')],
+    ["status 503 and no version", answering(503, '{"etcdserver":"3.5.36"}')],
+    ["no list of members", answering(200, '{"etcdserver":"3.5.36"}')],
+    ["belongs to another cluster, 5", peersOf("3.4.23", "3.4.0", 5n)],
+  ])("a peer is reported as not checked: %s", async (why, askPeer) => {
+    await writeEtcd({ applied }, logOf("3.5.0"));
+    machine.askPeer = (url, ...rest) => (url === "http://7" ? peersOf("3.5.36") : askPeer)(url, ...rest);
+    const { obstacles, found } = await check();
+    expect(obstacles).toEqual([]);
+    expect(found?.asked.answers).toEqual([{ name: "m7", server: "3.5.36", cluster: "3.5.0" }]);
+    expect(found?.asked.failures).toEqual([expect.stringMatching(`^m8: .*${why}`)]);
+  });
+});
+
+test("a key of the v2 API that is only in the log prevents the adoption until it is deleted", async () => {
+  const log = [...FOUNDING, v2Request(4, "PUT", "/1/network"), state(2, 4)];
+  await writeEtcd({ applied: { index: 4, term: 2 } }, log);
+  expect(await refusal()).toContain('They are "/v2/keys/network"');
+  machine = new Machine();
+  await writeEtcd({ applied: { index: 3, term: 2 } }, [...log, v2Request(5, "DELETE", "/1/network"), state(2, 5)]);
+  expect(await adopted()).toMatchObject({ last: 5 });
 });
