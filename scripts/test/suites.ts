@@ -78,6 +78,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
   },
   installs: { tier: "release", files: ["e2e/install.release"], tools: CLUSTER, cores: 2 },
+  migrations: {
+    tier: "release",
+    files: ["replace/*.release"],
+    tools: [...CLUSTER, "old etcd", "newer etcd", "newest etcd"],
+    cores: 1,
+  },
   patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
   conformance: { tier: "release", command: "npm run test:conformance", cores: 2 },
   restarts: {

@@ -151,7 +151,7 @@ async function transfer(cluster: Cluster, asRoot: AsRoot): Promise<void> {
 }
 
 /** All members must have the same keys, revisions and leases at one revision. */
-async function compareHashes(cluster: Cluster, record: Record, asRoot: AsRoot): Promise<void> {
+export async function compareHashes(cluster: Cluster, record: Record, asRoot: AsRoot): Promise<void> {
   const clients = cluster.members.map((member) => cluster.client(member));
   const { header } = await (clients[0] as (typeof clients)[0]).range({ key: PUTS }, 60_000);
   const revision = header?.revision ?? 0;
