@@ -6,7 +6,7 @@ import type { ReadableStream } from "node:stream/web";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { gatewayRoutes } from "../../src/client-port/json/gateway-routes.ts";
 import { type Cluster, startCluster } from "../support/cluster.ts";
-import { newerEtcdBinary } from "../support/etcdctl.ts";
+import { etcdBinary, newerEtcdBinary } from "../support/etcdctl.ts";
 import { startForTest } from "../support/fixtures.ts";
 import { gatewayRequests } from "./gateway-requests.ts";
 import { GatewaySession } from "./gateway-session.ts";
@@ -37,6 +37,21 @@ describe("the JSON gateway", () => {
     for (const request of gatewayRequests) {
       expect.soft([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
     }
+  });
+
+  test("a member that reports 3.5 has the fields of that version in its errors", async () => {
+    const errorsOf = async (each: Cluster): Promise<unknown[]> => {
+      const login = await post(each, "/v3/auth/authenticate", '{"name":"ann","password":"secret"}');
+      const request = { method: "POST", headers: { "grpc-timeout": "200m" }, body: JSON.stringify({ name: foo }) };
+      const stream = await fetch(`http://${each.member(0).endpoint}/v3/election/observe`, request);
+      const { error } = JSON.parse(await stream.text());
+      return [login, error.grpc_code, error.http_code, error.http_status];
+    };
+    const ours = await errorsOf(await startForTest(1, ["--etcd-version=3.5"]));
+    expect(ours.slice(1)).toEqual([4, 504, "Gateway Timeout"]);
+    // etcd's server can notice the deadline before its gateway does, and then reports another code.
+    const etcd = await startForTest(1, [], etcdBinary);
+    await expect.poll(() => errorsOf(etcd), { timeout: 30_000 }).toEqual(ours);
   });
 
   test("the requests of that comparison cover all routes", () => {

@@ -8,6 +8,7 @@ import type { Server } from "../../member/server.ts";
 import type { Env } from "../../platform/env.ts";
 import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line.ts";
 import type { Logger } from "../../platform/logging/log.ts";
+import { ETCD_API_VERSION } from "../../platform/version.ts";
 import { failureFields } from "../failure-fields.ts";
 import { TEXT_HEADERS } from "../rpc/plain-http.ts";
 import { costOf, partFor, STREAM_COSTS, type StreamShare } from "../rpc/stream-share.ts";
@@ -32,7 +33,7 @@ export interface GatewayOptions extends RequestLimits {
   readonly auditLog?: AuditOutput | undefined;
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
-  readonly server: Pick<Server, "state"> | undefined;
+  readonly server: Pick<Server, "state" | "versions"> | undefined;
   readonly unread: UnreadResponses;
   readonly streamShare: StreamShare;
   readonly areCertificatesUsers: boolean;
@@ -80,7 +81,9 @@ export class Gateway {
       const error = this.#errorOf(thrown, exchange);
       // As in etcd, this error is plain text.
       const [headers, text] =
-        error === namedCertificate ? [TEXT_HEADERS, `${error.message}\n`] : [errorHeaders(error), errorText(error)];
+        error === namedCertificate
+          ? [TEXT_HEADERS, `${error.message}\n`]
+          : [errorHeaders(error), errorText(error, this.#version())];
       await respond(exchange, statusOf(error), { ...cors, ...headers }, [text]);
     } finally {
       this.#options.streamShare.used -= cost;
@@ -147,7 +150,8 @@ export class Gateway {
 
   async #stream(handler: StreamHandler, exchange: Exchange, context: GatewayContext, headers: Headers): Promise<void> {
     const errorOf = (thrown: unknown): ApiError => this.#errorOf(thrown, exchange);
-    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf, env: this.#options.env });
+    const version = (): string => this.#version();
+    const call = new JsonStreamCall(handler, { exchange, context, headers, errorOf, version, env: this.#options.env });
     const [requestName] = must(jsonMethods[handler.rpc.path], handler.rpc.path);
     const messages =
       handler.rpc.stream === "bidi"
@@ -167,6 +171,10 @@ export class Gateway {
     const { maxReceiveBytes } = this.#options;
     const size = (rpc.request as Codec<unknown>).size(message);
     if (size > maxReceiveBytes) throw messageTooLarge(size, maxReceiveBytes);
+  }
+
+  #version(): string {
+    return this.#options.server?.versions().server ?? ETCD_API_VERSION;
   }
 
   #errorOf(thrown: unknown, { path, peer }: Exchange): ApiError {

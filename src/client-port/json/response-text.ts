@@ -1,4 +1,6 @@
+import { STATUS_CODES } from "node:http";
 import { type ApiError, Code } from "../../api/errors.ts";
+import { compareVersions } from "../../api/versions.ts";
 import { SLICE_WORK } from "../../platform/scheduling/meter.ts";
 import type { Lane } from "../../platform/scheduling/scheduler.ts";
 import type { Exchange } from "./exchange.ts";
@@ -41,8 +43,20 @@ export function statusOf({ code }: ApiError): number {
   return HTTP_STATUS[code] ?? 500;
 }
 
-export function errorText({ code, message }: ApiError): string {
-  return JSON.stringify({ code, message });
+/** Clients of etcd 3.5, such as Patroni up to 4.1.0, tell errors apart by fields that later versions lack. */
+const hasOldFields = (version: string): boolean => compareVersions(version, "3.6") < 0;
+
+/** `version` is the version of etcd that the member reports. */
+export function errorText({ code, message }: ApiError, version: string): string {
+  return JSON.stringify({ ...(hasOldFields(version) && { error: message }), code, message });
+}
+
+/** Returns the last line of a stream that fails. */
+export function errorLine(error: ApiError, version: string): string {
+  const { code, message } = error;
+  const status = statusOf(error);
+  const old = hasOldFields(version) && { grpc_code: code, http_code: status, http_status: STATUS_CODES[status] };
+  return `${JSON.stringify({ error: { code, message, ...old } })}\n`;
 }
 
 /** Sends a complete response. A short one gets a content-length header. */

@@ -8,7 +8,7 @@ import type { Exchange } from "./exchange.ts";
 import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonParts } from "./message-to-json.ts";
-import { errorHeaders, errorText, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
+import { errorHeaders, errorLine, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
 import { UnreadText } from "./unread-text.ts";
 
 /** The server stops reading requests while more responses than this wait for the client. */
@@ -34,6 +34,8 @@ export interface StreamCallOptions {
   /** Sent with the response, beside those of `response-text.ts`. */
   readonly headers: Headers;
   readonly errorOf: (thrown: unknown) => ApiError;
+  /** The version of etcd that the member reports. */
+  readonly version: () => string;
   readonly env: Env;
 }
 
@@ -117,7 +119,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#wakeReader();
-    const { errorOf, exchange } = this.#options;
+    const { errorOf, exchange, version } = this.#options;
     // No error can follow half a line.
     if (this.#unfinished !== undefined) {
       if (!exchange.signal.aborted) exchange.disconnect();
@@ -125,7 +127,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     else {
       const apiError = errorOf(error);
       this.#begin(statusOf(apiError), errorHeaders(apiError));
-      this.#push([`{"error":${errorText(apiError)}}\n`]);
+      this.#push([errorLine(apiError, version())]);
     }
     if (!this.#isSending) this.#finish();
     this.#receiver?.closed();
