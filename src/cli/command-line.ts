@@ -2,6 +2,7 @@
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import { messageOf } from "./etcdctl/failure.ts";
+import { inDecimal } from "./etcdctl/go-text.ts";
 import type { Run, SubcommandDeps, Terminal } from "./subcommand.ts";
 
 /** Options of `parseArgs`. */
@@ -61,6 +62,7 @@ export function configOf(flags: Readonly<Record<string, string>>): Config {
 
 /** Throws UsageError. */
 export function wholeNumber(flag: string, text: string): number {
-  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  const digits = inDecimal(text);
+  if (/^\+?\d+$/.test(digits) && Number.isSafeInteger(Number(digits))) return Number(digits);
   throw new UsageError(`invalid argument "${text}" for "--${flag}" flag: not a whole number from 0 to 2^53 - 1`);
 }

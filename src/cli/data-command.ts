@@ -2,7 +2,9 @@
 import { parseArgs } from "node:util";
 import { createProgress } from "../platform/logging/progress.ts";
 import { etcdutlCommand, HELP, TEXT, UsageError, wholeNumber } from "./command-line.ts";
+import { durationMs } from "./etcdctl/flags.ts";
 import type { StoppedDeps } from "./stopped-member.ts";
+import { waitUntilUnused } from "./stored-data.ts";
 import type { Run, SubcommandDeps } from "./subcommand.ts";
 import { type OutputField, outputFormatOf, written } from "./write-out.ts";
 
@@ -28,6 +30,7 @@ export function dataCommand({ usage, ownFlag, run }: DataCommand): Run {
         "wal-dir": TEXT,
         "write-out": { ...TEXT, short: "w" },
         output: TEXT,
+        timeout: TEXT,
         ...(ownFlag && { [ownFlag]: TEXT }),
         help: HELP,
       },
@@ -41,6 +44,7 @@ export function dataCommand({ usage, ownFlag, run }: DataCommand): Run {
       output = "simple",
       "write-out": formatName = output,
       rev = "0",
+      timeout,
     } = given;
     const paths = dataDir === undefined ? positionals : [dataDir, ...positionals];
     const [path] = paths;
@@ -51,7 +55,9 @@ export function dataCommand({ usage, ownFlag, run }: DataCommand): Run {
     const format = outputFormatOf(formatName.replace(/^=/, ""));
     const args = { path, walDir, revision: wholeNumber("rev", rev) };
     const progress = createProgress(deps.err, deps.now);
-    const fields = await run(args, { disk: deps.readOnlyDisk, progress, signal: deps.interruption() }, deps);
+    const stopped = { disk: deps.readOnlyDisk, progress, signal: deps.interruption() };
+    if (timeout !== undefined) await waitUntilUnused(path, walDir, durationMs("timeout", timeout), stopped);
+    const fields = await run(args, stopped, deps);
     deps.out(written(format, fields));
   });
 }

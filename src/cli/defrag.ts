@@ -19,6 +19,7 @@ const USAGE = `Usage: quorate defrag [flags] DATA-DIR
 
   --data-dir DIR    the same as DATA-DIR, as in etcdutl
   --wal-dir DIR     the log of the member, if it is not in DATA-DIR
+  --timeout TIME    wait this long if a member still uses the data; 0: no limit
   --write-out, -w   simple (default), json, table or fields
   --help            print this and exit
 `;

@@ -10,33 +10,8 @@ import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../datadir/n
 import { createProgress } from "../platform/logging/progress.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
+import { MEMBER_OPTIONS, type Option, SHARED_OPTIONS } from "./make-options.ts";
 import type { Run } from "./subcommand.ts";
-
-/** A flag whose default is "false" is a boolean. */
-type Option = readonly [name: string, fallback: string, help: string];
-
-/** The flags of `etcdutl snapshot restore`, with the same defaults. A member has those of the first list, too. */
-const MEMBER_OPTIONS: readonly Option[] = [
-  ["data-dir", "", "the directory to create (required without --config-file); it must be missing or empty"],
-  ["wal-dir", "", "where this member keeps its log (default: DATA-DIR/member/wal)"],
-  ["name", "default", "name of this member"],
-  ["initial-cluster", "default=http://localhost:2380", "all members of the new cluster: n1=url,n2=url"],
-  ["initial-cluster-token", "etcd-cluster", "must differ between clusters, so that their ids differ"],
-  ["initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member, as in --initial-cluster"],
-];
-const FILE_OPTION: Option = [
-  "config-file",
-  "",
-  "the member's YAML file, for those of the flags above that are not given",
-];
-const BUMP_OPTIONS: readonly Option[] = [
-  ["bump-revision", "0", "raise the latest revision by this, for clients that know revisions from after the backup"],
-  [
-    "mark-compacted",
-    "false",
-    "compact up to the raised revision, so that those clients notice (required with --bump-revision)",
-  ],
-];
 
 export interface Arguments {
   /** The path of the data to create the member from. */
@@ -68,7 +43,7 @@ interface Maker {
 }
 
 export function makerCommand(maker: Maker): Run {
-  const options = [...MEMBER_OPTIONS, FILE_OPTION, ...BUMP_OPTIONS, ...maker.ownOptions];
+  const options = [...SHARED_OPTIONS, ...maker.ownOptions];
   return etcdutlCommand(async (words, deps) => {
     const parsed = parse(options, words);
     if (parsed === "help") return deps.out(usageOf(maker, options));

@@ -9,6 +9,7 @@ import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
+import { whyUntimely } from "./own-certificate.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 
@@ -34,6 +35,8 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
   const sources: StateSource[] = [];
   try {
     const { client } = new TlsFiles(tls, createProgress(deps.err, deps.now).log).current();
+    const untimely = await whyUntimely(client);
+    if (untimely !== undefined) deps.err(`warning: ${untimely}\n`);
     sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);

@@ -10,10 +10,10 @@ import { restoreArchive } from "../archive/restore.ts";
 import { isArchiveUrl } from "../config/archive.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
 import { withArchive } from "./archive/access.ts";
-import { MOMENT_FLAGS } from "./archive/flags.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
 import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
+import { RESTORE_OPTIONS } from "./make-options.ts";
 import { restoreBefore } from "./restore-before.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
@@ -23,7 +23,7 @@ export const restore = makerCommand({
   about: [
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
-    "  start all of them.",
+    "  start all of them. Without --data-dir and --config-file, `snapshot restore` creates the directory NAME.etcd.",
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
@@ -32,12 +32,7 @@ export const restore = makerCommand({
     "  its log. The new cluster lacks that entry and all later ones. The member's own data is not changed.",
   ],
   noSource: "snapshot restore requires exactly one argument",
-  ownOptions: [
-    ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
-    ...MOMENT_FLAGS.map(({ name, help }) => [name, "", help] as const),
-    ["before-entry", "", "restore a data directory to the state before the log entry with this index"],
-    ["source-wal-dir", "", "with --before-entry: the --wal-dir of that member, if it has one"],
-  ],
+  ownOptions: RESTORE_OPTIONS,
   make(args, deps) {
     if (args.given.has("before-entry")) return restoreBefore(args, deps);
     if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");

@@ -14,6 +14,7 @@ const USAGE = `Usage: quorate status [flags] PATH
 ${examplesOf(["status", "snapshot status"])}
 
   --wal-dir DIR     the log of the member, if it is not in PATH
+  --timeout TIME    wait this long if a member still uses the data; 0: no limit
   --write-out, -w   simple (default), json, table or fields
   --help            print this and exit
 `;

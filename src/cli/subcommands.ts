@@ -18,12 +18,12 @@ export const subcommands: ReadonlyMap<string, () => Promise<Run<ClientDeps>>> = 
 const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
   ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "member", "endpoint", "snapshot", "user", "role"],
   ...["auth", "alarm", "compaction", "defrag", "move-leader", "make-mirror", "edit", "diff", "top", "check"],
-  ...["backup", "recover", "console", "doctor", "downgrade", "completion", "space", "version", "help"],
+  ...["backup", "recover", "console", "doctor", "downgrade", "completion", "space", "options", "version", "help"],
 ]);
 
 /** Their flags may stand before the name of the command. Members have no such flags, but `-wal-dir` is no `-w`. */
 const CLIENT_FLAG =
-  /^(--(endpoints|write-out|output|hex|user|password|cacert|cert|key|(command|dial)-timeout|insecure-(transport|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
+  /^(--(endpoints|write-out|output|hex|user|password|cacert|cert|key|auth-jwt-token|max-recv-bytes|keepalive-time|(command|dial|keepalive)-timeout|insecure-(transport|discovery|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
 
 type Subcommand = (deps: ClientDeps) => Promise<number>;
 

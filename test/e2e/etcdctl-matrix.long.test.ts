@@ -62,6 +62,9 @@ const ANNOUNCEMENT = /^In etcd v3\.6, .*\n/m;
 /** Quorate's command adds this list to the error if an unknown member may have been meant as a name. */
 const MEMBERS = /^The members are:\n( {2}.*\n)+/m;
 
+/** Quorate's command also prints the fields of etcdctl 3.6. etcdctl-newer.long.test.ts compares them. */
+const NEWER_FIELDS = /,"(storageVersion":"\w+"|dbSizeQuota":\d+|downgradeInfo":\{\}|hash_revision":\d+)/g;
+
 /** etcdctl refuses some formats with the name of a type in Go, and crashes in others. Only the exit code counts then. */
 function comparable(answers: readonly Answer[], theirs: readonly Answer[]): readonly Answer[] {
   return answers.flatMap((answer, at) => {
@@ -72,7 +75,11 @@ function comparable(answers: readonly Answer[], theirs: readonly Answer[]): read
     return [
       isRefused
         ? { ...answer, out: "", err: "" }
-        : { ...answer, err: answer.err.replace(ANNOUNCEMENT, "").replace(MEMBERS, "") },
+        : {
+            ...answer,
+            out: answer.out.replace(NEWER_FIELDS, ""),
+            err: answer.err.replace(ANNOUNCEMENT, "").replace(MEMBERS, ""),
+          },
     ];
   });
 }

@@ -171,12 +171,17 @@ describe("with a Node on PATH", () => {
     ["quorate", "-wjson", false],
     ["etcdctl", "--debug", false],
     ["quorate", "restore", true],
+    ["etcdutl", "snapshot restore file", true],
+    ["etcdctl", "--name a snapshot -w json restore file", true],
+    ["etcdctl", "--data-dir=d defrag", true],
+    ["etcdctl", "snapshot save file", false],
+    ["etcdctl", "lock a etcdutl snapshot restore file", false],
     ["etcd", "--key-file=k", true],
     ["etcd", "-wal-dir=w", true],
-  ])("a link to a link: %s %s gets the flags of a member: %s", (name, word, isMember) => {
+  ])("a link to a link: %s %s gets the flags of a member: %s", (name, line, isMember) => {
     symlinkSync(program, join(home, "between"));
     symlinkSync("between", join(home, name));
-    expect(report({}, [word], join(home, name)).flags).toEqual(isMember ? ["--no-warnings"] : []);
+    expect(report({}, line.split(" "), join(home, name)).flags).toEqual(isMember ? ["--no-warnings"] : []);
   });
 
   test("a copy, and a link to it, say what to do", () => {

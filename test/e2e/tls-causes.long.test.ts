@@ -13,6 +13,8 @@ const { authority, client, files, path } = certificates;
 const stranger = createAuthority().issue("stranger", "clientAuth");
 files.write("stranger", stranger);
 files.write("root", authority.issue("root", "clientAuth"));
+files.write("old", authority.issue("old", "clientAuth", -1));
+files.write("early", authority.issue("early", "clientAuth", [1, 2]));
 afterAll(() => files.remove());
 
 const CA = `--cacert=${path("ca.crt")}`;
@@ -54,6 +56,25 @@ describe.each(servers)("%s with %s", (name, version, binary) => {
     const named = new RegExp(`${cause}(?![^]*Is a member running)`);
     const attempts = [...commands, () => db.get("a").then(String, String)];
     await Promise.all(attempts.map((attempt) => expect.poll(attempt, { timeout: 30_000 }).toMatch(named)));
+  });
+
+  test.concurrent.for([
+    ["old", /: your certificate \(--cert\) expired at \S+Z$/m],
+    ["early", /: your certificate \(--cert\) is not valid before \S+Z, and it is now \S+Z$/m],
+  ] as const)("commands name the date of a certificate that is too %s", async ([file, cause], { expect }) => {
+    for (const words of [
+      ["get", "a"],
+      ["endpoint", "health"],
+      ["backup", path("none")],
+    ]) {
+      let said = "";
+      const attempt = async (): Promise<string> => {
+        said = (await typed([...words, ...flagsOf(file), `--endpoints=${address}`, "--dial-timeout=500ms"])).err;
+        return said;
+      };
+      await expect.poll(attempt, { timeout: 30_000 }).toMatch(cause);
+      expect(said).not.toMatch(/starting|Is a member running/);
+    }
   });
 
   test.runIf(name === "quorate" && version === "TLS1.3")("the manual's job for cron saves a backup", async () => {

@@ -16,7 +16,12 @@ export interface Authority extends Certificate {
    * Signs a certificate with a new key. It is for 127.0.0.1, ::1 and localhost, unless `places` says otherwise.
    * Members need the use "both", because they are also clients of each other.
    */
-  issue(name: string, use: "serverAuth" | "clientAuth" | "both", days?: number, places?: Places): Certificate;
+  issue(
+    name: string,
+    use: "serverAuth" | "clientAuth" | "both",
+    days?: number | readonly [from: number, to: number],
+    places?: Places,
+  ): Certificate;
   /** Signs the certificate of an authority below this one. */
   createIntermediate(name: string): Authority;
   /** Returns a revocation list with these certificates, in PEM. */
@@ -57,7 +62,7 @@ export function createAuthority(name = "test authority", issuer?: Crafted): Auth
       const all = [...names, ...addresses];
       // An empty extension is not valid.
       const extensions = [...(all.length > 0 ? [places(...all)] : []), USES[use], signedBy(key)];
-      return exported(craft({ name: subject, extensions, days: [-2, days] }, self));
+      return exported(craft({ name: subject, extensions, days: typeof days === "number" ? [-2, days] : days }, self));
     },
     createIntermediate: (below) => createAuthority(below, self),
     revoke: (...certificates) =>

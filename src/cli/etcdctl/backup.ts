@@ -5,7 +5,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Connection } from "../../client/connection.ts";
-import { hasTlsCause } from "../../client/tls-causes.ts";
+import { isExplained } from "../own-certificate.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Action, Call } from "./command.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
@@ -91,7 +91,7 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string, st
   throw new CommandFailure(
     Exit.failed,
     `no member has confirmed that its data is current:\n${reasons}`,
-    failures.every(hasTlsCause) ? undefined : ADVICE,
+    failures.every(isExplained) ? undefined : ADVICE,
   );
 }
 

@@ -97,6 +97,7 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, readonly str
   "About this program": {
     version: [""],
     completion: ["bash"],
+    options: [""],
   },
 };
 

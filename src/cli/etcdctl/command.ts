@@ -1,5 +1,5 @@
 import type { ClientDeps, Run } from "../subcommand.ts";
-import type { Flag, ParsedWords } from "./flags.ts";
+import type { Flag, Flags, ParsedWords } from "./flags.ts";
 import type { Printer } from "./printer.ts";
 import type { Session, SessionDeps } from "./session.ts";
 
@@ -28,12 +28,16 @@ export interface Description {
 export interface ClientCommand extends Description {
   readonly load: () => Promise<Action>;
   /** Another command with the same name, which needs no cluster. */
-  readonly local?: Pick<LocalCommand, "loadLocal"> & { readonly isMeant: (parsed: ParsedWords) => boolean };
+  readonly local?: Pick<LocalCommand, "loadLocal" | "flagWords"> & {
+    readonly isMeant: (parsed: ParsedWords) => boolean;
+  };
 }
 
-/** A subcommand of Quorate that needs no cluster, and reads its own flags. */
+/** A subcommand of Quorate that needs no cluster. It prints its own help. */
 export interface LocalCommand extends Description {
   readonly loadLocal: () => Promise<Run<ClientDeps>>;
+  /** Returns the flags that the subcommand gets. Scripts may also name a cluster, which it does not use. */
+  readonly flagWords: (flags: Flags) => readonly string[];
 }
 
 /** A command for clusters whose code is in another bundle. That bundle has a program of its own, with this command. */

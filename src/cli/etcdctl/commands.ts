@@ -1,9 +1,10 @@
 import { MOMENT_FLAGS } from "../archive/flags.ts";
 import { withStores } from "../subcommand.ts";
 import { consoleDescription, doctorDescription } from "./bundled-commands.ts";
-import type { Action, Command, LocalCommand } from "./command.ts";
+import type { Action, Command } from "./command.ts";
 import type { Flag } from "./flags.ts";
 import { clusterFlag } from "./global-flags.ts";
+import { defragFlags, lockTimeout, offlineDefrag, offlineHashKv, snapshotFiles } from "./local-commands.ts";
 
 const flag = (name: string, help: string, kind: Flag["kind"] = "bool", fallback?: string): Flag =>
   fallback === undefined ? { name, help, kind } : { name, help, kind, fallback };
@@ -49,34 +50,19 @@ const inGroup = <Name extends string>(
 
 const keys = (name: "put" | "get" | "del") => async (): Promise<Action> => (await import("./keys.ts"))[name];
 
+const completion: Command = {
+  name: "completion",
+  args: "bash|zsh|fish",
+  about: "print a script that completes commands in a shell",
+  load: async () => (await import("./completion.ts")).completion,
+};
+
 const version: Command = {
   name: "version",
   args: "",
   about: "print the version",
   load: async () => (await import("./version.ts")).version,
 };
-
-const offlineDefrag: LocalCommand = {
-  name: "defrag",
-  args: "DATA-DIR",
-  about: "free unused disk space of a stopped member",
-  loadLocal: withStores(async () => (await import("../defrag.ts")).defrag),
-};
-
-const snapshotFiles: readonly Command[] = [
-  {
-    name: "snapshot status",
-    args: "FILE",
-    about: "print what a backup contains",
-    loadLocal: withStores(async () => (await import("../status.ts")).status),
-  },
-  {
-    name: "snapshot restore",
-    args: "FILE",
-    about: "create the data directory of a member from a backup",
-    loadLocal: withStores(async () => (await import("../restore.ts")).restore),
-  },
-];
 
 /** The commands of etcdctl, and further commands for running clusters. catalog.ts has their tasks and examples. */
 export const commands: readonly Command[] = [
@@ -109,6 +95,11 @@ export const commands: readonly Command[] = [
       flag("sort-by", "CREATE, KEY, MODIFY, VALUE or VERSION", "text"),
       flag("limit", "print at most this many keys", "number"),
       flag("rev", "read the keys as they were at this revision", "number"),
+      flag("min-create-rev", "only keys that were created at this revision or later", "number"),
+      flag("max-create-rev", "only keys that were created at this revision or earlier", "number"),
+      flag("min-mod-rev", "only keys that were last changed at this revision or later", "number"),
+      flag("max-mod-rev", "only keys that were last changed at this revision or earlier", "number"),
+      flag("stream", "receive the keys in several responses (RangeStream of etcd 3.7)"),
       flag("keys-only", "no values"),
       flag("count-only", "only the number of keys (with --write-out=fields)"),
       flag("print-value-only", "no keys (with --write-out=simple)"),
@@ -215,6 +206,7 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./endpoints.ts")).health,
     local: {
       loadLocal: async () => (await import("../health.ts")).ownHealth,
+      flagWords: () => [],
       isMeant: ({ flags }) => flags.bool("local"),
     },
   },
@@ -288,13 +280,12 @@ export const commands: readonly Command[] = [
     name: "defrag",
     args: "[DATA-DIR]",
     about: "free unused disk space of running or stopped members",
-    flags: [
-      clusterFlag,
-      flag("data-dir", "the same as DATA-DIR", "text"),
-      flag("wal-dir", "the log of the stopped member, if it is not in DATA-DIR", "text"),
-    ],
+    flags: [clusterFlag, ...defragFlags],
     load: async () => (await import("./maintenance.ts")).defragment,
-    local: { ...offlineDefrag, isMeant: ({ args, flags }) => args.length > 0 || flags.isGiven("data-dir") },
+    local: {
+      ...offlineDefrag,
+      isMeant: ({ args, flags }) => flags.text("data-dir") !== "" || (args.length > 0 && !flags.bool("cluster")),
+    },
   },
   {
     name: "move-leader",
@@ -314,6 +305,8 @@ export const commands: readonly Command[] = [
     about: "copy all keys to another cluster, and then each change",
     flags: [
       flag("prefix", "only keys that begin with this", "text"),
+      flag("rev", "copy only the changes from this revision on", "number"),
+      flag("max-txn-ops", "most changes in one transaction of the other cluster", "number", "128"),
       flag("dest-prefix", "what they begin with in the other cluster", "text"),
       flag("no-dest-prefix", "remove the prefix"),
       flag("dest-user", "like --user, for the other cluster", "text"),
@@ -406,11 +399,12 @@ export const commands: readonly Command[] = [
     ["perf", "", "write for a minute, and check how long the writes take", "perf", checkFlags("perf")],
     ["datascale", "", "write many keys, and print how much memory they take", "datascale", checkFlags("datascale")],
   ]),
+  completion,
   {
-    name: "completion",
-    args: "bash|zsh|fish",
-    about: "print a script that completes commands in a shell",
-    load: async () => (await import("./completion.ts")).completion,
+    name: "options",
+    args: "",
+    about: "list the flags that all commands for clusters have",
+    load: async () => (await import("./help.ts")).options,
   },
   version,
 ];
@@ -419,11 +413,7 @@ export const commands: readonly Command[] = [
 export const offlineCommands: readonly Command[] = [
   ...snapshotFiles,
   offlineDefrag,
-  {
-    name: "hashkv",
-    args: "FILE",
-    about: "print the hash of the keys in a backup or a data directory",
-    loadLocal: withStores(async () => (await import("../hashkv.ts")).hashKv),
-  },
-  version,
+  offlineHashKv,
+  { ...completion, flags: [lockTimeout] },
+  { ...version, flags: [lockTimeout] },
 ];

@@ -1,7 +1,7 @@
 import { ownCommandsOf, type Summary } from "./catalog.ts";
 import type { Action, Command } from "./command.ts";
 import { badArguments } from "./failure.ts";
-import { globalFlags, groupFlagsOf } from "./global-flags.ts";
+import { flagsOf } from "./global-flags.ts";
 
 export const completion: Action = async ({ args, program, commands, deps }) => {
   const [shell = "", ...more] = args;
@@ -31,8 +31,7 @@ function choicesIn(commands: readonly (Command | Summary)[]): Choices {
       found.set(first, [...(found.get(first) ?? []), { word: second, about: command.about }]);
     }
     if (!("args" in command)) continue;
-    const flags = [...(command.flags ?? []), ...groupFlagsOf(command.name), ...globalFlags];
-    const choices = flags.map(({ name, help }) => ({ word: `--${name}`, about: help }));
+    const choices = flagsOf(command).map(({ name, help }) => ({ word: `--${name}`, about: help }));
     found.set(command.name, choices);
   }
   return found;

@@ -52,7 +52,9 @@ const UNREACHABLE = /^No connection established\. Last error: (?:Error: )?(.+?)\
 /** Returns the message of a failed request as Go's client reports it. */
 export function requestMessage(error: unknown): string {
   if (!isRequestError(error)) return messageOf(error);
-  if (error.reason !== undefined || /^etcdserver: |^no member can be reached/.test(error.message)) return error.message;
+  // Go's client does not know the errors of RangeStream, and prints them with their code.
+  const isKnown = error.reason !== undefined && !error.reason.startsWith("rangeStream");
+  if (isKnown || /^etcdserver: |^no member can be reached/.test(error.message)) return error.message;
   const [, why] = UNREACHABLE.exec(error.message) ?? [];
   if (why !== undefined) return `the member cannot be reached: ${why}`;
   if (error.code === "DeadlineExceeded") return "context deadline exceeded";

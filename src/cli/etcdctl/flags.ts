@@ -1,14 +1,14 @@
 /** Parses command lines like etcdctl: flags may stand anywhere, and `--` ends them. */
 import { boolOf, parseDurationMs } from "../../config/flag-values.ts";
 import { CommandFailure, Exit, messageOf } from "./failure.ts";
-import { parseInt64, quotedText } from "./go-text.ts";
+import { inDecimal, parseInt64, quotedText } from "./go-text.ts";
 
 export interface Flag {
   readonly name: string;
   readonly short?: string;
   /** Another name on the command line. */
   readonly alias?: string;
-  /** The values of a list are separated by commas. */
+  /** The values of a list are separated by commas, and each may be in double quotes. */
   readonly kind: "bool" | "text" | "number" | "duration" | "list";
   readonly fallback?: string;
   readonly help: string;
@@ -23,6 +23,17 @@ const DEFAULTS: Readonly<Record<Flag["kind"], string>> = {
 };
 
 export const fallbackOf = ({ kind, fallback }: Flag): string => fallback ?? DEFAULTS[kind];
+
+/** Also reads Go's rarer forms, such as ".5s", "1.s" and "+1s". A negative duration counts as 0. */
+export function durationMs(name: string, text: string): number {
+  const usual = text
+    .replace(/^[+-]/, "")
+    .replace(/(?<!\d)\.(?=\d)/g, "0.")
+    .replace(/(?<=\d)\.(?!\d)/g, ".0")
+    .replaceAll("\u03bcs", "us");
+  const ms = parseDurationMs({ name }, usual);
+  return text.startsWith("-") ? 0 : ms;
+}
 
 /** The values of the flags of one command. The methods throw if the command has no such flag. */
 export class Flags {
@@ -53,16 +64,16 @@ export class Flags {
   }
 
   number(name: string): bigint {
-    return parseInt64(this.text(name));
+    return parseInt64(inDecimal(this.text(name)));
   }
 
   milliseconds(name: string): number {
-    return parseDurationMs({ name }, this.text(name));
+    return durationMs(name, this.text(name));
   }
 
   list(name: string): string[] {
     const text = this.text(name);
-    return text === "" ? [] : text.split(",").map((part) => part.trim());
+    return text === "" ? [] : text.split(",").map((part) => part.trim().replace(/^"(.*)"$/, "$1"));
   }
 }
 
@@ -111,6 +122,7 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
   const long = /^--([^=]+)(?:=([\s\S]*))?$/.exec(word);
   if (long !== null) {
     const [, name, value] = long;
+    if (name === "help" && boolOf(value ?? "") === false) return;
     if (name === "help") return yield { flag: "help" };
     const flag = known.find((flag) => flag.name === name || flag.alias === name);
     if (flag === undefined) throw usageError(`unknown flag: --${name}`);
@@ -141,8 +153,8 @@ function wrongValue({ name, kind }: Flag, value: string): string | undefined {
     return `strconv.ParseBool: parsing ${quotedText(value)}: invalid syntax`;
   }
   try {
-    if (kind === "number") parseInt64(value);
-    if (kind === "duration") parseDurationMs({ name }, value);
+    if (kind === "number") parseInt64(inDecimal(value));
+    if (kind === "duration") durationMs(name, value);
     return undefined;
   } catch (error) {
     return kind === "duration" ? `time: invalid duration ${quotedText(value)}` : messageOf(error);

@@ -123,6 +123,12 @@ function unitText(nanoseconds: bigint, name: string, size: bigint): string {
   return `${nanoseconds / size}${fraction === "" ? "" : `.${fraction}`}${name}`;
 }
 
+/** Converts the numbers that Go's flags also accept, such as 1_000 and 0x10. Returns other texts as they are. */
+export function inDecimal(text: string): string {
+  const [, sign, digits] = /^([+-]?)(0x(?:_?[\da-f])+|0o(?:_?[0-7])+|0b(?:_?[01])+|\d+(?:_\d+)+)$/i.exec(text) ?? [];
+  return digits === undefined ? text : `${sign}${BigInt(digits.replaceAll("_", ""))}`;
+}
+
 /** Parses a signed 64-bit number like strconv.ParseInt. Throws an Error with Go's message. */
 export function parseInt64(text: string, base: 10 | 16 = 10): bigint {
   const number = parsed(text, base, "ParseInt", /^([+-]?)([0-9a-f]+)$/i);

@@ -1,5 +1,5 @@
 import { examplesOf, ownCommandsOf, TASKS } from "./catalog.ts";
-import type { Command } from "./command.ts";
+import type { Action, Command } from "./command.ts";
 import { type Flag, fallbackOf } from "./flags.ts";
 import { globalFlags, groupFlagsOf } from "./global-flags.ts";
 
@@ -14,12 +14,14 @@ export function helpOf(program: string, { name, args, about, notes = [], flags =
     examplesOf([name], program),
     "",
     ...(own.length > 0 ? [...flagLines(own), ""] : []),
-    "Common flags. Each also has a variable, such as ETCDCTL_ENDPOINTS:",
-    "",
-    ...flagLines(globalFlags),
-    "",
+    commonFlags(),
   ].join("\n");
 }
+
+const commonFlags = (): string =>
+  ["Common flags. Each also has a variable, such as ETCDCTL_ENDPOINTS:", "", ...flagLines(globalFlags), ""].join("\n");
+
+export const options: Action = async ({ deps }) => deps.out(commonFlags());
 
 const moreHelp = (program: string, words = "COMMAND"): string =>
   `Run '${program} help ${words}' for the flags of a command and an example.`;

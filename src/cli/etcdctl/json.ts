@@ -30,20 +30,11 @@ export function jsonText(value: JsonValue): string {
     .join(",")}}`;
 }
 
-/** The fields that etcdctl 3.5 does not know. */
-const LATER_FIELDS: ReadonlySet<string> = new Set([
-  "etcdserverpb.StatusResponse.storageVersion",
-  "etcdserverpb.StatusResponse.dbSizeQuota",
-  "etcdserverpb.StatusResponse.downgradeInfo",
-  "etcdserverpb.HashKVResponse.hash_revision",
-]);
-
 /** Converts a message. `name` is that of the message in protobuf, such as "etcdserverpb.PutResponse". */
 export function messageValue(name: string, message: object): { readonly [name: string]: JsonValue } {
   const given = message as Message;
   const value: Record<string, JsonValue> = {};
   for (const field of fieldsOf(name)) {
-    if (LATER_FIELDS.has(`${name}.${field.json}`)) continue;
     if (field.oneof !== undefined) {
       const chosen = given[field.oneof] as { readonly kind: string; readonly value: object } | undefined;
       // Go's structs have a field for the union itself.

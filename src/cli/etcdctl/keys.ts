@@ -1,10 +1,12 @@
-import type { PutRequest, RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
+import type { PutRequest, RangeRequest, RangeResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import type { Connection } from "../../client/connection.ts";
 import { type WireRange, wireKey, wireRange } from "../../client/key-range.ts";
+import { requestErrorOf } from "../../client/request-error.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
-import type { ParsedWords } from "./flags.ts";
+import type { Flags, ParsedWords } from "./flags.ts";
 import { clamped } from "./go-text.ts";
 import { deleteViews, putViews, rangeViews } from "./key-views.ts";
 import { leaseIdOf } from "./lease-id.ts";
@@ -12,8 +14,11 @@ import type { Session } from "./session.ts";
 
 type Words = Pick<ParsedWords, "args" | "flags">;
 
-export const put: Action = async ({ args, flags, input, session, printer }) => {
-  const request = await putRequest({ args, flags }, session, async () => input.all());
+export const put: Action = async ({ args, flags, input, session, printer, program, deps }) => {
+  // Scripts for etcdctl can have further words, as in `put KEY VALUE --prev-kv true`.
+  const used = program === "etcdctl" ? args.slice(0, 2) : args;
+  if (used.length < args.length) deps.err("warning: put ignores the arguments after the value\n");
+  const request = await putRequest({ args: used, flags }, session, async () => input.all());
   const response = await (await session.connection).call(rpcs.KVPut, request);
   printer.response(rpcs.KVPut, response, putViews(printer, response));
 };
@@ -21,7 +26,10 @@ export const put: Action = async ({ args, flags, input, session, printer }) => {
 export const get: Action = async ({ args, flags, session, printer }) => {
   const request = rangeRequest({ args, flags });
   const options = { isRepeatable: true, needsNoLeader: request.serializable === true };
-  const response = await (await session.connection).call(rpcs.KVRange, request, options);
+  const connection = await session.connection;
+  const response = await (flags.bool("stream")
+    ? streamedRange(connection, request)
+    : connection.call(rpcs.KVRange, request, options));
   if (flags.bool("count-only") && printer.format !== "fields") {
     throw badArguments("--count-only is only for `--write-out=fields`");
   }
@@ -31,6 +39,24 @@ export const get: Action = async ({ args, flags, session, printer }) => {
   }
   printer.response(rpcs.KVRange, response, rangeViews(printer, response, isValueOnly));
 };
+
+/** Joins the responses of RangeStream. Only the last one has the header and the count. */
+async function streamedRange(connection: Connection, request: Partial<RangeRequest>): Promise<RangeResponse> {
+  const { endpoint, credentials } = await connection.ready();
+  const metadata = request.serializable ? credentials.anyMember : credentials.withLeader;
+  const call = endpoint.open(rpcs.KVRangeStream, { metadata, deadline: Date.now() + connection.timeoutMs });
+  call.end(rpcs.KVRangeStream.request.create(request));
+  const parts: RangeResponse[] = [];
+  try {
+    for await (const { rangeResponse } of call) if (rangeResponse !== undefined) parts.push(rangeResponse);
+  } catch (error) {
+    throw requestErrorOf(error);
+  }
+  const last = parts.at(-1);
+  if (last?.header === undefined)
+    throw new CommandFailure(Exit.failed, "the stream has ended before its last response");
+  return { ...last, kvs: parts.flatMap(({ kvs }) => kvs) };
+}
 
 export const del: Action = async ({ args, flags, session, printer }) => {
   const request = deleteRequest({ args, flags });
@@ -84,8 +110,14 @@ export function rangeRequest({ args, flags }: Words): Partial<RangeRequest> {
   if (sortOrder === undefined) throw badFeature(`bad sort order ${flags.text("order")}`);
   const sortTarget = TARGETS[flags.text("sort-by").toUpperCase()];
   if (sortTarget === undefined) throw badFeature(`bad sort target ${flags.text("sort-by")}`);
+  const [minCreateRevision, maxCreateRevision] = revisionBounds(flags, "Create");
+  const [minModRevision, maxModRevision] = revisionBounds(flags, "Mod");
   return {
     ...range,
+    minCreateRevision,
+    maxCreateRevision,
+    minModRevision,
+    maxModRevision,
     serializable: isSerializable(flags.text("consistency")),
     limit: clamped(flags.number("limit")),
     revision: Math.max(0, clamped(flags.number("rev"))),
@@ -95,6 +127,14 @@ export function rangeRequest({ args, flags }: Words): Partial<RangeRequest> {
     keysOnly: flags.bool("keys-only"),
     countOnly: flags.bool("count-only"),
   };
+}
+
+/** Reads a pair of flags such as --min-mod-rev and --max-mod-rev. 0 is no bound. */
+function revisionBounds(flags: Flags, kind: "Create" | "Mod"): readonly [min: number, max: number] {
+  const bound = (side: string): number => Math.max(0, clamped(flags.number(`${side}-${kind.toLowerCase()}-rev`)));
+  const [min, max] = [bound("min"), bound("max")];
+  if (max > 0 && min > max) throw badFeature(`getMin${kind}Rev(=${min}) > getMax${kind}Rev(=${max})`);
+  return [min, max];
 }
 
 const badFeature = (message: string): CommandFailure => new CommandFailure(Exit.badFeature, message);

@@ -6,11 +6,10 @@ import { wireKey, wireRange } from "../../client/key-range.ts";
 import { Pages } from "../../client/pages.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit, onlyArgument } from "./failure.ts";
+import { clamped } from "./go-text.ts";
 import { accessOf } from "./session.ts";
 import { WatchStream } from "./watch-stream.ts";
 
-/** The usual limit of a transaction (--max-txn-ops). */
-const MAX_OPERATIONS = 128;
 const REPORT_MS = 30_000;
 
 export const makeMirror: Action = async (call) => {
@@ -23,12 +22,25 @@ export const makeMirror: Action = async (call) => {
     throw badArguments("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
   }
   const destPrefix = hasNone || given !== "" ? given : prefix;
+  const firstRevision = clamped(flags.number("rev"));
+  const maxOperations = clamped(flags.number("max-txn-ops"));
+  if (maxOperations < 0) throw badArguments("--max-txn-ops must not be negative");
   const access = await accessOf(flags, call, "dest-");
   const target = await session.connect([destination], access);
   const source = await session.connection;
   const range = wireRange({ prefix: flags.text("prefix") });
   const renamed = (key: string): string => destPrefix + key.slice(prefix.length);
   let copied = 0;
+
+  /** Returns the revision of the copy. */
+  const copyKeys = async (): Promise<number> => {
+    const pages = new Pages(source, range, { keysOnly: false });
+    for await (const { key, value } of pages.items((row) => decode(KeyValue, row))) {
+      await target.call(rpcs.KVPut, { key: renamed(key), value }, { isRepeatable: true });
+      copied++;
+    }
+    return pages.revision;
+  };
 
   /** The changes of one revision become one transaction. */
   const copyChanges = async (events: readonly Uint8Array[]): Promise<void> => {
@@ -41,7 +53,7 @@ export const makeMirror: Action = async (call) => {
     for (const event of events) {
       const { type, kv } = decode(Event, event);
       const { key, value, modRevision } = decode(KeyValue, kv);
-      if (modRevision !== revision || operations.length === MAX_OPERATIONS) await commit();
+      if (modRevision !== revision || operations.length === maxOperations) await commit();
       revision = modRevision;
       operations.push(operationOf(type === EventEventType.DELETE, renamed(key), value));
       copied++;
@@ -51,12 +63,9 @@ export const makeMirror: Action = async (call) => {
 
   const report = setInterval(() => deps.out(`${copied}\n`), REPORT_MS);
   try {
-    const pages = new Pages(source, range, { keysOnly: false });
-    for await (const { key, value } of pages.items((row) => decode(KeyValue, row))) {
-      await target.call(rpcs.KVPut, { key: renamed(key), value }, { isRepeatable: true });
-      copied++;
-    }
-    const stream = new WatchStream(source, { ...range, startRevision: pages.revision + 1 });
+    // Revision 1 is the empty store, so etcdctl copies all keys for it, too.
+    const startRevision = firstRevision > 1 ? firstRevision : (await copyKeys()) + 1;
+    const stream = new WatchStream(source, { ...range, startRevision });
     for await (const { events, canceled, compactRevision, cancelReason } of stream.responses()) {
       if (canceled) {
         const reason = compactRevision > 0 ? "etcdserver: mvcc: required revision has been compacted" : cancelReason;

@@ -2,12 +2,20 @@
 import { styleText } from "node:util";
 import { createProgress } from "../../platform/logging/progress.ts";
 import type { ClientDeps, Run } from "../subcommand.ts";
-import type { Call, Command } from "./command.ts";
+import type { Call, Command, LocalCommand } from "./command.ts";
 import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
-import { checkValue, type Flag, type Flags, parseFlags, UsageFailure } from "./flags.ts";
-import { clusterFlag, globalFlags, groupFlagsOf } from "./global-flags.ts";
+import { FLAGS_OF_GROUPS, type Found, findCommand } from "./find-command.ts";
+import { checkValue, type Flag, type Flags, type ParsedWords, parseFlags, UsageFailure } from "./flags.ts";
+import { flagsOf, globalFlags, groupFlagsOf } from "./global-flags.ts";
 import { quotedText } from "./go-text.ts";
 import { Input } from "./input.ts";
+
+/** These commands work on the formats of etcd's own files. */
+const ONLY_IN_ETCDUTL: ReadonlyMap<string, string> = new Map([
+  ["backup", "For a backup, use `etcdctl snapshot save FILE`, or copy the data directory of a stopped member."],
+  ["check", "Quorate has no v2 store. `quorate adopt --check DATA-DIR` finds v2 keys in the data of an etcd."],
+  ["migrate", "Quorate's files are the same for all versions of etcd. To lower the version, use `etcdctl downgrade`."],
+]);
 
 /** Returns a program that has these commands. `program` is its name in messages. */
 export function programOf(program: string, commands: readonly Command[]): Run<ClientDeps> {
@@ -15,11 +23,15 @@ export function programOf(program: string, commands: readonly Command[]): Run<Cl
     let found: Found | undefined;
     try {
       refuseOtherBytes(words);
-      const isHelp = words[nameAt(words, 0) ?? 0] === "help";
-      found = find(commands, isHelp ? words.filter((word) => word !== "help") : words);
-      // Among other words, --help could become an argument or a value, and the command would run.
-      const rest = isHelp ? ["--help"] : found.rest;
-      if (found.command !== undefined) return await run({ program, commands, deps }, found.command, rest);
+      found = findCommand(commands, words);
+      const { command, unknownName, rest } = found;
+      if (command !== undefined) return await run({ program, commands, deps }, command, rest);
+      if (unknownName !== undefined) {
+        const advice = program === "etcdutl" ? ONLY_IN_ETCDUTL.get(unknownName) : undefined;
+        throw new UsageFailure(Exit.failed, `unknown command "${unknownName}"`, advice);
+      }
+      // Fails if a wrong flag has taken the name of the command as its value.
+      if (rest.some((word) => !word.startsWith("-"))) parseFlags(FLAGS_OF_GROUPS, rest);
       deps.out((await import("./help.ts")).listOf(program, commands, found.group));
       return 0;
     } catch (error) {
@@ -50,27 +62,20 @@ function refuseOtherBytes(words: readonly string[]): void {
 
 const isRefusedLogin = (error: unknown): boolean => isRequestError(error) && error.reason === "authFailed";
 
-interface Found {
-  /** Undefined if the words are only a group of commands, or nothing. */
-  readonly command: Command | undefined;
-  readonly group: string;
-  /** The words without the name of the command. */
-  readonly rest: readonly string[];
-}
-
 async function run(context: Pick<Call, "program" | "commands" | "deps">, command: Command, rest: readonly string[]) {
   const { program, deps } = context;
-  if ("loadLocal" in command) return await (await command.loadLocal())(withoutGlobalFlags(rest), deps);
   if ("isBundled" in command) return await (await deps.loadBundled(program))([command.name, ...rest], deps);
-  const inherited = [...groupFlagsOf(command.name), ...globalFlags];
-  const parsed = parseFlags([...(command.flags ?? []), ...inherited], rest);
+  const parsed = parseFlags(flagsOf(command), rest);
+  if ("loadLocal" in command) return await runLocal(command, parsed, deps);
   if (parsed === undefined) {
     deps.out((await import("./help.ts")).helpOf(program, command));
     return 0;
   }
-  if (command.local?.isMeant(parsed)) return await (await command.local.loadLocal())(withoutGlobalFlags(rest), deps);
+  if (command.local?.isMeant(parsed)) return await runLocal(command.local, parsed, deps);
   const { flags } = parsed;
+  const inherited = [...groupFlagsOf(command.name), ...globalFlags];
   readEnvironment(flags, inherited);
+  if (flags.bool("debug")) deps.err(inherited.map((flag) => settingLine(flag, flags)).join(""));
   const [{ Printer }, { Session }] = await Promise.all([import("./printer.ts"), import("./session.ts")]);
   const printer = new Printer(flags.text("write-out"), flags.bool("hex"), deps.out);
   const input = new Input(() => process.stdin, deps.out);
@@ -85,68 +90,29 @@ async function run(context: Pick<Call, "program" | "commands" | "deps">, command
   }
 }
 
-/** Scripts may name the cluster for commands that do not use it. */
-function withoutGlobalFlags(words: readonly string[]): string[] {
-  const ignored = globalFlags.filter(({ name }) => name !== "write-out");
-  return words.filter((word, at) => {
-    const isOf = (flag: Flag, text = ""): boolean => text === `--${flag.name}` || text === `-${flag.short}`;
-    const isValue = ignored.some((flag) => flag.kind !== "bool" && isOf(flag, words[at - 1]));
-    return !isValue && !ignored.some((flag) => isOf(flag, word.split("=", 1)[0]));
-  });
+async function runLocal(
+  { loadLocal, flagWords }: Pick<LocalCommand, "loadLocal" | "flagWords">,
+  parsed: ParsedWords | undefined,
+  deps: ClientDeps,
+): Promise<number> {
+  const words = parsed === undefined ? ["--help"] : [...flagWords(parsed.flags), "--", ...parsed.args];
+  return await (await loadLocal())(words, deps);
 }
+
+const variableOf = ({ name }: Flag): string => `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
 
 /** The command line has precedence. */
 function readEnvironment(flags: Flags, inherited: readonly Flag[]): void {
   for (const flag of inherited) {
-    const value = process.env[`ETCDCTL_${flag.name.toUpperCase().replaceAll("-", "_")}`];
+    const value = process.env[variableOf(flag)];
     if (value === undefined || value === "" || flags.isGiven(flag.name)) continue;
     checkValue(flag, value);
     flags.set(flag, value);
   }
 }
 
-/** Finds the command among the words, which may begin with flags. The name of a command may be abbreviated. */
-function find(commands: readonly Command[], words: readonly string[]): Found {
-  const first = nameAt(words, 0);
-  if (first === undefined) return { command: undefined, group: "", rest: words };
-  const group = named([...new Set(commands.map(({ name }) => name.split(" ")[0] as string))], words[first] as string);
-  if (group === undefined) throw unknown(words[first] as string);
-  const single = commands.find(({ name }) => name === group);
-  const rest = words.toSpliced(first, 1);
-  if (single !== undefined) return { command: single, group, rest };
-  const second = nameAt(rest, first);
-  if (second === undefined) return { command: undefined, group, rest };
-  const members = commands.filter(({ name }) => name.startsWith(`${group} `)).map(({ name }) => name);
-  const name = named(members, `${group} ${rest[second]}`);
-  if (name === undefined) throw unknown(`${group} ${rest[second]}`);
-  return { command: commands.find((each) => each.name === name), group, rest: rest.toSpliced(second, 1) };
+/** Returns the line of --debug for a flag. */
+function settingLine(flag: Flag, flags: Flags): string {
+  const isSecret = ["user", "password", "auth-jwt-token"].includes(flag.name) && flags.isGiven(flag.name);
+  return `${variableOf(flag)}=${isSecret ? "(hidden)" : flags.text(flag.name)}\n`;
 }
-
-/** Returns the position of the next word that is neither a flag nor the value of one. */
-function nameAt(words: readonly string[], from: number): number | undefined {
-  const flags = [clusterFlag, ...globalFlags];
-  for (let at = from; at < words.length; at++) {
-    const word = words[at] as string;
-    if (word === "--") return undefined;
-    if (!word.startsWith("-")) return at;
-    const flag = flags.find(({ name, short, alias = name }) => [`--${name}`, `--${alias}`, `-${short}`].includes(word));
-    if (flag !== undefined && flag.kind !== "bool") at++;
-  }
-  return undefined;
-}
-
-/** Later commands begin with them too. */
-const RELEASED_ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
-  ["do", "doctor"],
-  ["r", "role"],
-]);
-
-function named(names: readonly string[], typed: string): string | undefined {
-  if (names.includes(typed)) return typed;
-  const released = RELEASED_ABBREVIATIONS.get(typed);
-  if (released !== undefined && names.includes(released)) return released;
-  const matches = names.filter((name) => name.startsWith(typed));
-  return matches.length === 1 ? matches[0] : undefined;
-}
-
-const unknown = (name: string): UsageFailure => new UsageFailure(Exit.failed, `unknown command "${name}"`);

@@ -1,27 +1,34 @@
 import { rpcs } from "../../../proto/generated/services.ts";
+import { LONGEST_TIMER_MS } from "../../client/abortable.ts";
 import type { TlsSettingNames } from "../../client/channel.ts";
 import { Connection } from "../../client/connection.ts";
 import { Endpoint } from "../../client/endpoint.ts";
 import { Endpoints } from "../../client/endpoints.ts";
 import { Login, type User } from "../../client/login.ts";
 import { RequestError } from "../../client/request-error.ts";
-import { hasTlsCause, tlsFlags } from "../../client/tls-causes.ts";
+import { tlsFlags } from "../../client/tls-causes.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { isSecureUrl } from "../../platform/network/address.ts";
 import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import { isExplained } from "../own-certificate.ts";
 import { CommandChannel } from "./channel/command-channel.ts";
+import type { MessageLimits } from "./channel/exchange.ts";
 import { discoveredEndpoints } from "./discovery.ts";
 import { adviceFor, badArguments, CommandFailure, Exit, parsedArgument, requestMessage } from "./failure.ts";
 import type { Flags } from "./flags.ts";
 import type { Input } from "./input.ts";
+import { type Token, TokenLogin } from "./token-login.ts";
 
 /** Members close connections that are checked more often than every five seconds. Go's client has the same limit. */
 const MIN_KEEPALIVE_MS = 10_000;
+/** Go's client uses this for a --keepalive-timeout of 0. */
+const GRPC_KEEPALIVE_TIMEOUT_MS = 20_000;
 
 /** How to reach a cluster, apart from the addresses. */
 export interface Access {
-  readonly user: User | undefined;
+  readonly user: User | Token | undefined;
+  readonly certificateFlag: string;
   /** Of URLs with https://, and of addresses without a scheme if `isSecure`. The first call takes 25 ms. */
   readonly secureContext: () => Promise<TlsContext>;
   readonly isSecure: boolean;
@@ -84,10 +91,10 @@ export class Session {
   async connect(addresses: readonly string[], given?: Access): Promise<Connection> {
     const { connection, endpoints } = await this.#open(addresses, given);
     try {
-      await endpoints.connect(Date.now() + this.#flags.milliseconds("dial-timeout"));
+      await endpoints.connect(Date.now() + (this.#flags.milliseconds("dial-timeout") || this.timeoutMs));
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      throw new CommandFailure(Exit.failed, error.message, hasTlsCause(error.message) ? undefined : ADVICE);
+      throw new CommandFailure(Exit.failed, error.message, isExplained(error.message) ? undefined : ADVICE);
     }
     await connection.ready().catch((error: unknown) => {
       throw new CommandFailure(Exit.noConnection, requestMessage(error), adviceFor(error));
@@ -115,6 +122,7 @@ export class Session {
   /** The user of --user, or else the common name of --cert, which members use as the user name. */
   async userName(): Promise<string | undefined> {
     const { user } = await this.#ownAccess();
+    if (user !== undefined && "token" in user) return undefined;
     const path = this.#flags.text("cert");
     if (user !== undefined || path === "") return user?.name;
     const [{ X509Certificate }, { readFile }] = await Promise.all([import("node:crypto"), import("node:fs/promises")]);
@@ -126,18 +134,22 @@ export class Session {
   }
 
   async #open(addresses: readonly string[], given?: Access) {
-    const { user, secureContext, isSecure, verifiesServer, tlsNames } = given ?? (await this.#ownAccess());
+    const { user, certificateFlag, secureContext, isSecure, verifiesServer, tlsNames } =
+      given ?? (await this.#ownAccess());
     const urls = addresses.map((address) => urlOf(address, isSecure));
     const options = {
       secureContext: urls.some(isSecureUrl) ? await secureContext() : undefined,
       verifiesServer,
       tlsNames,
-      keepaliveMs: Math.max(MIN_KEEPALIVE_MS, this.#flags.milliseconds("keepalive-time")),
-      keepaliveTimeoutMs: this.#flags.milliseconds("keepalive-timeout"),
+      certificateFlag,
+      ...limitsOf(this.#flags),
+      keepaliveMs: Math.max(MIN_KEEPALIVE_MS, this.#flags.milliseconds("keepalive-time") || LONGEST_TIMER_MS),
+      keepaliveTimeoutMs: this.#flags.milliseconds("keepalive-timeout") || GRPC_KEEPALIVE_TIMEOUT_MS,
       reconnectMs: 1_000,
     };
     const endpoints = new Endpoints(urls.map((url) => new Endpoint(url, new CommandChannel(url, options))));
-    const connection = new Connection(endpoints, new Login(user), this.timeoutMs);
+    const login = user !== undefined && "token" in user ? new TokenLogin(user) : new Login(user);
+    const connection = new Connection(endpoints, login, this.timeoutMs);
     this.#opened.add(connection);
     connection.closed.addEventListener("abort", () => this.#opened.delete(connection));
     return { connection, endpoints };
@@ -151,6 +163,18 @@ export class Session {
 
 const ADVICE =
   "Is a member running there? Name the addresses of your cluster with --endpoints or in ETCDCTL_ENDPOINTS.";
+
+function limitsOf(flags: Flags): MessageLimits {
+  const limit = (name: string) => (flags.number(name) > 0n ? Number(flags.number(name)) : undefined);
+  const [maxRequestBytes, maxResponseBytes] = [limit("max-request-bytes"), limit("max-recv-bytes")];
+  if (maxRequestBytes !== undefined && maxResponseBytes !== undefined && maxRequestBytes > maxResponseBytes) {
+    throw new CommandFailure(
+      Exit.noConnection,
+      `gRPC message recv limit (${maxResponseBytes} bytes) must be greater than send limit (${maxRequestBytes} bytes)`,
+    );
+  }
+  return { maxRequestBytes, maxResponseBytes };
+}
 
 /** Reads the flags for a cluster. Those of another cluster have names with a prefix. */
 export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix: "" | "dest-"): Promise<Access> {
@@ -171,6 +195,7 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
   if (hasFiles) await secureContext();
   return {
     user: await userOf(flags, input, prefix),
+    certificateFlag: `--${prefix}cert`,
     secureContext,
     isSecure: hasFiles || !flags.bool(`${prefix}insecure-transport`),
     verifiesServer: prefix !== "" || !flags.bool("insecure-skip-tls-verify"),
@@ -183,7 +208,9 @@ async function contextOf(files: OutgoingFiles, log: Logger): Promise<TlsContext>
   return parsedArgument(() => new TlsFiles(outgoingTls(files), log).current().client);
 }
 
-async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise<User | undefined> {
+async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise<Access["user"]> {
+  const token = flags.text("auth-jwt-token");
+  if (prefix === "" && token !== "") return { token };
   const name = flags.text(`${prefix}user`);
   const password = flags.text(`${prefix}password`);
   if (name === "") return undefined;

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { commands, offlineCommands } from "../../../src/cli/etcdctl/commands.ts";
+import { findCommand } from "../../../src/cli/etcdctl/find-command.ts";
 import { programOf } from "../../../src/cli/etcdctl/program.ts";
 import { subcommandOf } from "../../../src/cli/subcommands.ts";
 import { freePort } from "../../support/ports.ts";
@@ -67,31 +68,50 @@ describe("names of the program", () => {
 
   test("etcdctl and etcdutl have only commands", async () => {
     expect(await nameIn("etcdctl")).toMatch(/^Usage: etcdctl COMMAND /);
-    expect(await nameIn("etcdctl", "-d", "x", "version")).toMatch(
-      /^etcdctl version: 3\.\d+\.\d+\nAPI version: 3\.\d+\n/,
-    );
+    expect(await nameIn("etcdctl", "-d", "x", "version")).toMatch(/^etcdctl version: 3\.5\.\d+\nAPI version: 3\.5\n/);
     expect(await nameIn("etcdutl")).toMatch(/^Usage: etcdutl COMMAND [\s\S]*snapshot restore FILE/);
     expect(await nameIn("etcdutl", "-w", "json", "snapshot", "status", "--help")).toMatch(/^Usage: quorate status /);
   });
 });
 
-test("commands of stopped members ignore the flags of a cluster", async () => {
-  const given: string[] = [];
-  const run = programOf("etcdutl", [
-    ...offlineCommands.filter(({ name }) => name === "version"),
-    {
-      name: "hashkv",
-      args: "",
-      about: "",
-      loadLocal: async () => async (words) => {
-        given.push(...words);
-        return 0;
-      },
-    },
-  ]);
-  const words = ["--endpoints", "x", "hashkv", "--user=ann", "file", "-w", "json", "--hex", "--wal-dir=y"];
-  await run(words, { loadStores: async () => ({}) } as never);
-  expect(given).toEqual(["file", "-w", "json", "--wal-dir=y"]);
+test.each([
+  ["--endpoints x hashkv --user=ann file -w json --hex -dx --wal-dir=y", "--wal-dir=y --write-out=json -- file"],
+  ["--data-dir d snapshot --skip-hash-check restore file -w json", "--data-dir=d --skip-hash-check=true -- file"],
+  ["snapshot restore -- --hex", "--data-dir=default.etcd -- --hex"],
+  ["--name version snapshot restore file", "--name=version --data-dir=version.etcd -- file"],
+  ["snapshot restore file --config-file c", "--config-file=c -- file"],
+])("`etcdutl %s` gives its subcommand %s", async (line, expected) => {
+  const local = vi.fn(async (_: readonly string[]) => 0);
+  const run = programOf(
+    "etcdutl",
+    offlineCommands.map((command) => ({ ...command, loadLocal: async () => local })),
+  );
+  await run(line.split(" "), {} as never);
+  expect(local.mock.lastCall?.[0].join(" ")).toBe(expected);
+});
+
+test.each([
+  ["--prefix get del", "get"],
+  ["--prefix /a get", "get"],
+  ["--prefix lock make-mirror host", "make-mirror"],
+  ["--user help put help me", "put"],
+])("`%s` is the command %s", (line, name) => {
+  const words = line.split(" ");
+  expect(findCommand(commands, words)).toMatchObject({
+    command: { name },
+    rest: words.filter((word) => word !== name),
+  });
+});
+
+test("a wrong flag before the command is an error", async () => {
+  expect(await typed(["--none", "version"], {}, "etcdctl")).toMatchObject({ code: 1, out: "" });
+});
+
+test("--debug prints the settings, without secrets", async () => {
+  vi.stubEnv("ETCDCTL_PASSWORD", "secret");
+  const { err } = await typed(["version", "--debug", "--user=ann:secret", "--auth-jwt-token=secret"]);
+  expect(err).toContain("ETCDCTL_DIAL_TIMEOUT=2s\n");
+  expect(err).not.toContain("secret");
 });
 
 test("bash completes commands, and then their flags", async () => {

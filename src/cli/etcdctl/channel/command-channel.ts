@@ -14,8 +14,9 @@ import type {
 import { limitOpening } from "../../../client/opening-limit.ts";
 import { explainFailure } from "../../../client/tls-causes.ts";
 import { parseAddress, type SocketPlace } from "../../../platform/network/address.ts";
+import { isRefusedCertificate, whyUntimely } from "../../own-certificate.ts";
 import { messageOf } from "../failure.ts";
-import { Exchange } from "./exchange.ts";
+import { Exchange, type MessageLimits } from "./exchange.ts";
 import { Route } from "./route.ts";
 import { REFUSED, StatusError } from "./status.ts";
 import { Wire } from "./wire.ts";
@@ -25,6 +26,11 @@ const HEAD_START_MS = 250;
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 120_000;
 
+interface Settings extends ChannelSettings, MessageLimits {
+  /** The flag that names the certificate in `secureContext`. */
+  readonly certificateFlag?: string;
+}
+
 /**
  * The channel of commands. It speaks gRPC on a socket, because loading Node's HTTP/2 and grpc-js takes longer than a whole
  * run of etcdctl.
@@ -32,7 +38,7 @@ const LONGEST_PAUSE_MS = 120_000;
 export class CommandChannel implements Channel {
   readonly hostName: string | undefined;
   readonly #url: string;
-  readonly #settings: ChannelSettings;
+  readonly #settings: Settings;
   /** Undefined if the URL is no address. */
   readonly #route: Route | undefined;
   readonly #sockets = new Set<Socket>();
@@ -43,7 +49,7 @@ export class CommandChannel implements Channel {
   #listeners: (() => void)[] = [];
   #retry: NodeJS.Timeout | undefined;
 
-  constructor(url: string, settings: ChannelSettings) {
+  constructor(url: string, settings: Settings) {
     this.#url = url;
     this.#settings = settings;
     // gRPC's own notation, which etcdctl also accepts.
@@ -72,7 +78,7 @@ export class CommandChannel implements Channel {
   ): Cancelable {
     let isCanceled = false;
     const attempt = (isFirst: boolean): Exchange => {
-      const started = new Exchange(path, head, (error) => {
+      const started = new Exchange(path, head, this.#settings, (error) => {
         const bytes = started.take();
         if (error?.details === REFUSED && isFirst && !isCanceled) exchange = attempt(false);
         else if (error !== null) done(error);
@@ -101,7 +107,7 @@ export class CommandChannel implements Channel {
     head: CallHead,
     onEnd: () => void,
   ): StreamCall<Request, Response> {
-    const exchange = new Exchange(path, head, onEnd);
+    const exchange = new Exchange(path, head, this.#settings, onEnd);
     this.#place(exchange);
     return {
       write: (message) => exchange.write(encode(request, message), false),
@@ -189,7 +195,11 @@ export class CommandChannel implements Channel {
       await Promise.race([attempt, new Promise((resolve) => setTimeout(resolve, HEAD_START_MS).unref())]);
     }
     await Promise.all(attempts);
-    if (winner === undefined) throw new Error(`No connection established. Last error: ${messageOf(lastError)}`);
+    if (winner !== undefined) return;
+    const { certificateFlag, secureContext } = this.#settings;
+    const why = messageOf(lastError);
+    const untimely = isRefusedCertificate(why) ? await whyUntimely(secureContext, certificateFlag) : undefined;
+    throw new Error(`No connection established. Last error: ${untimely ?? why}`);
   }
 
   #shakeHands(socket: Socket, route: Route, onReady: () => void): Promise<void> {

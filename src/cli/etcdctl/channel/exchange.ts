@@ -1,4 +1,4 @@
-import { Code } from "../../../api/errors.ts";
+import { Code, messageTooLarge } from "../../../api/errors.ts";
 import { LONGEST_TIMER_MS } from "../../../client/abortable.ts";
 import type { CallHead, Metadata } from "../../../client/channel.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "../../../client-port/rpc/http2/message-reader.ts";
@@ -9,6 +9,12 @@ export interface Carrier {
   /** There is more to send, or all responses have been read. */
   advance(exchange: Exchange): void;
   release(exchange: Exchange): void;
+}
+
+/** The sizes of single messages. By default, they have no limit. */
+export interface MessageLimits {
+  readonly maxRequestBytes?: number | undefined;
+  readonly maxResponseBytes?: number | undefined;
 }
 
 /** The header `grpc-timeout` has at most eight digits. */
@@ -25,15 +31,20 @@ export class Exchange {
   readonly #head: CallHead;
   readonly #onEnd: (error: StatusError | null) => void;
   readonly #timer: NodeJS.Timeout | undefined;
-  readonly #reader = new MessageReader(Number.POSITIVE_INFINITY);
+  readonly #maxRequestBytes: number;
+  readonly #maxResponseBytes: number;
+  readonly #reader: MessageReader;
   readonly #unread: Buffer[] = [];
   #httpStatus: string | undefined;
   #end: StatusError | null | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(path: string, head: CallHead, onEnd: (error: StatusError | null) => void) {
+  constructor(path: string, head: CallHead, limits: MessageLimits, onEnd: (error: StatusError | null) => void) {
     this.path = path;
     this.#head = head;
+    this.#maxRequestBytes = limits.maxRequestBytes ?? Number.POSITIVE_INFINITY;
+    this.#maxResponseBytes = limits.maxResponseBytes ?? Number.POSITIVE_INFINITY;
+    this.#reader = new MessageReader(this.#maxResponseBytes);
     this.#onEnd = onEnd;
     const ms = this.#remainingMs;
     if (ms > LONGEST_TIMER_MS) return;
@@ -67,6 +78,11 @@ export class Exchange {
 
   write(message: Uint8Array, isLast: boolean): void {
     if (this.isOver || this.isWritten) return;
+    if (message.length > this.#maxRequestBytes) {
+      const text = `trying to send message larger than max (${message.length} vs. ${this.#maxRequestBytes})`;
+      this.finish(new StatusError(Code.ResourceExhausted, text));
+      return;
+    }
     const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
     framed[0] = 0;
     framed.writeUInt32BE(message.length, 1);
@@ -127,8 +143,10 @@ export class Exchange {
       this.#wake?.();
       return flag === 0;
     },
-    // Responses have no limit.
-    tooLarge: () => undefined,
+    tooLarge: (bytes) => {
+      const { code, message } = messageTooLarge(bytes, this.#maxResponseBytes);
+      this.finish(new StatusError(code, message));
+    },
     hold: () => true,
     release: () => undefined,
   };
