@@ -44,8 +44,9 @@ export class MemberPorts {
   #offer(): Offer {
     const { env, observer } = this.#options;
     if (this.#isReady) return "everything";
-    if (this.#statusAt !== undefined) return env.now() < this.#statusAt ? "soon" : "status";
-    return observer.state.reason === undefined ? "soon" : "nothing";
+    if (this.#statusAt === undefined) return observer.state.reason === undefined ? "soon" : "nothing";
+    if (observer.state.name === "withdrawn") return "rescue";
+    return env.now() < this.#statusAt ? "soon" : "status";
   }
 
   /** Does nothing if they are open. No port is open if it rejects. */

@@ -20,9 +20,9 @@ export const PAUSED_BYTES = MAX_READ_BYTES + 3 * 65_536;
 
 /**
  * What the member can serve besides probes. "soon" and "nothing" both mean no call, but with "nothing" the member waits for
- * something else than its own start.
+ * something other than its own start. With "rescue", it has withdrawn during its start, and will never be ready.
  */
-export type Offer = "nothing" | "soon" | "status" | "everything";
+export type Offer = "nothing" | "soon" | "status" | "rescue" | "everything";
 
 /**
  * Holds the connections to a member that is not ready, as etcd does. The rule is the same for gRPC and JSON: a probe gets in at
@@ -113,6 +113,7 @@ export class WaitingRoom {
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);
       if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
+      else if (offer === "rescue" && waitedMs >= leastMs) enter();
       else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();
       else timer = env.setTimer(check, CHECK_MS);
     };

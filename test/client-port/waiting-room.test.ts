@@ -64,6 +64,13 @@ describe.each([
     expect(served).toEqual(["last call"]);
   });
 
+  test("a call does not wait for a member that has withdrawn", async () => {
+    const { env, served, connect } = openRoom("rescue");
+    connect("call", call);
+    await env.advance(500);
+    expect(served).toEqual(["last call"]);
+  });
+
   test("large calls are not read, and wait only within their share of the memory", async () => {
     const { env, served, connect } = openRoom("soon");
     const large = Buffer.concat([call, Buffer.alloc(10_000)]);
