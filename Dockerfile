@@ -27,12 +27,14 @@ RUN node=$(readlink -f "$(command -v node)") && prefix=${node%/bin/*} && rm -rf 
 # Deleted files would stay in the layers of the base, so the image starts from a copy.
 FROM scratch
 COPY --from=system / /
-ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin QUORATE_IN_IMAGE=true
 # A fresh volume takes over mode and owner of the directory it is mounted on. So there is one for each place where files that
 # were written for etcd's image keep the data, and /join for the token of docker-compose.yml. By number, so that every base will do.
-RUN for directory in /data /join /etcd /etcd-data /etcd_data /var/etcd /var/lib/etcd /bitnami/etcd; do \
+# Another user must be able to see that /data is unused, and to reach a volume that is mounted below one of these directories.
+RUN for directory in /data /join /default.etcd /etcd /etcd-data /etcd_data /var/etcd /var/etcd/data /var/lib/etcd \
+      /bitnami/etcd /bitnami/etcd/data; do \
       mkdir -p "$directory" && chmod 0700 "$directory" && chown 1000:1000 "$directory" || exit 1; \
-    done
+    done && chmod 0711 /data /var/etcd /var/lib/etcd /bitnami/etcd
 COPY --from=build /image /
 ARG QUORATE_COMMIT
 LABEL org.opencontainers.image.title="Quorate" \

@@ -21,6 +21,7 @@ import {
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
+import { withImageDataDir } from "./image-volumes.ts";
 import { joinConfig } from "./join.ts";
 import { DEFAULT_LIMITS, type Limits } from "./limits.ts";
 import { auditSettings, logSettings } from "./logging.ts";
@@ -68,7 +69,7 @@ export function parseConfig(
   const configFile = configFileOf(commandLine, env);
   const ignored: Ignored[] = [];
   const given = readSettings(commandLine, env, { configFile, readFile }, { warnings, ignored });
-  const settings = withPresentNames(given);
+  const settings = withImageDataDir(withPresentNames(given), env, warnings);
   try {
     const config = build(
       withAdvertisedHost(settings, findHost, warnings),

@@ -21,6 +21,7 @@ describe("the image", { concurrent: true }, () => {
   let image: string;
   let directory: string;
   const containers: string[] = [];
+  const volumes: string[] = [];
 
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), "quorate-image-"));
@@ -31,6 +32,7 @@ describe("the image", { concurrent: true }, () => {
 
   afterAll(async () => {
     if (containers.length > 0) await docker("rm", "--force", "--volumes", ...containers);
+    if (volumes.length > 0) await docker("volume", "rm", "--force", ...volumes);
     await cluster?.destroy();
     await rm(directory, { recursive: true, force: true });
   });
@@ -94,6 +96,27 @@ describe("the image", { concurrent: true }, () => {
 
     await docker("stop", "--time=30", id);
     expect((await run("docker", ["logs", id])).stderr).toContain("closed etcd server");
+  });
+
+  test.each([
+    ["Bitnami's image", "/bitnami/etcd", "1001", [], "data"],
+    ["etcd's image, without the entry point", "/var/lib/etcd", "0", ["--entrypoint=etcd"], "default.etcd"],
+  ])("a member keeps its data on a volume for %s", async (_, target, user, options, dataDir) => {
+    const volume = `${cluster.project}_of-user-${user}`;
+    volumes.push(volume);
+    const mount = `--volume=${volume}:${target}`;
+    const once = ["run", "--rm", "--network=none", mount];
+    await docker(...once, "--user=0", image, "sh", "-ec", `touch ${target}/used; chown -R ${user} ${target}`);
+    const id = await create(mount, `--user=${user}`, ...options, image);
+    await docker("start", id);
+    await docker("exec", id, "etcdctl", "--dial-timeout=60s", "--command-timeout=60s", "put", "k", "v");
+    await docker("exec", id, "test", "-d", `${target}/${dataDir}/member/wal`);
+    // The image's own user cannot see that data, and must not start empty beside it.
+    const refused = await run("docker", [...once, ...options, image]);
+    expect(refused).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`whether ${target}/${dataDir} has data`),
+    });
   });
 
   test("etcdctl runs when it was copied out, by the engine or into a shared folder", async () => {

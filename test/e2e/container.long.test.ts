@@ -18,7 +18,7 @@ describe("the entry point of the image", () => {
     const programs = join(directory, "bin");
     await mkdir(programs, { recursive: true });
     const program = join(programs, "quorate");
-    await writeFile(program, '#!/bin/sh\necho "$(basename "$0") $*"; env | grep ^ETCD | sort\n');
+    await writeFile(program, '#!/bin/sh\necho "$(basename "$0") $*"; env | grep -e ^ETCD -e ^QUORATE_DEFAULT | sort\n');
     await chmod(program, 0o755);
     await symlink(program, join(programs, "etcd")).catch(() => undefined);
     const inherited = Object.keys(process.env).filter((name) => name.startsWith("ETCD"));
@@ -30,9 +30,9 @@ describe("the entry point of the image", () => {
   }
   const DEFAULTS = [
     "ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379",
-    "ETCD_DATA_DIR=/data",
     "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
     "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380",
+    "QUORATE_DEFAULT_DATA_DIR=/data",
   ];
 
   test("runs a member with and without the word etcd, or another command", async () => {

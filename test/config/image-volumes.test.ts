@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import { withImageDataDir } from "../../src/config/image-volumes.ts";
+import { type Environment, readCommandLine } from "../../src/config/sources.ts";
+
+interface Scene {
+  /** Paths of named volumes, with ":ro" if they are read-only. */
+  readonly volumes?: readonly string[];
+  readonly data?: readonly string[];
+  readonly unreadable?: string;
+  readonly flags?: readonly string[];
+  readonly env?: Environment;
+}
+
+const BITNAMI = "/bitnami/etcd/data";
+const WITHOUT_ENTRY_POINT = { QUORATE_IN_IMAGE: "true" };
+
+function start({
+  volumes = [],
+  data = [],
+  unreadable,
+  flags = [],
+  env = { QUORATE_DEFAULT_DATA_DIR: "/data" },
+}: Scene) {
+  const line = (name: string, volume: string): string => {
+    const [path, access = "rw"] = volume.split(":");
+    return `9 8 254:0 /var/lib/docker/volumes/${name}/_data ${path} ${access},relatime master:1 - ext4 /dev/vda rw`;
+  };
+  const mounts = [
+    "8 7 0:50 / / rw,relatime - overlay overlay rw",
+    line("5e".repeat(32), "/data"),
+    ...volumes.map((volume) => line("named", volume)),
+  ];
+  const warnings: string[] = [];
+  const settings = withImageDataDir(readCommandLine(flags), env, warnings, () => ({
+    workingDirectory: "/data",
+    mountInfo: mounts.join("\n"),
+    hasData: (directory) => (unreadable && directory.startsWith(unreadable) ? undefined : data.includes(directory)),
+  }));
+  return { dataDir: settings.get("data-dir")?.value, warnings };
+}
+
+test.each<[string, Scene]>([
+  ["/data", {}],
+  ["/data", { unreadable: "/etcd-data" }],
+  ["/data", { volumes: ["/etcd", "/var/etcd/ssl", "/etcd-data:ro", "/bit"] }],
+  ["/data", { volumes: ["/data", "/bitnami/etcd"] }],
+  ["/data/default.etcd", { env: WITHOUT_ENTRY_POINT }],
+  ["/data/default.etcd", { volumes: ["/data"], data: ["/data/default.etcd"] }],
+  [BITNAMI, { volumes: ["/bitnami"] }],
+  [BITNAMI, { volumes: ["/bitnami/etcd"] }],
+  [BITNAMI, { volumes: [BITNAMI] }],
+  ["/default.etcd", { volumes: ["/default.etcd"] }],
+  ["/etcd-data/a.etcd", { volumes: ["/etcd-data"], flags: ["--name=a"], data: ["/etcd-data/b.etcd"] }],
+  ["/etcd", { volumes: ["/bitnami/etcd", "/etcd"], data: ["/etcd"] }],
+  ["/var/lib/etcd/default.etcd", { volumes: ["/var/lib/etcd"], env: WITHOUT_ENTRY_POINT }],
+  ["/var/lib/etcd/db", { volumes: ["/var/lib/etcd"], flags: ["--data-dir=db"] }],
+  ["/var/lib/etcd", { volumes: ["/var/lib/etcd"], data: ["/var/lib/etcd"] }],
+  ["/var/lib/etcd", { volumes: ["/var/lib/etcd"], flags: ["--data-dir=/var/lib/etcd"], data: ["/data"] }],
+  ["db", { volumes: ["/var/lib/etcd"], flags: ["--data-dir=db"], env: {} }],
+])("the first start and the next one use %s: %j", (dataDir, scene) => {
+  expect(start(scene)).toEqual({ dataDir, warnings: [] });
+  expect(start({ ...scene, data: [...(scene.data ?? []), dataDir] })).toEqual({ dataDir, warnings: [] });
+});
+
+test.each<Scene>([{ data: ["/data"] }, { data: ["/data", BITNAMI] }, { unreadable: "/data" }])(
+  "data in /data stays in use, with a warning: %j",
+  (scene) => {
+    expect(start({ volumes: ["/bitnami/etcd"], ...scene })).toEqual({
+      dataDir: "/data",
+      warnings: [expect.stringContaining(`${BITNAMI}. /data is lost with this container`)],
+    });
+  },
+);
+
+test.each<[string, Scene]>([
+  [`cannot see whether ${BITNAMI} has data`, { volumes: ["/bitnami/etcd"], unreadable: "/bitnami/etcd" }],
+  [`several volumes have data (${BITNAMI}, /etcd)`, { volumes: ["/bitnami", "/etcd"], data: [BITNAMI, "/etcd"] }],
+  ["/data has no data, but /etcd-data has", { volumes: ["/data", "/etcd-data:ro"], data: ["/etcd-data"] }],
+])("no member starts empty beside data: %s", (message, scene) => {
+  expect(() => start(scene)).toThrow(message);
+});
