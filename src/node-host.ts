@@ -44,7 +44,7 @@ import { heapLimitBytes } from "./platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
 import { tuneEngine } from "./platform/process/tune-engine.ts";
 import { claimSlice } from "./platform/scheduling/job.ts";
-import { warnOfExpiries } from "./platform/tls/expiry.ts";
+import { watchExpiries } from "./platform/tls/expiry.ts";
 import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import type { TlsConfig } from "./platform/tls/tls-config.ts";
 import { TlsFiles } from "./platform/tls/tls-files.ts";
@@ -79,8 +79,8 @@ export async function createNodeHost(
   const env = createNodeEnv();
   const rootPassword = await openRootPassword(config, log);
   const { clientTls, peerTls } = config;
-  const peers = await openTlsFiles(peerTls, env, log);
-  const clients = clientTls && (await openTlsFiles(clientTls, env, log));
+  const peers = await openTlsFiles(peerTls, log);
+  const clients = clientTls && (await openTlsFiles(clientTls, log));
   const room = roomForConnections(config, log);
   const signer = await openTokenSigner(config);
   const auditLog =
@@ -134,6 +134,10 @@ export async function createNodeHost(
   const dataWatch = new DataWatch(config, env);
   const disk = dataWatch.guard(nodeDisk);
   const nextSlice: NextSlice = (kind) => claimSlice(env.scheduler.lanes[kind]);
+  // A generated certificate has its own warning, with other advice.
+  const expiryWatches = certificates
+    .filter((files) => files.config.selfSigned === undefined && files.current().expiries.length > 0)
+    .map((files) => watchExpiries(() => files.current().expiries, env, log));
   return {
     env,
     log,
@@ -161,6 +165,7 @@ export async function createNodeHost(
     },
     async close() {
       pressure.stop();
+      for (const watch of expiryWatches) watch.cancel();
       archive?.close();
       await Promise.all([passwords.close(), listener.close(), ports.close(0)]);
       await auditLog?.close();
@@ -259,12 +264,9 @@ async function openArchive({ archive: settings }: Config): Promise<ThreadedArchi
   return archive;
 }
 
-async function openTlsFiles(config: TlsConfig, env: Env, log: Logger): Promise<TlsFiles> {
+async function openTlsFiles(config: TlsConfig, log: Logger): Promise<TlsFiles> {
   await createMissingCertificate(config, log);
-  const files = new TlsFiles(config, log);
-  // A generated certificate has its own warning, with other advice.
-  if (config.selfSigned === undefined) warnOfExpiries(files.current().expiries, env.wallClock(), log);
-  return files;
+  return new TlsFiles(config, log);
 }
 
 /** Divides the connections that the limit of open files allows. Throws if that is too low for a member. */

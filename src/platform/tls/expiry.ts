@@ -1,5 +1,6 @@
 /** When the certificates of a member end. */
 import type { X509Certificate } from "node:crypto";
+import type { Env, Timer } from "../env.ts";
 import type { Logger } from "../logging/log.ts";
 import type { NamedFile } from "./tls-config.ts";
 
@@ -8,7 +9,9 @@ export interface Expiry extends NamedFile {
   readonly endsAt: number;
 }
 
-const WARNING_MS = 14 * 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const WARNING_MS = 14 * DAY_MS;
 
 const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
@@ -24,12 +27,25 @@ export function endOfAuthorities(authorities: readonly X509Certificate[], own: r
   return Math.max(...(issuers.length > 0 ? issuers : authorities).map(endOf));
 }
 
-export function warnOfExpiries(expiries: readonly Expiry[], now: number, log: Logger): void {
-  for (const { flag, path, endsAt } of expiries) {
-    if (endsAt - now > WARNING_MS) continue;
-    log.warn(
-      { flag, path, "not-after": new Date(endsAt).toISOString(), advice: "replace the file; no restart is needed" },
-      endsAt < now ? "a certificate has expired, so new connections fail" : "a certificate expires within 14 days",
-    );
-  }
+/** Checks now and then every hour. Warns once for each day that a certificate has left, and daily after its end. */
+export function watchExpiries(read: () => readonly Expiry[], env: Env, log: Logger): Timer {
+  /** For each flag, the days that were left at the last check. */
+  const known = new Map<string, number>();
+  let timer: Timer;
+  const check = (): void => {
+    for (const { flag, path, endsAt } of read()) {
+      const leftMs = endsAt - env.wallClock();
+      const days = Math.floor(leftMs / DAY_MS);
+      if (leftMs < WARNING_MS && known.get(flag) !== days) {
+        log.warn(
+          { flag, path, "not-after": new Date(endsAt).toISOString(), advice: "replace the file; no restart is needed" },
+          leftMs < 0 ? "a certificate has expired, so new connections fail" : "a certificate expires within 14 days",
+        );
+      }
+      known.set(flag, days);
+    }
+    timer = env.setTimer(check, HOUR_MS);
+  };
+  check();
+  return { cancel: () => timer.cancel() };
 }
