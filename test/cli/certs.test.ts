@@ -107,6 +107,8 @@ test.each([
   ["--rotate-ca trust", 1, "name their --dir"],
   ["--client ca.key", 1, "reserved"],
   ["m1=db1 m2=db1:2380", 1, "m1 and m2 would share a port"],
+  ["--systemd m1=db1 m2=db1:4000", 1, "one member on each machine"],
+  ["--systemd m1=db1:65534", 1, "PORT+2"],
 ])("%s is refused, and creates nothing", async (line, code, message) => {
   expect(await attempt(line)).toEqual({ code, out: "", err: expect.stringContaining(message) });
   expect(fs.readdirSync(dir)).toEqual([]);
@@ -249,4 +251,33 @@ test.each([1, 2])("a further member on the host of m%i does not share its data d
   expect(out).toContain(`data-dir was left out, because m${n} uses it`);
   expect(out).not.toContain("differs");
   expect(read("m3/quorate.yaml")).not.toContain("data-dir");
+});
+
+test.each(["m1", "quorate"])(
+  "the files for systemd have the unit's paths, also for a member after %s",
+  async (first) => {
+    for (const [name, line] of [
+      [first, `--systemd ${first}=db1`],
+      ["z2", "z2=db2"],
+      ["z3", "--systemd z3=db3"],
+    ] as const) {
+      expect(await certs(line)).toContain("systemctl enable");
+      expect(parse(read(`${name}/quorate.yaml`))).toMatchObject({
+        "data-dir": "/var/lib/quorate",
+        "auto-compaction-retention": "8h",
+        "listen-metrics-urls": "http://127.0.0.1:2381",
+        "root-password-file": `/etc/quorate/${name}/root-password`,
+        "peer-transport-security": { "key-file": `/etc/quorate/${name}/tls.key` },
+      });
+      expect(read(`${name}/root-password`)).toBe(read("root-password"));
+    }
+  },
+);
+
+test("--systemd refuses files with other paths, and its advice works", async () => {
+  await certs("m1=db1");
+  for (const member of ["m1=db1", "m2=db2"]) await expectRefusal(`--systemd ${member}`, "delete each quorate.yaml");
+  fs.rmSync(at("m1/quorate.yaml"));
+  await certs("--systemd m1=db1");
+  expect(read("m1/quorate.yaml")).toContain("root-password-file: /etc/quorate/m1/root-password");
 });

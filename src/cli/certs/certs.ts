@@ -24,6 +24,8 @@ const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client US
   A member serves clients at its first HOST on PORT (2379), and peers on PORT+1.
 
   --client USER   a certificate that logs in as this user
+  --systemd       write settings for the systemd unit: data in /var/lib/quorate,
+                  keys in /etc/quorate/NAME, and probes on 127.0.0.1 at PORT+2
   --renew         renew all certificates in DIR
   --rotate-ca STEP
                   replace both CAs without downtime. After each step, copy the
@@ -58,12 +60,12 @@ export const certs = ownCommand(USAGE, parseRequest, async (request, { out, err,
 });
 
 /** Collects the changes in `folder`, and returns the lines that describe them. */
-function prepare(folder: Folder, { holders, renews, step, days }: Request, now: number): string[] {
+function prepare(folder: Folder, { holders, renews, step, days, systemd }: Request, now: number): string[] {
   const authorities = Authority.open(folder, now);
   if (step !== undefined) return rotate(step, folder, authorities, days);
   const subjects = renews
     ? storedSubjects(folder, authorities)
     : holders.map((holder) => addHolder(folder, holder, authorities));
   refuseStaleBundles(folder, authorities, subjects);
-  return [...issueAll(folder, subjects, authorities, days), ...addSettings(folder, holders)];
+  return [...issueAll(folder, subjects, authorities, days), ...addSettings(folder, holders, systemd)];
 }

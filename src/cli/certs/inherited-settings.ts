@@ -4,6 +4,7 @@ import { basename, dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Document, isMap, isPair, parseDocument, visit } from "yaml";
 import type { Folder } from "./folder.ts";
+import { SERVICE_DATA } from "./service.ts";
 
 export type Identity = Readonly<
   Record<
@@ -107,7 +108,7 @@ function adapt(folder: Folder, model: string, own: Identity) {
   visit(document, {
     Scalar(role, node, path) {
       const { value } = node;
-      if (role === "key" || typeof value !== "string") return;
+      if (role === "key" || typeof value !== "string" || value === SERVICE_DATA) return;
       const key = String(path.findLast(isPair)?.key);
       if (OWN_PATHS.includes(key)) node.value = value.replace(asWord, own.name);
       else if (OWN_URLS.includes(key))

@@ -6,16 +6,19 @@ import { formatUrl } from "../../platform/network/address.ts";
 import { type Folder, PUBLIC, SECRET } from "./folder.ts";
 import { type Identity, inheritSettings } from "./inherited-settings.ts";
 import type { Holder, Place } from "./request.ts";
+import { INSTALLATION, isForService, SERVICE_DATA, SERVICE_FILES } from "./service.ts";
 
 export const SETTINGS = "quorate.yaml";
 export const PASSWORD = "root-password";
 /** The peer URLs of the first members. Later members get the same --join, or they would found a cluster of their own. */
 export const FOUNDERS = "founders";
 
+type Member = Place & { readonly name: string };
+
 const urlOf = (host: string, port: number): string => formatUrl({ kind: "tcp", isSecure: true, host, port });
 
 /** Returns what the user should know. An existing file stays, because the user may have edited it. */
-export function addSettings(folder: Folder, holders: readonly Holder[]): string[] {
+export function addSettings(folder: Folder, holders: readonly Holder[], wantsSystemd: boolean): string[] {
   const members = holders.flatMap(({ name, place }) => (place === undefined ? [] : [{ name, ...place }]));
   if (members.length === 0) return [];
   checkPorts(members);
@@ -39,17 +42,22 @@ export function addSettings(folder: Folder, holders: readonly Holder[]): string[
   if (password !== undefined) folder.add(PASSWORD, `${password}\n`, SECRET);
   folder.add(FOUNDERS, `${founders}\n`, PUBLIC);
   const models = folder.foldersWith(SETTINGS).map((name) => `${name}/${SETTINGS}`);
+  const [model] = models;
+  // The members of a folder that is itself in /etc/quorate use their files in place.
+  const systemd =
+    wantsSystemd || (model !== undefined && !folder.dir.startsWith(SERVICE_FILES) && isForService(folder, model));
+  if (wantsSystemd) checkService(folder, members, model);
   const notes: string[] = [];
   const starts = members.map(({ name, ...place }) => {
     const file = `${name}/${SETTINGS}`;
-    const start = `  quorate --config-file ${folder.path(file)}`;
+    const start = systemd ? `  ${folder.path(name)}` : `  quorate --config-file ${folder.path(file)}`;
     const usesPassword = folder.has(file) ? folder.text(file).includes(PASSWORD) : models.length === 0;
     if (usesPassword && password !== undefined) folder.add(`${name}/${PASSWORD}`, `${password}\n`, SECRET);
     if (folder.has(file)) return `${start}  # not changed: check its addresses`;
-    const identity = identityOf(name, place);
-    if (models.length > 0) notes.push(...inheritSettings(folder, models, file, identity));
+    if (models.length > 0) notes.push(...inheritSettings(folder, models, file, identityOf(name, place)));
     else {
-      folder.add(file, settingsOf(folder, identity, founders, password !== undefined), PUBLIC);
+      const cluster = { founders, hasPassword: password !== undefined, systemd };
+      folder.add(file, settingsOf(folder, { name, ...place }, cluster), PUBLIC);
       if (hasFounders)
         notes.push(
           `${folder.dir} has no other ${SETTINGS}: copy the cluster's further settings into ${folder.path(file)}`,
@@ -63,10 +71,28 @@ export function addSettings(folder: Folder, holders: readonly Holder[]): string[
       `The password of root is in ${folder.path(PASSWORD)}`,
     );
   } else if (models.length === 0) notes.push(`The founders are still ${founders}`);
-  return ["", "Copy each member's folder to the same path on its machine, and start it:", ...starts, ...new Set(notes)];
+  const steps = systemd
+    ? ["The folders of the members are:", ...starts, ...INSTALLATION]
+    : ["Copy each member's folder to the same path on its machine, and start it:", ...starts];
+  return ["", ...steps, ...new Set(notes)];
 }
 
-function checkPorts(members: readonly (Place & { readonly name: string })[]): void {
+/** `model` is the file from which further members get their settings. */
+function checkService(folder: Folder, members: readonly Member[], model: string | undefined): void {
+  if (model !== undefined && !isForService(folder, model)) {
+    throw new Error(
+      `${folder.path(model)} does not have the paths of --systemd, and new members get its settings. Leave out --systemd. ` +
+        `If no member has started yet, you can instead delete each ${SETTINGS}, and name all members again`,
+    );
+  }
+  for (const { name, host, port } of members) {
+    if (port + 2 > 65_535) throw new Error(`${name} needs PORT+2 for probes: give it a lower port`);
+    if (members.some((other) => other.name !== name && other.host === host))
+      throw new Error(`several members are on ${host}, but the systemd unit runs one member on each machine`);
+  }
+}
+
+function checkPorts(members: readonly Member[]): void {
   for (const [i, { name, host, port }] of members.entries()) {
     const other = members.slice(0, i).find((each) => each.host === host && Math.abs(each.port - port) < 2);
     if (other === undefined) continue;
@@ -87,8 +113,17 @@ function identityOf(name: string, { host, port }: Place): Identity {
   };
 }
 
-function settingsOf(folder: Folder, { name, ...urls }: Identity, founders: string, hasPassword: boolean): string {
-  const path = (file: string): string => folder.path(`${name}/${file}`);
+function settingsOf(
+  folder: Folder,
+  { name, ...place }: Member,
+  {
+    founders,
+    hasPassword,
+    systemd,
+  }: { readonly founders: string; readonly hasPassword: boolean; readonly systemd: boolean },
+): string {
+  const path = (file: string): string =>
+    systemd ? `${SERVICE_FILES}/${name}/${file}` : folder.path(`${name}/${file}`);
   const tls = (authorities: string) => ({
     "cert-file": path("tls.crt"),
     "key-file": path("tls.key"),
@@ -96,15 +131,20 @@ function settingsOf(folder: Folder, { name, ...urls }: Identity, founders: strin
     "client-cert-auth": true,
   });
   const settings = {
-    name,
-    "data-dir": `${name}.etcd`,
-    ...urls,
+    ...identityOf(name, place),
+    ...(systemd && { "listen-metrics-urls": `http://127.0.0.1:${place.port + 2}` }),
+    "data-dir": systemd ? SERVICE_DATA : `${name}.etcd`,
     join: founders,
+    "auto-compaction-retention": "8h",
     ...(hasPassword && { "root-password-file": path(PASSWORD) }),
     "client-transport-security": tls("trusted-ca.crt"),
     "peer-transport-security": tls("ca.crt"),
   };
-  return `# Relative paths begin at the member's working directory.\n${stringify(settings, { lineWidth: 0 })}`;
+  const paths = systemd
+    ? `The systemd unit reads this file as /etc/${SETTINGS}.`
+    : "Relative paths begin at the member's working directory. For the systemd unit, use `quorate certs --systemd`.";
+  const backup = "For a continuous backup, give all members the same line, such as `archive: s3://BUCKET/PREFIX`.";
+  return `# ${paths}\n# ${backup}\n${stringify(settings, { lineWidth: 0 })}`;
 }
 
 /** A member cannot listen on a name, or on the public address of a machine behind NAT. */

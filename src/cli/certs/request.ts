@@ -32,6 +32,8 @@ export interface Request {
   readonly dir: string;
   readonly days: number;
   readonly renews: boolean;
+  /** Whether new configuration files are for the systemd unit. */
+  readonly systemd: boolean;
   readonly step: RotationStep | undefined;
   readonly holders: readonly Holder[];
 }
@@ -44,12 +46,13 @@ export function parseRequest(args: string[]): Request | "help" {
       days: TEXT,
       client: { ...TEXT, multiple: true },
       renew: { type: "boolean" },
+      systemd: { type: "boolean" },
       "rotate-ca": TEXT,
       help: HELP,
     },
     allowPositionals: true,
   });
-  const { dir = "certs", days = "365", client = [], renew = false, help = false } = values;
+  const { dir = "certs", days = "365", client = [], renew = false, systemd = false, help = false } = values;
   if (help) return "help";
   if (dir === "") throw new Error("--dir is empty: name a directory");
   if (!/^[1-9]\d*$/.test(days) || Number(days) > AUTHORITY_DAYS) {
@@ -69,7 +72,7 @@ export function parseRequest(args: string[]): Request | "help" {
     throw new Error(`--days has no effect on the step ${step}: give it with --rotate-ca sign`);
   if (!renew && !step && holders.length === 0) throw new Error("name a member or a --client, or give --renew");
   checkNames(holders);
-  return { dir, days: Number(days), renews: renew, step, holders };
+  return { dir, days: Number(days), renews: renew, systemd, step, holders };
 }
 
 function checkNames(holders: readonly Holder[]): void {
