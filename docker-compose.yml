@@ -7,6 +7,8 @@ x-member: &member
   image: ${QUORATE_IMAGE:-quorate}
   networks: [quorate]
   restart: unless-stopped
+  # Ten times the default. One thread serves all requests, and must not wait behind the many threads of other containers.
+  cpu_shares: 10240
   # Longer than a member takes at most to hand over and to end what is running.
   stop_grace_period: 30s
   # The first member creates a random token in the shared volume. In an image without --join, that volume belongs to root.

@@ -21,7 +21,7 @@ import { dominantClient } from "./rules/clients.ts";
 import { differentHistories } from "./rules/histories.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
 import { movedMembers, notServing } from "./rules/lifecycle.ts";
-import { frequentElections, slowMembers } from "./rules/pace.ts";
+import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
@@ -64,7 +64,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
     ...(works ? [evenVoters, missingProtection, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
-    ...[fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
+    ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
   const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));

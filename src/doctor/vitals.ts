@@ -155,6 +155,8 @@ function measuredOf(metrics: Metrics) {
     quorate: build && {
       version: build.labels["version"] ?? "",
       isFit: metrics.get("quorate_fit_to_lead") !== 0,
+      /** The share of the last minute that the member has waited for a core. */
+      coreWait: metrics.get("quorate_core_wait_ratio"),
       heap: value("quorate_state_heap_bytes"),
       heapQuota: value("quorate_state_heap_quota_bytes"),
       /** 0 if there was no backup since the start. */

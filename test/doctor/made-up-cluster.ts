@@ -14,6 +14,7 @@ export const IDS = ["a", "b", "c"];
 export const QUORATE = {
   version: "1.0.0",
   isFit: true,
+  coreWait: 0,
   heap: 0,
   heapQuota: 1e9,
   backupAt: NOW,

@@ -56,6 +56,18 @@ test("etcd is healthy although it reports neither its load nor its backups", () 
   });
 });
 
+test.each([
+  ["quorate_core_wait_ratio 0.62", ["m2 has waited for a core during 62 % of the last minute"]],
+  ["quorate_core_wait_ratio 0.2", []],
+  ["quorate_core_wait_ratio NaN", []],
+  ["", []],
+])("a member that waits for a core gets no more than a notice: %s", (line, titles) => {
+  const { measured } = readVitals(undefined, new Metrics(`quorate_build_info{version="1.0.0"} 1\n${line}\n`));
+  const quorate = { ...QUORATE, coreWait: measured?.quorate?.coreWait };
+  const { problems } = diagnose({ changed: { b: { vitals: vitalsOf("b", NOW, { measured: { quorate } }) } } });
+  expect(problems).toMatchObject(titles.map((title) => ({ title, severity: "notice", members: ["m2"] })));
+});
+
 test("each link of the rules leads to a heading of the manual", () => {
   const directory = join(root, "src/doctor/rules");
   const sources = [...readdirSync(directory), "../states.ts"].map((file) =>

@@ -28,14 +28,14 @@ export function expectManual(link: string): void {
   expect(existsSync(path) && anchorsOf(readFileSync(path, "utf8")).has(anchor), link).toBe(true);
 }
 
-/** Runs the real command once. */
+/** Runs the real command once. Leaves out the notice about a busy machine, which other tests can cause. */
 export async function doctor(endpoints: readonly string[], ...flags: string[]): Promise<Diagnosis> {
   const { code, stdout, stderr } = await run(quorate, ["doctor", `--endpoints=${endpoints}`, "-w", "json", ...flags]);
   expect(stderr).toBe("");
   const diagnosis = JSON.parse(stdout) as Diagnosis;
   expect(code).toBe(EXIT_CODES[diagnosis.severity]);
   for (const { manual } of diagnosis.problems) expectManual(manual);
-  return diagnosis;
+  return { ...diagnosis, problems: diagnosis.problems.filter(({ kind }) => kind !== "waits-for-core") };
 }
 
 export const kindsOf = ({ problems }: Diagnosis): string[] => problems.map(({ kind }) => kind);

@@ -1,6 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { collectDefaultMetrics } from "prom-client";
+import { addCoreWait } from "./core-wait.ts";
 import { addEventLoopMetrics } from "./event-loop-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
 import { openFiles, openFilesLimit, residentBytes } from "./process-use.ts";
@@ -32,6 +33,7 @@ export function createProcessMetrics(): ReadMetrics {
     return performance.eventLoopUtilization().active / 1_000;
   });
   page.gauge("quorate_heap_limit_bytes", "Limit of the V8 heap.", () => getHeapStatistics().heap_size_limit);
+  addCoreWait(page);
   addOpenFiles(page);
   addGoMetrics(page);
   return () => page.registry.metrics();

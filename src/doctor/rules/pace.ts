@@ -3,7 +3,7 @@ import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
 import { wordsFor } from "../states.ts";
 import type { Measured } from "../vitals.ts";
-import { counted, MINUTE_MS, spanText } from "../wording.ts";
+import { counted, MINUTE_MS, percent, spanText } from "../wording.ts";
 
 const HALF_ALIVE = "repair.md#a-member-that-is-only-half-alive";
 /** The mean time of a synced write. A good disk needs a hundredth of it. */
@@ -14,6 +14,7 @@ const DISK_WINDOW_MS = 5 * MINUTE_MS;
 /** With fewer writes in that window, one slow write would decide. */
 const ENOUGH_SYNCS = 20;
 const BEHIND_ENTRIES = 1_000;
+const CORE_WAIT_SHARE = 0.25;
 const ELECTIONS = { count: 4, withinMs: 15 * MINUTE_MS };
 
 /** Returns at most one problem for each member: the one that explains the others. */
@@ -115,6 +116,23 @@ function behind({ answering, leader }: Evidence, member: Answering): Finding | u
     members: [name],
   };
 }
+
+/** A notice, because the cluster works. Other rules warn if the member falls behind or loses the leadership. */
+export const waitingForCore: Rule = ({ answering }) =>
+  answering.flatMap(({ name, vitals }): Finding | [] => {
+    const share = vitals.measured?.quorate?.coreWait;
+    if (!share || share < CORE_WAIT_SHARE) return [];
+    return {
+      kind: "waits-for-core",
+      severity: "notice",
+      title: `${name} has waited for a core during ${percent(share)} of the last minute`,
+      meaning: "One thread serves all requests of a member. Other programs, or a CPU limit, keep it from running.",
+      ifIgnored: "Requests through this member are slow. While it leads, all writes are slow.",
+      nextStep: `Give ${name} a higher CPU weight: CPUWeight= in systemd, cpu_shares in Compose, or the CPU request in Kubernetes. Remove its CPU limit, or move other programs off its machine.`,
+      manual: "run.md#share-a-machine-with-other-programs",
+      members: [name],
+    };
+  });
 
 export const frequentElections: Rule = (evidence) => {
   const [worst] = evidence.answering
