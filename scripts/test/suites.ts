@@ -69,7 +69,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: 1,
   },
 
-  release: { tier: "release", files: ["release/*"], command: "scripts/test/test-release.sh", cores: ALL_CORES },
+  release: {
+    tier: "release",
+    files: ["release/*"],
+    command: "scripts/test/test-release.sh",
+    tools: ["ip", "minio", "pgrep"],
+    cores: ALL_CORES,
+  },
   "long-containers": { tier: "release", files: ["docker/*.release"], command: IN_DOCKER, cores: ALL_CORES },
   kubernetes: {
     tier: "release",

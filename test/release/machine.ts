@@ -28,8 +28,8 @@ export class Machine {
     'mount --rbind /dev "$root/dev"',
   ];
 
-  constructor() {
-    execFileSync("cp", ["--archive", `${prepared("QUORATE_DEBIAN_ROOT")}/.`, this.directory]);
+  constructor(original = prepared("QUORATE_DEBIAN_ROOT")) {
+    execFileSync("cp", ["--archive", `${original}/.`, this.directory]);
     chmodSync(this.directory, 0o755);
     // Saves time: the machine never loses power.
     this.write("/etc/dpkg/dpkg.cfg.d/test", "force-unsafe-io\n");
@@ -74,13 +74,15 @@ export class Machine {
   }
 
   /** Runs a shell script without input. */
-  try(script: string, user = "root"): Promise<CommandResult> {
-    return run("unshare", this.#enter(["bash", "-eu", "-o", "pipefail", "-c", `exec </dev/null\n${script}`], user));
+  try(script: string, user = "root", timeoutMs = 90_000): Promise<CommandResult> {
+    return run("unshare", this.#enter(["bash", "-eu", "-o", "pipefail", "-c", `exec </dev/null\n${script}`], user), {
+      timeoutMs,
+    });
   }
 
   /** Returns the output of a script that must succeed. */
-  async run(script: string, user = "root"): Promise<string> {
-    const { code, stdout, stderr } = await this.try(script, user);
+  async run(script: string, user = "root", timeoutMs?: number): Promise<string> {
+    const { code, stdout, stderr } = await this.try(script, user, timeoutMs);
     expect(code, `${script}\n${stdout}${stderr}`).toBe(0);
     return stdout;
   }

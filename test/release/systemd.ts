@@ -1,4 +1,4 @@
-/** A stand-in for systemd, which cannot run in a chroot. */
+/** A stand-in for systemd, which cannot run in a chroot. site.ts has the real one. */
 import { existsSync } from "node:fs";
 import type { MemberProcess } from "../support/cluster.ts";
 import type { Machine, Place } from "./machine.ts";
