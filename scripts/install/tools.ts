@@ -7,7 +7,6 @@ import { delimiter, join } from "node:path";
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
 const NEWER_ETCD_VERSION = "3.6.17";
 const NEWEST_ETCD_VERSION = "3.7.4";
-const NEWEST_ETCD_VERSION = "3.7.4";
 /** Its major version is that of the Dockerfile and of the release workflow. */
 export const SHIPPED_NODE_VERSION = "24.24.0";
 const KUBERNETES_VERSION = "1.34";
@@ -82,9 +81,6 @@ const TOOLS = {
   },
   "newer etcd": (): void => {
     process.env.NEWER_ETCD_BIN ||= join(unpack("etcd", NEWER_ETCD_VERSION), "etcd");
-  },
-  "newest etcd": (): void => {
-    process.env.NEWEST_ETCD_BIN ||= join(unpack("etcd", NEWEST_ETCD_VERSION), "etcd");
   },
   "newest etcd": (): void => {
     process.env.NEWEST_ETCD_BIN ||= join(unpack("etcd", NEWEST_ETCD_VERSION), "etcd");

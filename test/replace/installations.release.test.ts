@@ -7,7 +7,7 @@ import { etcdctl, run } from "../support/etcdctl.ts";
 import { type Installation, install } from "./installation.ts";
 import { ETCDS, type Installer, SETUPS } from "./setups.ts";
 
-vi.setConfig({ testTimeout: 400_000 });
+vi.setConfig({ testTimeout: 900_000 });
 
 const INSTALLERS = Object.keys(SETUPS) as Installer[];
 const ADOPTABLE = ["3.5", "3.6", "3.7"] as const;

@@ -1,14 +1,12 @@
 /** The versions of etcd that people run, and settings like those of common installers. */
 import { userFlags } from "../oracle/tokens.ts";
-import { etcdBinary, newerEtcdBinary } from "../support/etcdctl.ts";
-
-const named = (variable: string): string => process.env[variable] || `no ${variable}: use npm test -- FILE`;
+import { etcdBinary, newerEtcdBinary, newestEtcdBinary } from "../support/etcdctl.ts";
 
 export const ETCDS = {
-  "3.4": named("OLD_ETCD_BIN"),
+  "3.4": process.env["OLD_ETCD_BIN"] || "no OLD_ETCD_BIN: use npm test -- FILE",
   "3.5": etcdBinary,
   "3.6": newerEtcdBinary,
-  "3.7": named("NEWEST_ETCD_BIN"),
+  "3.7": newestEtcdBinary,
 };
 
 export type Version = keyof typeof ETCDS;
