@@ -1,6 +1,7 @@
 /** What the subcommands for the data of members share: the parsing of flags, and the reporting of errors. */
 import { type Config, parseConfig } from "../config/config.ts";
 import { ConfigError } from "../config/flag-values.ts";
+import type { Environment } from "../config/sources.ts";
 import { messageOf } from "./etcdctl/failure.ts";
 import { inDecimal } from "./etcdctl/go-text.ts";
 import type { Run, SubcommandDeps, Terminal } from "./subcommand.ts";
@@ -52,10 +53,10 @@ export function ownCommand<Parsed, Deps extends Terminal = SubcommandDeps>(
   };
 }
 
-/** Returns the configuration of a member with these flags, without the environment. Throws ConfigError. */
-export function configOf(flags: Readonly<Record<string, string>>): Config {
+/** Returns the configuration of a member with these flags, without the environment of this process. Throws ConfigError. */
+export function configOf(flags: Readonly<Record<string, string>>, env: Environment = {}): Config {
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const parsed = parseConfig(words, {}, () => "");
+  const parsed = parseConfig(words, env, () => "");
   if (parsed.kind !== "run") throw new ConfigError(`no configuration in ${words.join(" ")}`);
   return parsed.config;
 }

@@ -97,11 +97,15 @@ function parse(options: readonly Option[], words: readonly string[]) {
   return { values, sources: positionals };
 }
 
+/** In the image, a relative data directory must be on the volume where the member will look for it. */
+const imageEnvironment = () => ({ QUORATE_IN_IMAGE: process.env["QUORATE_IN_IMAGE"] });
+
 /** Returns the settings with which a member starts from --config-file. Throws UsageError and ConfigError. */
 function configInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): Config | undefined {
   const path = given.get("config-file");
   if (path === undefined) return undefined;
-  const parsed = parseConfig([`--config-file=${path}`], {}, (file) => readFileSync(file, "utf8"));
+  const env = given.has("data-dir") ? {} : imageEnvironment();
+  const parsed = parseConfig([`--config-file=${path}`], env, (file) => readFileSync(file, "utf8"));
   if (path === "" || parsed.kind !== "run") throw new UsageError("flag needs an argument: --config-file");
   const { config } = parsed;
   // Each member would otherwise become a cluster of its own.
@@ -141,7 +145,7 @@ function argumentsOf(
   if (bumpRevision === 0 && isMarked) {
     throw new UsageError("--mark-compacted has a meaning only with --bump-revision > 0", 128);
   }
-  const config = configOf(Object.fromEntries(MEMBER_OPTIONS.map(([name]) => [name, value(name)])));
+  const config = configOf(Object.fromEntries(MEMBER_OPTIONS.map(([name]) => [name, value(name)])), imageEnvironment());
   checkInitialCluster(config);
   const skipHashCheck = checkedBool("skip-hash-check", value("skip-hash-check") || "false");
   return { source, config, bumpRevision, skipHashCheck, etcdWalDir: value("etcd-wal-dir") || undefined };

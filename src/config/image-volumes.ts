@@ -30,7 +30,7 @@ const WORKING_DIRECTORIES = ["/var/lib/etcd", "/"];
 /** Manuals and examples mount the volume here. */
 const VOLUMES = ["/var/lib/etcd", "/etcd-data", "/etcd_data", "/var/etcd/data"];
 /** These volumes may be meant for other files, so they count only if they have data. */
-const OTHER_VOLUMES = ["/bitnami/etcd", "/var/etcd", "/etcd"];
+const OTHER_VOLUMES = ["/data", "/bitnami/etcd", "/var/etcd", "/etcd"];
 /** Engines give a random name to the volume that they create for the instruction VOLUME. */
 const ANONYMOUS = /\/[0-9a-f]{64}(\/_data)?$/;
 
@@ -57,6 +57,13 @@ export function withImageDataDir(
   const forNewData = given ? ofEtcd : [BITNAMI, ...ofEtcd, ...VOLUMES.map(below)];
   const forOldData = given ? ofEtcd : [...forNewData, ...VOLUMES, ...OTHER_VOLUMES];
   const value = choose(container, { usual, forNewData, forOldData }, warnings);
+  const walDir = flags.text("wal-dir");
+  if (walDir !== "" && !posix.isAbsolute(walDir) && value !== usual) {
+    throw new ConfigError(
+      `the data directory is ${value}, but the log would be in ${posix.resolve(container.workingDirectory, walDir)}: ` +
+        "set --wal-dir to an absolute path on a volume",
+    );
+  }
   return new Map(settings).set("data-dir", { name: "data-dir", value });
 }
 

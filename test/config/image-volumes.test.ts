@@ -41,6 +41,7 @@ function start({
 
 test.each<[string, Scene]>([
   ["/data", {}],
+  ["/data", { volumes: ["/data"], data: ["/data"], env: WITHOUT_ENTRY_POINT }],
   ["/data", { unreadable: "/etcd-data" }],
   ["/data", { volumes: ["/etcd", "/var/etcd/ssl", "/etcd-data:ro", "/bit"] }],
   ["/data", { volumes: ["/data", "/bitnami/etcd"] }],
@@ -78,4 +79,10 @@ test.each<[string, Scene]>([
   ["/data has no data, but /etcd-data has", { volumes: ["/data", "/etcd-data:ro"], data: ["/etcd-data"] }],
 ])("no member starts empty beside data: %s", (message, scene) => {
   expect(() => start(scene)).toThrow(message);
+});
+
+test("the log does not stay in the container while the store goes to a volume", () => {
+  const flags = ["--data-dir=db", "--wal-dir=wal"];
+  expect(() => start({ volumes: ["/var/lib/etcd"], flags })).toThrow("the log would be in /data/wal");
+  expect(start({ volumes: ["/data"], flags }).dataDir).toBe("/data/db");
 });
