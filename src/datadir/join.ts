@@ -170,7 +170,7 @@ export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstS
   const newest = etcdVersion === undefined || isDowngrading ? NEWEST_ETCD_VERSION : etcdVersion;
   const fits = (version: string): boolean => compareVersions(version, newest) <= 0;
   if (known.length > 0 && known.every(fits)) return;
-  const speaks = `this member speaks ${OLDEST_ETCD_VERSION} to ${newest}`;
+  const speaks = `this member speaks ${newest === OLDEST_ETCD_VERSION ? "only" : `${OLDEST_ETCD_VERSION} to`} ${newest}`;
   throw new ConfigError(
     `${INCOMPATIBLE}: its version is ${known.join(", ") || "not known"}, ` +
       `${newest === etcdVersion ? `${speaks} because of --etcd-version` : speaks}`,

@@ -145,7 +145,7 @@ describe("a member cannot join with", () => {
     peers.set("http://a:1", member([A, B, C], "3.6.0"));
     peers.delete("http://b:1");
     await expect(joinCluster(configOf(ALL, "--etcd-version=3.5"), deps)).rejects.toThrow(
-      "its version is 3.6.0, this member speaks 3.5 to 3.5 because of --etcd-version",
+      "its version is 3.6.0, this member speaks only 3.5 because of --etcd-version",
     );
     // During a downgrade, the cluster still has the version before it. One member that responds is enough.
     peers.set("http://a:1", member([A, B, C], "3.6.0", "true"));

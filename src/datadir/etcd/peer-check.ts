@@ -71,11 +71,21 @@ async function versionsAt(url: string, clusterId: bigint, askPeer: AskPeer) {
     const { status, body } = await askPeer(url, "/version", ASK_MS);
     const versions = parseVersions(body.toString("latin1"));
     if (status !== 200 || versions.server === undefined) return `${url} answers with status ${status} and no version`;
-    const found = parseMembersResponse(await askPeer(url, "/members", ASK_MS));
-    return found.clusterId === clusterId ? versions : `${url} belongs to another cluster, ${hexId(found.clusterId)}`;
+    const found = await clusterIdAt(url, askPeer);
+    // A version may be an obstacle, so it counts unless it is known to be that of a stranger.
+    if (found === undefined || found === clusterId) return versions;
+    return `${url} belongs to another cluster, ${hexId(found)}`;
   } catch (error) {
-    if (error instanceof StoredJsonError) return `${url} answers with no list of members`;
     if (!(error instanceof PeerCallError)) throw error;
     return error.message.trim();
+  }
+}
+
+async function clusterIdAt(url: string, askPeer: AskPeer): Promise<bigint | undefined> {
+  try {
+    return parseMembersResponse(await askPeer(url, "/members", ASK_MS)).clusterId;
+  } catch (error) {
+    if (error instanceof StoredJsonError || error instanceof PeerCallError) return undefined;
+    throw error;
   }
 }

@@ -341,12 +341,17 @@ describe("versions", () => {
 
   const answering = (status: number, text: string) => async () => ({ status, headers: {}, body: Buffer.from(text) });
 
+  test("an old peer is refused although it gives no list of members", async () => {
+    await writeEtcd({ applied }, logOf("3.5.0"));
+    machine.askPeer = answering(200, '{"etcdserver":"3.4.23"}');
+    expect(await refusal()).toContain("m7 runs etcd 3.4.23");
+  });
+
   test.each([
     ["nobody there", new Machine().askPeer],
     ["status 200 and no version", answering(200, "<html>")],
     ["status 200 and no version", answering(200, '{"etcdserver":3.5}')],
     ["status 503 and no version", answering(503, '{"etcdserver":"3.5.36"}')],
-    ["no list of members", answering(200, '{"etcdserver":"3.5.36"}')],
     ["belongs to another cluster, 5", peersOf("3.4.23", "3.4.0", 5n)],
   ])("a peer is reported as not checked: %s", async (why, askPeer) => {
     await writeEtcd({ applied }, logOf("3.5.0"));

@@ -12,7 +12,7 @@ export const regressions: readonly Regression[] = [
     name: "joining-members-keep-each-other-out",
     file: "src/datadir/join.ts",
     from: `known.length > 0 && known.every(fits)`,
-    to: `known.length === clusters.length && known.every(fits)`,
+    to: `known.length === peers.length && known.every(fits)`,
     scenario: ["datadir/join", "does not know the cluster's version yet is ignored"],
   },
   {
