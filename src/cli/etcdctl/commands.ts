@@ -284,7 +284,9 @@ export const commands: readonly Command[] = [
     load: async () => (await import("./maintenance.ts")).defragment,
     local: {
       ...offlineDefrag,
-      isMeant: ({ args, flags }) => flags.text("data-dir") !== "" || (args.length > 0 && !flags.bool("cluster")),
+      // Scripts for etcdctl can have `--cluster true`.
+      isMeant: ({ args, flags }) =>
+        flags.text("data-dir") !== "" || args.some((word) => word !== "true" || !flags.bool("cluster")),
     },
   },
   {
