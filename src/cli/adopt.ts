@@ -14,6 +14,7 @@ import { ACCESS_FLAGS, accessOf } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { refuseRunning } from "./etcd-directory.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
+import { whyUntimely } from "./own-certificate.ts";
 import type { SubcommandDeps } from "./subcommand.ts";
 
 const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
@@ -48,6 +49,8 @@ export const adopt = ownCommand(USAGE, parse, async ({ isBack, config, access },
     }
     const tls = new TlsFiles(access.tls, createProgress(deps.err, deps.now).log);
     const { client: secureContext } = tls.current();
+    const untimely = await whyUntimely(secureContext);
+    if (untimely !== undefined) deps.err(`warning: ${untimely}\n`);
     const { askPeer } = peerAccess(config, createNodeEnv(), tls);
     const cluster = access.endpoints.length === 0 ? undefined : { ...access, secureContext };
     return (await reportAdoption(config, cluster, askPeer, deps)) ? 0 : 1;

@@ -127,11 +127,10 @@ describe.each(programs)("%s %s", (program, _, binary) => {
       }
     }
   });
+});
 
-  test.runIf(program === "etcdutl")("a missing command names its replacement", async () => {
-    for (const { path } of all.filter((command) => !offered.includes(command))) {
-      const err = expect.stringMatching(/`(etcdctl|quorate) .*`/);
-      expect(await typed([...path, "--data-dir=none"], {}, program)).toEqual({ code: 1, out: "", err });
-    }
-  });
+test.each(MISSING)("%s names its replacement", async (command) => {
+  const [program, ...path] = command.split(" ");
+  const err = expect.stringMatching(/`(etcdctl|quorate) .*`/);
+  expect(await typed([...path, "--data-dir=none"], {}, program)).toEqual({ code: 1, out: "", err });
 });
