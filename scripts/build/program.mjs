@@ -114,7 +114,12 @@ async function bundleOf(module, options = {}, define = {}) {
  */
 function leaveOut(modules) {
   const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
-  const tables = ["dist/src/main.js", "dist/src/cli/subcommands.js", "dist/src/cli/etcdctl/commands.js"];
+  const tables = [
+    "dist/src/main.js",
+    "dist/src/cli/subcommands.js",
+    "dist/src/cli/etcdctl/commands.js",
+    "dist/src/cli/etcdctl/local-commands.js",
+  ];
   return {
     name: "leave-out",
     setup(bundler) {
