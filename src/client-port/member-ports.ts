@@ -31,22 +31,29 @@ export class MemberPorts {
   readonly #room: WaitingRoom;
   #listeners: Listeners | undefined;
   #isReady = false;
-  /** From when on clients get in for the status. Undefined until the log is replayed. */
-  #statusAt: number | undefined;
+  /** Set when the log is replayed. Clients get in for the status from `statusAt` on. */
+  #replayed: { readonly at: number; readonly statusAt: number; readonly server: Server } | undefined;
   #isStopping = false;
 
   constructor(config: Config, options: MemberPortsOptions) {
     this.#config = config;
-    this.#room = new WaitingRoom(options.env, () => this.#offer(), config.limits.memberReceivingBytes);
+    this.#room = new WaitingRoom(
+      options.env,
+      (arrivedAt) => this.#offer(arrivedAt),
+      config.limits.memberReceivingBytes,
+    );
     this.#options = { ...options, holdNext: this.#room.holdNext };
   }
 
-  #offer(): Offer {
+  #offer(arrivedAt: number): Offer {
     const { env, observer } = this.#options;
     if (this.#isReady) return "everything";
-    if (this.#statusAt === undefined) return observer.state.reason === undefined ? "soon" : "nothing";
+    if (this.#replayed === undefined) return observer.state.reason === undefined ? "soon" : "nothing";
     if (observer.state.name === "withdrawn") return "rescue";
-    return env.now() < this.#statusAt ? "soon" : "status";
+    const { at, statusAt, server } = this.#replayed;
+    // The first connections are those of clients that reconnect. Their calls would be slow to fail at a member that catches up.
+    if (arrivedAt < at && observer.state.name === "starting" && server.status().leader !== 0n) return "soon";
+    return env.now() < statusAt ? "soon" : "status";
   }
 
   /** Does nothing if they are open. No port is open if it rejects. */
@@ -86,7 +93,7 @@ export class MemberPorts {
     const takeOver = (): void => {
       const stage = { stopping, isStarting: () => isStarting };
       clientsReplaced ??= clients.replace(clientServers(config, server, stage, options), ABSENT_GRACE_MS);
-      this.#statusAt = statusAt;
+      this.#replayed ??= { at: env.now(), statusAt, server };
     };
     const checkReplay = (): void => {
       if (isReplayed()) takeOver();
@@ -112,7 +119,7 @@ export class MemberPorts {
   async #detach(graceMs: number): Promise<void> {
     const [config, options] = [this.#config, this.#options];
     this.#isReady = false;
-    this.#statusAt = undefined;
+    this.#replayed = undefined;
     await Promise.all([
       this.#listeners?.clients.replace(absentClientServers(config, options), graceMs),
       this.#listeners?.metrics.replace(absentMetricsServers(config, options), graceMs),

@@ -33,7 +33,7 @@ export type Offer = "nothing" | "soon" | "status" | "rescue" | "everything";
  */
 export class WaitingRoom {
   readonly #env: Env;
-  readonly #offer: () => Offer;
+  readonly #offer: (arrivedAt: number) => Offer;
   readonly #maxPaused: number;
   /** The oldest is first. */
   readonly #waiting = new Set<{ enter(): void; dismiss(): void }>();
@@ -42,13 +42,13 @@ export class WaitingRoom {
   readonly #returning = new Map<string, number>();
 
   /** `maxBytes` limits the memory for large requests. */
-  constructor(env: Env, offer: () => Offer, maxBytes: number) {
+  constructor(env: Env, offer: (arrivedAt: number) => Offer, maxBytes: number) {
     this.#env = env;
     this.#offer = offer;
     this.#maxPaused = Math.floor(maxBytes / PAUSED_BYTES);
   }
 
-  readonly isReady = (): boolean => this.#offer() === "everything";
+  readonly isReady = (): boolean => this.#offer(this.#env.now()) === "everything";
 
   /** Must be called when the member has become ready. */
   release(): void {
@@ -108,7 +108,7 @@ export class WaitingRoom {
       else if (this.#waiting.size > MAX_WAITING) this.#waiting.values().next().value?.dismiss();
     };
     const check = (): void => {
-      const offer = this.#offer();
+      const offer = this.#offer(since);
       const waitedMs = env.now() - since;
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);

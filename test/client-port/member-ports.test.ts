@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MemberPorts } from "../../src/client-port/member-ports.ts";
+import { PREFACE } from "../../src/client-port/rpc/http2/protocol.ts";
 import { MemoryPressure } from "../../src/platform/memory/pressure.ts";
 import { STATE_NAMES } from "../../src/platform/metrics/member-state.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
@@ -8,8 +9,9 @@ import { FakeServer } from "../services/fake-server.ts";
 import { freePorts } from "../support/ports.ts";
 import { silent } from "../support/silent-logger.ts";
 import { env } from "./rpc/harness.ts";
+import { FrameClient, settings } from "./rpc/http2/frame-client.ts";
 
-test("both ports report the state, and readiness only while new clients are served", async () => {
+async function createPorts() {
   const [clients, metrics] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const config = configOf(
     `--listen-client-urls=${clients}`,
@@ -27,6 +29,29 @@ test("both ports report the state, and readiness only while new clients are serv
     maxConnections: { clients: 10, metrics: 10 },
   });
   onTestFinished(() => ports.close(0));
+  return { ports, observer, clients, metrics };
+}
+
+test("a client that has reconnected early gets no SETTINGS while the member catches up, unlike a later one", async () => {
+  const { ports, observer, clients } = await createPorts();
+  const port = Number(new URL(`${clients}`).port);
+  await ports.open();
+  const early = new FrameClient(port);
+  early.send(PREFACE, settings());
+  await fetch(`${clients}/livez`);
+  const { server } = await FakeServer.open();
+  observer.state = { name: "starting" };
+  const attached = await ports.attach(server, new AbortController().signal, () => true);
+  await expect.poll(async () => (await fetch(`${clients}/metrics`)).status).toBe(200);
+  // The second connection arrives when the status is offered, and waits longer than one check of the early connection.
+  for (const _ of [1, 2]) await new FrameClient(port).shakeHands();
+  expect(early.frames).toEqual([]);
+  attached.ready();
+  await early.until(() => early.frames.length > 0);
+});
+
+test("both ports report the state, and readiness only while new clients are served", async () => {
+  const { ports, observer, clients, metrics } = await createPorts();
   const ask = async (url: string): Promise<string> => {
     const response = await fetch(url);
     return `${response.status} ${response.headers.get("quorate-state")} ${(await response.text()).trim()}`;
