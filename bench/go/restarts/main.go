@@ -33,7 +33,8 @@ func must[T any](value T, err error) T {
 }
 
 func connect(given settings) *etcd.Client {
-	config := etcd.Config{Endpoints: given.Endpoints, Logger: zap.NewNop()}
+	// DialTimeout also limits the wait for the first renewal of a lease. The default of 5 s is too short on a busy machine.
+	config := etcd.Config{Endpoints: given.Endpoints, DialTimeout: timeout, Logger: zap.NewNop()}
 	if given.Certificates != "" {
 		path := func(file string) string { return filepath.Join(given.Certificates, file) }
 		files := transport.TLSInfo{TrustedCAFile: path("ca.crt"), CertFile: path("client.crt"), KeyFile: path("client.key")}
