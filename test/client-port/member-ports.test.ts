@@ -42,7 +42,7 @@ test("a client that has reconnected early gets no SETTINGS while the member catc
   const { server } = await FakeServer.open();
   observer.state = { name: "starting" };
   const attached = await ports.attach(server, new AbortController().signal, () => true);
-  await expect.poll(async () => (await fetch(`${clients}/metrics`)).status).toBe(200);
+  await expect.poll(async () => (await fetch(`${clients}/nowhere`)).status).toBe(404);
   // The second connection arrives when the status is offered, and waits longer than one check of the early connection.
   for (const _ of [1, 2]) await new FrameClient(port).shakeHands();
   expect(early.frames).toEqual([]);
