@@ -56,7 +56,7 @@ function refuseOtherBytes(words: readonly string[]): void {
   const word = words.find((each) => each.includes("\ufffd"));
   if (word === undefined) return;
   const advice =
-    "Values can come from the standard input. For such keys, use etcdctl or a program with quorate/client.";
+    "Values can come from the standard input. For such keys, use etcd's own etcdctl or a program with quorate/client.";
   throw new CommandFailure(Exit.badArguments, `${quotedText(word)} has bytes that are no UTF-8`, advice);
 }
 
