@@ -31,9 +31,11 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
   const { "entry-index": index, "entry-bytes": bytes } = report;
   const clusterIds = new Set<string | undefined>();
   for (const member of cluster.members) {
+    // With --join, the reporter's store may not have a member's name yet. The command then has the id instead.
+    const name = new RegExp(`[=,](\\w+)=${member.peerUrl}\\b`).exec(report.command)?.[1];
     const words = String(report.command)
       .replaceAll(reporter.dataDir, member.dataDir)
-      .replace(`--name=${reporter.name}`, `--name=${member.name}`)
+      .replace(/--name=\w+/, `--name=${name}`)
       .replace(`urls=${reporter.peerUrl}`, `urls=${member.peerUrl}`)
       .split(" ")
       .slice(1);
