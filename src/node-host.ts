@@ -18,10 +18,10 @@ import type { RegistryConfig } from "./config/discovery.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
-import { DataWatch } from "./datadir/data-watch.ts";
-import { EntryDeaths } from "./datadir/entry-deaths.ts";
-import { nextStartCheck } from "./datadir/next-start.ts";
-import { waitForPredecessor } from "./datadir/predecessor.ts";
+import { DataWatch } from "./datadir/files/data-watch.ts";
+import { EntryDeaths } from "./datadir/recovery/entry-deaths.ts";
+import { nextStartCheck } from "./datadir/start/next-start.ts";
+import { waitForPredecessor } from "./datadir/start/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { PeerDialer } from "./peer/dialer.ts";
@@ -58,7 +58,7 @@ const METRICS_CONNECTIONS = 64;
 
 export interface NodeHost extends Host {
   readonly auditLog?: AuditLog | undefined;
-  /** See src/datadir/predecessor.ts. */
+  /** See src/datadir/start/predecessor.ts. */
   waitForPredecessor(): Promise<void>;
   /** Tunes V8, and keeps the process within the memory of the member. Not for a member within another program. */
   watchMemory(): void;

@@ -1,6 +1,6 @@
 /** The id of an archive, and the records that say which history has replaced which. README.md describes them. */
 import { createHash } from "node:crypto";
-import type { HistoryPoint } from "../datadir/descent.ts";
+import type { HistoryPoint } from "../datadir/history/descent.ts";
 import type { Env } from "../platform/env.ts";
 import { type Check, count, list, optional, parseAs, shape, text } from "../platform/json-shape.ts";
 import { type Archive, BadObjectError, getSmall, listAll, putText } from "./archive.ts";

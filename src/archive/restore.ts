@@ -1,6 +1,6 @@
-import { descentText } from "../datadir/descent.ts";
-import { type Made, type MakeDeps, makeMember } from "../datadir/new-member.ts";
-import { memberDirOf, stateFiles } from "../datadir/state-files.ts";
+import { memberDirOf, stateFiles } from "../datadir/files/state-files.ts";
+import { descentText } from "../datadir/history/descent.ts";
+import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
 import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
 import { endOfHistory, isLost } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";

@@ -4,7 +4,7 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { hexId } from "../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { ReturnError, type Returned, returnToEtcd } from "../datadir/etcd/return-to-etcd.ts";
-import { memberDirOf } from "../datadir/state-files.ts";
+import { memberDirOf } from "../datadir/files/state-files.ts";
 import { peerAccess } from "../node-host.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { createNodeEnv } from "../platform/node-env.ts";

@@ -3,7 +3,7 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
-import { RestoreError } from "../datadir/new-member.ts";
+import { RestoreError } from "../datadir/recovery/new-member.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
 import { sizeText } from "./size-text.ts";
 import { refuseRunningMember, type StoppedDeps, stateOf } from "./stopped-member.ts";

@@ -12,7 +12,7 @@ import { lockHolder } from "../../storage/disk/node-lock.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { keepOwnAdvice } from "../datadir/etcd/etcd-refusal.ts";
 import { hasPlaceholder, PLACEHOLDER_TEXT } from "../datadir/etcd/placeholder.ts";
-import { RestoreError } from "../datadir/new-member.ts";
+import { RestoreError } from "../datadir/recovery/new-member.ts";
 
 export interface EtcdDirectory {
   readonly path: string;

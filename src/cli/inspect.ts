@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
-import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/inspection.ts";
+import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/recovery/inspection.ts";
 import { HELP, ownCommand } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";

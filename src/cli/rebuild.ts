@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
-import { type Rebuilt, rebuildState, type StateSource } from "../datadir/rebuild.ts";
+import { type Rebuilt, rebuildState, type StateSource } from "../datadir/repair/rebuild.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";

@@ -8,7 +8,7 @@ import { lookAtWal } from "../../storage/wal/wal-look.ts";
 import { timeText } from "../archive/catalog.ts";
 import { restoreArchive } from "../archive/restore.ts";
 import { isArchiveUrl } from "../config/archive.ts";
-import { type Made, makeMember, RestoreError } from "../datadir/new-member.ts";
+import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
 import { withArchive } from "./archive/access.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
 import { UsageError } from "./command-line.ts";

@@ -6,7 +6,7 @@ import { createHashKv } from "../../storage/mvcc/hash.ts";
 import { startRestore } from "../../storage/mvcc-walk.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../storage/schema.ts";
-import { RestoreError } from "../datadir/new-member.ts";
+import { RestoreError } from "../datadir/recovery/new-member.ts";
 import type { KvHash } from "../member/upkeep/kv-hashes.ts";
 import type { StoppedDeps } from "./stopped-member.ts";
 

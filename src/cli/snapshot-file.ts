@@ -10,8 +10,8 @@ import { boltBytes } from "../../storage/bbolt/reader.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { PLACEHOLDER_BYTES, PLACEHOLDER_TEXT } from "../datadir/etcd/placeholder.ts";
-import { RestoreError } from "../datadir/new-member.ts";
-import { FILE_HASH_BYTES } from "../datadir/store-file.ts";
+import { FILE_HASH_BYTES } from "../datadir/files/store-file.ts";
+import { RestoreError } from "../datadir/recovery/new-member.ts";
 import { describeForeignFile, START_BYTES } from "./foreign-file.ts";
 import { processOf, type StoppedDeps } from "./stopped-member.ts";
 

@@ -9,11 +9,11 @@ import { hasOpenFilesIn, lockHolder } from "../../storage/disk/node-lock.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
-import { applyWhole } from "../datadir/apply-whole.ts";
-import { stateToOpen } from "../datadir/install.ts";
-import { type MakeDeps, RestoreError } from "../datadir/new-member.ts";
-import { restoreMachine } from "../datadir/restored-machine.ts";
-import type { DataDirs } from "../datadir/state-files.ts";
+import { stateToOpen } from "../datadir/files/install.ts";
+import type { DataDirs } from "../datadir/files/state-files.ts";
+import { applyWhole } from "../datadir/recovery/apply-whole.ts";
+import { type MakeDeps, RestoreError } from "../datadir/recovery/new-member.ts";
+import { restoreMachine } from "../datadir/start/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { configOf } from "./command-line.ts";
 

@@ -1,7 +1,7 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import type { User } from "../client/login.ts";
-import type { StateSource } from "../datadir/rebuild.ts";
+import type { StateSource } from "../datadir/repair/rebuild.ts";
 import type { TlsContext } from "../platform/tls/tls-context.ts";
 import type { Past, PastRequest } from "./key-space/past.ts";
 

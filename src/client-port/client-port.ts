@@ -1,6 +1,6 @@
 import type { AnyHandler, RpcServer } from "../api/rpc.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
-import { minLeaseTtlSeconds } from "../datadir/restored-machine.ts";
+import { minLeaseTtlSeconds } from "../datadir/start/restored-machine.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";

@@ -1,6 +1,6 @@
 import { entriesFrom } from "../../raft/entry-list.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
-import type { MemberData } from "../datadir/member-data.ts";
+import type { MemberData } from "../datadir/start/member-data.ts";
 import { decodeCommand } from "../state/entry.ts";
 
 /**

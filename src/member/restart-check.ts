@@ -1,5 +1,5 @@
 import { isError } from "../../storage/is-error.ts";
-import type { Obstacle, Place } from "../datadir/next-start.ts";
+import type { Obstacle, Place } from "../datadir/start/next-start.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Less than the time between two surveys of the doctor. */

@@ -4,7 +4,7 @@ import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../api/call-limits.ts";
 import type { Credentials, Origin } from "../api/caller.ts";
 import type { Waiter } from "../api/waiter.ts";
-import type { Obstacle } from "../datadir/next-start.ts";
+import type { Obstacle } from "../datadir/start/next-start.ts";
 import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
 import type { DatabaseFile } from "../replica/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";

@@ -1,7 +1,7 @@
 import { ENTRY_NORMAL, type Entry, type NodeId } from "../../raft/types.ts";
 import { hasRun, type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
-import { parseMembersResponse } from "../datadir/join.ts";
+import { parseMembersResponse } from "../datadir/start/join.ts";
 import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";

@@ -1,5 +1,5 @@
 import type { Input, Message, NodeId } from "../../raft/types.ts";
-import type { MemberData } from "../datadir/member-data.ts";
+import type { MemberData } from "../datadir/start/member-data.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../peer/transport.ts";
 import type { QuietLog } from "../platform/logging/quiet-log.ts";
 import { withoutNestedPuts, withoutUnknownCommands } from "./forwarded-proposals.ts";

@@ -2,7 +2,7 @@ import { readdir, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { readSnapFile, snapFilesIn } from "../../src/datadir/etcd/etcd-snap-files.ts";
-import { release } from "../../src/datadir/member-data.ts";
+import { release } from "../../src/datadir/start/member-data.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";
 import { addition, member, versionChange } from "../datadir/etcd-directory.ts";
 import { temporaryDirectory } from "../embed/fixtures.ts";

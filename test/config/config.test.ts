@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Config, checkInitialCluster, parseConfig, requestTimeoutMs } from "../../src/config/config.ts";
 import { flags } from "../../src/config/flags.ts";
-import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
+import { minLeaseTtlSeconds } from "../../src/datadir/start/restored-machine.ts";
 import { configOf } from "../../src/embed/member-options.ts";
 import { canSharePorts } from "../../src/platform/network/shared-ports.ts";
 import { config, refused } from "./parse.ts";

@@ -23,7 +23,7 @@ import type { LogRecord } from "../storage/wal-fixtures.ts";
 import { type Row, sourceOf, writtenFile } from "../support/bolt-files.ts";
 import { writeFile } from "./machine.ts";
 
-export { release as close } from "../../src/datadir/member-data.ts";
+export { release as close } from "../../src/datadir/start/member-data.ts";
 export { configWith, Machine } from "./machine.ts";
 
 export const SNAP_DIR = "/a/member/snap";

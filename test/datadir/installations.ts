@@ -1,11 +1,11 @@
 /** Every way to install a store beside or instead of a log of Quorate, with a fault at each disk operation. */
 import { expect } from "vitest";
 import type { Config } from "../../src/config/config.ts";
-import { setRemovedAside } from "../../src/datadir/damaged-data.ts";
-import { nameState, removeStaged, restartAfter } from "../../src/datadir/install.ts";
-import { release } from "../../src/datadir/member-data.ts";
-import { makeMember } from "../../src/datadir/new-member.ts";
-import { Repair } from "../../src/datadir/repair.ts";
+import { nameState, removeStaged, restartAfter } from "../../src/datadir/files/install.ts";
+import { makeMember } from "../../src/datadir/recovery/new-member.ts";
+import { setRemovedAside } from "../../src/datadir/repair/damaged-data.ts";
+import { Repair } from "../../src/datadir/repair/repair.ts";
+import { release } from "../../src/datadir/start/member-data.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
 import { closing } from "../../storage/disk/files.ts";
 import { CONSISTENT_INDEX, encodeUint64, TERM } from "../../storage/schema.ts";

@@ -1,8 +1,8 @@
 /** A machine with a simulated disk, on which Quorate is started. */
 import { posix } from "node:path";
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import type { BootDeps } from "../../src/datadir/bootstrap.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { BootDeps } from "../../src/datadir/start/bootstrap.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
 import { writeNewFile } from "../../storage/disk/files.ts";

@@ -1,6 +1,6 @@
 import type { Config } from "../../src/config/config.ts";
-import type { BootDeps } from "../../src/datadir/bootstrap.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { BootDeps } from "../../src/datadir/start/bootstrap.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import type { Host } from "../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import type { Member, MemberDeps } from "../../src/member/member.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import { nodeDisk } from "../../storage/disk/node-disk.ts";

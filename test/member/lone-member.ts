@@ -1,5 +1,5 @@
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { type Member, type MemberDeps, startMember } from "../../src/member/member.ts";
 import type { PeerTransport } from "../../src/peer/transport.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";

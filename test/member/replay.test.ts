@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { InternalRaftRequest, RequestHeader } from "../../proto/generated/etcdserverpb.ts";
 import { ENTRY_NORMAL } from "../../raft/types.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { replayCheck } from "../../src/member/replay.ts";
 
 test.each([

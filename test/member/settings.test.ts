@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Entry } from "../../raft/types.ts";
-import { restoreMachine } from "../../src/datadir/restored-machine.ts";
+import { restoreMachine } from "../../src/datadir/start/restored-machine.ts";
 import { warnOfOtherLimit } from "../../src/member/cluster/learner-limit.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";
 import { hashStore } from "../../storage/mvcc-walk.ts";

@@ -4,7 +4,7 @@
  * world and checks of its own.
  */
 import { majority } from "../../raft/quorum.ts";
-import { HISTORY_FILE } from "../../src/datadir/history-file.ts";
+import { HISTORY_FILE } from "../../src/datadir/history/history-file.ts";
 import { isHistoryId } from "../../src/peer/history-claim.ts";
 import { Cluster } from "./cluster.ts";
 import { Counter } from "./collections.ts";

@@ -1,8 +1,8 @@
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Archive } from "../../src/archive/archive.ts";
 import type { Config } from "../../src/config/config.ts";
-import type { MemberData } from "../../src/datadir/member-data.ts";
-import { minLeaseTtlSeconds } from "../../src/datadir/restored-machine.ts";
+import type { MemberData } from "../../src/datadir/start/member-data.ts";
+import { minLeaseTtlSeconds } from "../../src/datadir/start/restored-machine.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";

@@ -1,4 +1,4 @@
-import type { HistoryPoint } from "../../datadir/descent.ts";
+import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import { listAll } from "../archive.ts";
 import { idsIn, REGISTER } from "../lineage.ts";
 import { sealsOf } from "../objects.ts";

@@ -2,7 +2,7 @@ import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Wal } from "../../../storage/wal/wal.ts";
 import type { ArchiveConfig } from "../../config/archive.ts";
-import type { History } from "../../datadir/history-file.ts";
+import type { History } from "../../datadir/history/history-file.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Databases } from "../../replica/snapshots/databases.ts";
 import type { Archive } from "../archive.ts";

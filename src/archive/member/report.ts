@@ -1,5 +1,5 @@
 /** What members tell each other about the archive. Followers ask the leader in each round. */
-import type { HistoryPoint } from "../../datadir/descent.ts";
+import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
 import { isHistoryPoint } from "../lineage.ts";

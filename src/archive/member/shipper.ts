@@ -3,7 +3,7 @@
 import type { Entry } from "../../../raft/types.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
 import { closing } from "../../../storage/disk/files.ts";
-import type { HistoryPoint } from "../../datadir/descent.ts";
+import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import type { DatabaseFile } from "../../replica/snapshots/databases.ts";
 import { BadObjectError, listAll, putText } from "../archive.ts";
 import { REGISTER } from "../lineage.ts";

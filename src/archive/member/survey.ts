@@ -1,5 +1,5 @@
-import { type HistoryPoint, parseDescent } from "../../datadir/descent.ts";
-import type { History } from "../../datadir/history-file.ts";
+import { type HistoryPoint, parseDescent } from "../../datadir/history/descent.ts";
+import type { History } from "../../datadir/history/history-file.ts";
 import { choicesText, pointText } from "../catalog.ts";
 import {
   addRecord,

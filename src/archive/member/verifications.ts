@@ -1,6 +1,6 @@
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import type { HistoryPoint } from "../../datadir/descent.ts";
+import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import { untilAborted } from "../archive.ts";
 import { firstOfSpan, randomHex } from "../objects.ts";
 import { oldestNeededBase, prune } from "../prune.ts";

@@ -3,7 +3,7 @@ import { closing } from "../../../storage/disk/files.ts";
 import { codeOf, messageOf } from "../../../storage/is-error.ts";
 import { onAbort } from "../../client/abortable.ts";
 import type { Config } from "../../config/config.ts";
-import { memberDirOf } from "../../datadir/state-files.ts";
+import { memberDirOf } from "../../datadir/files/state-files.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
 import { Timers } from "../../replica/timers.ts";
 import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";

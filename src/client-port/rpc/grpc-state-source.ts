@@ -10,7 +10,7 @@ const ANSWER_MS = 10_000;
 const KEEPALIVE_MS = 10_000;
 
 /**
- * Reads the state of another member over gRPC (StateSource in datadir/rebuild.ts). `endpoint` is a client URL, or
+ * Reads the state of another member over gRPC (StateSource in datadir/repair/rebuild.ts). `endpoint` is a client URL, or
  * host:port. `secureContext` is for URLs that use TLS. While authentication is enabled, `login` must be that of root.
  */
 export function grpcStateSource(

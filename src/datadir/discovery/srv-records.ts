@@ -1,7 +1,7 @@
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
-import { type ResolveDeps, resolvedUrl } from "../join.ts";
+import { type ResolveDeps, resolvedUrl } from "../start/join.ts";
 
 export interface SrvDeps extends ResolveDeps {
   /** Returns the SRV records of a domain name. Their host names may end in a dot. Rejects if there are none. */

@@ -14,8 +14,8 @@ import { confStateJson, memberJson, parseMemberJson } from "../../../storage/sto
 import type { ClusterState } from "../../state/cluster.ts";
 import { decodeCommand } from "../../state/entry.ts";
 import type { Cluster, ClusterMember } from "../../state/machine.ts";
-import { applyConfChange, scratchCluster } from "../members-ahead.ts";
-import { rowsBesideKeys } from "../restored-machine.ts";
+import { applyConfChange, scratchCluster } from "../start/members-ahead.ts";
+import { rowsBesideKeys } from "../start/restored-machine.ts";
 import type { EtcdSnapshot } from "./etcd-snap-files.ts";
 import { parseV2Store } from "./v2-store.ts";
 

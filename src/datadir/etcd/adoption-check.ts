@@ -4,8 +4,8 @@ import type { Rows } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import { countKeys } from "../../../storage/mvcc-walk.ts";
 import { mib } from "../../platform/process/heap-limit.ts";
-import type { JoinDeps } from "../join.ts";
-import type { DataDirs } from "../state-files.ts";
+import type { DataDirs } from "../files/state-files.ts";
+import type { JoinDeps } from "../start/join.ts";
 import { type EtcdMember, type EtcdReaderDeps, ObstacleError, readEtcdMember, withDatabase } from "./etcd-member.ts";
 import { checkPeers } from "./peer-check.ts";
 

@@ -16,8 +16,8 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import { ignoring } from "../../../storage/is-error.ts";
 import { AUTH_ENABLED, CONSISTENT_INDEX, decodeUint64 } from "../../../storage/schema.ts";
 import { type LogOrigin, originOfLog } from "../../../storage/wal/wal-origin.ts";
-import { MARKS } from "../markers.ts";
-import type { DataDirs } from "../state-files.ts";
+import { MARKS } from "../files/markers.ts";
+import type { DataDirs } from "../files/state-files.ts";
 import { hasPlaceholder } from "./placeholder.ts";
 
 export interface EtcdData {

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import type { DataDirs } from "../state-files.ts";
+import type { DataDirs } from "../files/state-files.ts";
 import { type EtcdData, findEtcdData } from "./etcd-data.ts";
 
 const DEFAULT_TOKEN = "etcd-cluster";

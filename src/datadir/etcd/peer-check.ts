@@ -3,7 +3,7 @@ import { type MemberRecord, StoredJsonError } from "../../../storage/stored-json
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../api/versions.ts";
 import { PeerCallError } from "../../peer/transport.ts";
-import { type JoinDeps, parseMembersResponse } from "../join.ts";
+import { type JoinDeps, parseMembersResponse } from "../start/join.ts";
 import type { EtcdMember } from "./etcd-member.ts";
 import { isDecided, isOldEtcd, oldEtcdAmong, oldEtcdRefusal, type PeerVersions, parseVersions } from "./old-etcd.ts";
 

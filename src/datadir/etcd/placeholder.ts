@@ -9,7 +9,7 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
 import { ignoring } from "../../../storage/is-error.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import { move } from "../state-files.ts";
+import { move } from "../files/state-files.ts";
 
 /** No database or snapshot has this size. It identifies the file, so a flipped bit in it does not prevent a start. */
 export const PLACEHOLDER_BYTES = 4_401;

@@ -1,5 +1,5 @@
 /** Members that have the same cluster id, but not the same history. */
-import { HISTORY_ADVICE, type HistoryContent, historyText } from "../../datadir/history-text.ts";
+import { HISTORY_ADVICE, type HistoryContent, historyText } from "../../datadir/history/history-text.ts";
 import { isHistoryId } from "../../peer/history-claim.ts";
 import { isSamePlace } from "../../platform/network/address.ts";
 import type { Rule } from "../evidence.ts";

@@ -2,7 +2,7 @@ import type { ConfChange, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { promised } from "../../api/waiter.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
-import type { MemberData } from "../../datadir/member-data.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
 import { advanceFirstElection } from "../../replica/first-election.ts";
 import { Leadership } from "../../replica/leadership.ts";
 import type { LostDiskCheck } from "../../replica/lost-disk-check.ts";

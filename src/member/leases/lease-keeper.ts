@@ -2,7 +2,7 @@ import { commitIndex, isConfirmedBy } from "../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
-import { minLeaseTtlSeconds } from "../../datadir/restored-machine.ts";
+import { minLeaseTtlSeconds } from "../../datadir/start/restored-machine.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import type { Part } from "../../replica/part.ts";

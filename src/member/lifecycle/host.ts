@@ -1,9 +1,9 @@
 import type { Backend } from "../../../storage/backend.ts";
 import type { Config } from "../../config/config.ts";
-import type { DataWatch } from "../../datadir/data-watch.ts";
-import type { EntryDeaths } from "../../datadir/entry-deaths.ts";
 import type { AdoptionDeps } from "../../datadir/etcd/adoption.ts";
-import type { MemberData } from "../../datadir/member-data.ts";
+import type { DataWatch } from "../../datadir/files/data-watch.ts";
+import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
 import type { StateName } from "../../platform/metrics/member-state.ts";
 import type { Member, MemberDeps } from "../member.ts";

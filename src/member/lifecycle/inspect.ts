@@ -3,12 +3,12 @@ import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import type { Config } from "../../config/config.ts";
-import { isDamage } from "../../datadir/damaged-data.ts";
 import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
-import { hasMark, MARKS } from "../../datadir/markers.ts";
-import { type MemberData, release } from "../../datadir/member-data.ts";
-import { membersAfter } from "../../datadir/members-ahead.ts";
+import { hasMark, MARKS } from "../../datadir/files/markers.ts";
+import { isDamage } from "../../datadir/repair/damaged-data.ts";
+import { type MemberData, release } from "../../datadir/start/member-data.ts";
+import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import type { LoopDeps } from "./host.ts";
 
 /** What the data says about its member, as far as it can be read. */

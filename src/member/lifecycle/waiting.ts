@@ -1,4 +1,4 @@
-import { HISTORY_ADVICE } from "../../datadir/history-text.ts";
+import { HISTORY_ADVICE } from "../../datadir/history/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
 import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
 import { Timers } from "../../replica/timers.ts";

@@ -1,6 +1,6 @@
 import { AlarmRequest, AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { hexId } from "../../api/ids.ts";
-import type { NospaceNote } from "../../datadir/markers.ts";
+import type { NospaceNote } from "../../datadir/files/markers.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";

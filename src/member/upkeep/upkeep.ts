@@ -1,7 +1,7 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { hashCompaction, hashKv, hashStore } from "../../../storage/mvcc-walk.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
-import type { NospaceNote } from "../../datadir/markers.ts";
+import type { NospaceNote } from "../../datadir/files/markers.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Distribution } from "../../platform/metrics/distribution.ts";
 import type { Part } from "../../replica/part.ts";

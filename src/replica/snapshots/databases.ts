@@ -2,7 +2,7 @@ import { createHash, type Hash } from "node:crypto";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
-import { OutgoingStore } from "../../datadir/store-file.ts";
+import { OutgoingStore } from "../../datadir/files/store-file.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Replica } from "../replica.ts";
 import { sleep } from "../timers.ts";

@@ -1,7 +1,7 @@
 /** The route at which a sender asks what its receiver takes and has. storage/store/README.md describes it. */
 import type { ReceivedFile } from "../../../storage/backend.ts";
 import { MAX_FILES } from "../../../storage/store/transfer.ts";
-import { SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
+import { SEGMENTS_FORMAT } from "../../datadir/files/store-file.ts";
 import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 
 /** Members of etcd and of Quorate 0.1 do not have it. */

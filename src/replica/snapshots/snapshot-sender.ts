@@ -3,7 +3,7 @@ import type { Backend, ReceivedFile } from "../../../storage/backend.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import { v2StoreJson } from "../../datadir/etcd/v2-store.ts";
-import { OutgoingStore, SEGMENTS_FORMAT } from "../../datadir/store-file.ts";
+import { OutgoingStore, SEGMENTS_FORMAT } from "../../datadir/files/store-file.ts";
 import { PeerCallError, type PeerTransport, type SnapshotMessage } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";

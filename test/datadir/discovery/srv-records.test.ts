@@ -2,7 +2,7 @@ import { Resolver } from "node:dns/promises";
 import { afterAll, describe, expect, test } from "vitest";
 import type { Config } from "../../../src/config/config.ts";
 import { discover } from "../../../src/datadir/discovery/discover.ts";
-import { foundingOf } from "../../../src/datadir/founding.ts";
+import { foundingOf } from "../../../src/datadir/start/founding.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { configWith } from "../machine.ts";

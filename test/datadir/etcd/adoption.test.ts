@@ -4,8 +4,8 @@ import { clusterAfter, correctMembers, NO_CLUSTER } from "../../../src/datadir/e
 import { checkAdoption } from "../../../src/datadir/etcd/adoption-check.ts";
 import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
 import { v2StoreJson } from "../../../src/datadir/etcd/v2-store.ts";
-import { release } from "../../../src/datadir/member-data.ts";
-import { rowsBesideKeys } from "../../../src/datadir/restored-machine.ts";
+import { release } from "../../../src/datadir/start/member-data.ts";
+import { rowsBesideKeys } from "../../../src/datadir/start/restored-machine.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
 import { memberKey, revisionKey } from "../../../storage/schema.ts";
 import { memberJson, parseMemberJson } from "../../../storage/stored-json.ts";

@@ -8,7 +8,7 @@ import { decode } from "../../../proto/codec.ts";
 import * as raftpb from "../../../proto/generated/raftpb.ts";
 import * as walpb from "../../../proto/generated/walpb.ts";
 import { readSnapFile, snapFilesIn } from "../../../src/datadir/etcd/etcd-snap-files.ts";
-import { pointOfFile } from "../../../src/datadir/store-file.ts";
+import { pointOfFile } from "../../../src/datadir/files/store-file.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
 import type { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";

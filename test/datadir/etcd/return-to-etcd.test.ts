@@ -5,7 +5,7 @@ import { ClusterVersionSetRequest } from "../../../proto/generated/membershippb.
 import type { Entry } from "../../../raft/types.ts";
 import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
 import { type Returned, returnToEtcd } from "../../../src/datadir/etcd/return-to-etcd.ts";
-import { release } from "../../../src/datadir/member-data.ts";
+import { release } from "../../../src/datadir/start/member-data.ts";
 import { sourceOf, writtenFile } from "../../support/bolt-files.ts";
 import { addition, member as memberRecord, removal } from "../etcd-directory.ts";
 import { configWith, Machine, writeFile } from "../machine.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { type MemberData, release } from "../../../src/datadir/member-data.ts";
+import { type MemberData, release } from "../../../src/datadir/start/member-data.ts";
 import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/member/lifecycle/runner.ts";
 import type { MemberDeps } from "../../../src/member/member.ts";

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { type AlarmMember, AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
-import { type NospaceNote, openNospaceNote } from "../../../src/datadir/markers.ts";
+import { type NospaceNote, openNospaceNote } from "../../../src/datadir/files/markers.ts";
 import { MemoryQuota } from "../../../src/member/upkeep/memory-quota.ts";
 import { NospaceAlarm } from "../../../src/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../src/member/upkeep/quota.ts";

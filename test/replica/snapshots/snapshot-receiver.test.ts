@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
-import { stateFiles } from "../../../src/datadir/state-files.ts";
-import { OutgoingStore } from "../../../src/datadir/store-file.ts";
+import { stateFiles } from "../../../src/datadir/files/state-files.ts";
+import { OutgoingStore } from "../../../src/datadir/files/store-file.ts";
 import type { SnapshotMessage } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { formatAnswer, receivedIn } from "../../../src/replica/snapshots/snapshot-format.ts";

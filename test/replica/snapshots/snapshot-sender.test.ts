@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
-import { OutgoingStore } from "../../../src/datadir/store-file.ts";
+import { OutgoingStore } from "../../../src/datadir/files/store-file.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { LogCutter } from "../../../src/replica/snapshots/log-cutter.ts";

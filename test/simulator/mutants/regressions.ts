@@ -10,10 +10,10 @@ const SCRIPTS = "raft/scripts";
 export const regressions: readonly Regression[] = [
   {
     name: "joining-members-keep-each-other-out",
-    file: "src/datadir/join.ts",
+    file: "src/datadir/start/join.ts",
     from: `known.length > 0 && known.every(fits)`,
     to: `known.length === peers.length && known.every(fits)`,
-    scenario: ["datadir/join", "does not know the cluster's version yet is ignored"],
+    scenario: ["datadir/start/join", "does not know the cluster's version yet is ignored"],
   },
   {
     name: "promotion-requested-from-the-next-leader",

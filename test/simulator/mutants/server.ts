@@ -131,12 +131,12 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "second-life-allowed",
-    file: "src/datadir/join.ts",
+    file: "src/datadir/start/join.ts",
     from: `if (!hasRun(members.find((member) => member.id === id))) return;`,
     to: `if (!hasRun(members.find((member) => member.id === -id))) return;`,
     why: "A member that lost its disk returns with the same id, without its acknowledged entries.",
     seenBy: ["second life", "durability"],
-    scenario: ["datadir/join", "the id of a member that has already run"],
+    scenario: ["datadir/start/join", "the id of a member that has already run"],
     direct: only(["lostDisk"]),
   },
 

@@ -54,12 +54,12 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "state-put-in-place-undecided",
-    file: "src/datadir/install.ts",
+    file: "src/datadir/files/install.ts",
     from: `const decided = start && received.find((name) => name === nameOf(start));`,
     to: `const decided = start && received.at(-1);`,
     why: "After a crash before the log starts from the snapshot, the state is ahead of its log.",
     seenBy: ["member", "durability"],
-    scenario: ["datadir/install", "survives a crash or a full disk at any operation"],
+    scenario: ["datadir/files/install", "survives a crash or a full disk at any operation"],
     // Members often need a snapshot, and crash while they take it.
     direct: (plan) => ({ ...lagging(plan), syncMs: 12, faults: ["farBehind", "crashAtBoundary"] }),
   },

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
-import { HISTORY_FILE } from "../../../src/datadir/history-file.ts";
+import { HISTORY_FILE } from "../../../src/datadir/history/history-file.ts";
 import type { Membership } from "../../../src/member/cluster/membership.ts";
 import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { configOf } from "../../member/lone-member.ts";

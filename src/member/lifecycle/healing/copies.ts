@@ -17,8 +17,8 @@ import type { Disk } from "../../../../storage/disk/disk.ts";
 import { intactEntries } from "../../../../storage/wal/wal-salvage.ts";
 import { hexId } from "../../../api/ids.ts";
 import { type Config, requestTimeoutMs } from "../../../config/config.ts";
-import type { FetchRows } from "../../../datadir/lost-rows.ts";
-import type { FetchEntries } from "../../../datadir/repair.ts";
+import type { FetchRows } from "../../../datadir/repair/lost-rows.ts";
+import type { FetchEntries } from "../../../datadir/repair/repair.ts";
 import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
 import type { Env } from "../../../platform/env.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Repairs the data of a member (src/datadir/repair.ts) over the peer ports. The member stays out of Raft meanwhile: for the others,
+ * Repairs the data of a member (src/datadir/repair/repair.ts) over the peer ports. The member stays out of Raft meanwhile: for the others,
  * it has crashed. It gives them copies of its intact data, because they may be damaged too.
  */
 import { must } from "../../../../raft/assert.ts";
@@ -8,10 +8,10 @@ import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../../storage/wal/wal.ts";
 import { hexId } from "../../../api/ids.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
-import { asideNumbers, incomingDirOf } from "../../../datadir/damaged-data.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
-import { Repair } from "../../../datadir/repair.ts";
-import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/state-files.ts";
+import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/files/state-files.ts";
+import { asideNumbers, incomingDirOf } from "../../../datadir/repair/damaged-data.ts";
+import { Repair } from "../../../datadir/repair/repair.ts";
 import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";

@@ -1,6 +1,6 @@
 import { must } from "../../../../raft/assert.ts";
 import type { LogPoint } from "../../../../storage/wal/wal.ts";
-import type { Repair } from "../../../datadir/repair.ts";
+import type { Repair } from "../../../datadir/repair/repair.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
 import { stateText } from "../../../platform/metrics/member-state.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../../../replica/snapshots/snapshot-format.ts";

@@ -1,6 +1,6 @@
-import type { History, HistoryRecord } from "../../../datadir/history-file.ts";
-import { type HistoryDeps, writeOwnHistory } from "../../../datadir/own-history.ts";
-import type { DataDirs } from "../../../datadir/state-files.ts";
+import type { DataDirs } from "../../../datadir/files/state-files.ts";
+import type { History, HistoryRecord } from "../../../datadir/history/history-file.ts";
+import { type HistoryDeps, writeOwnHistory } from "../../../datadir/history/own-history.ts";
 import { NEW, UNNAMED } from "../../../peer/history-claim.ts";
 import type { PeerHistory } from "../../../peer/transport.ts";
 

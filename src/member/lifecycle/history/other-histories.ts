@@ -1,5 +1,5 @@
 import { hexId } from "../../../api/ids.ts";
-import { HISTORY_ADVICE, historyText } from "../../../datadir/history-text.ts";
+import { HISTORY_ADVICE, historyText } from "../../../datadir/history/history-text.ts";
 import { isHistoryId } from "../../../peer/history-claim.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Report } from "./report.ts";

@@ -6,7 +6,7 @@ import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
-import { asHistory, type History } from "../../../datadir/history-file.ts";
+import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
 import { withAnnounced } from "../../../replica/lost-disk-check.ts";

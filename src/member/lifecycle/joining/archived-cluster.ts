@@ -5,7 +5,7 @@ import { choicesText, NEWEST } from "../../../archive/catalog.ts";
 import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { probe } from "../../../archive/probe.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
-import { asFounder } from "../../../datadir/founding.ts";
+import { asFounder } from "../../../datadir/start/founding.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
 import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
