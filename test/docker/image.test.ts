@@ -111,6 +111,12 @@ describe("the image", { concurrent: true }, () => {
     await docker("start", id);
     await docker("exec", id, "etcdctl", "--dial-timeout=60s", "--command-timeout=60s", "put", "k", "v");
     await docker("exec", id, "test", "-d", `${target}/${dataDir}/member/wal`);
+    if (target === "/var/lib/etcd") {
+      // A relative directory must be where a member with the same setting looks for it.
+      await docker("exec", id, "etcdctl", "snapshot", "save", "/tmp/backup.db");
+      await docker("exec", id, "etcdutl", "snapshot", "restore", "/tmp/backup.db", "--data-dir=restored");
+      await docker("exec", id, "test", "-d", `${target}/restored/member/wal`);
+    }
     // The image's own user cannot see that data, and must not start empty beside it.
     const refused = await run("docker", [...once, ...options, image]);
     expect(refused).toMatchObject({
