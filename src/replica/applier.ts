@@ -26,8 +26,6 @@ export interface ApplierDeps {
   readonly onMembersChanged: () => void;
   /** Applying the entry took `ms`. */
   readonly onEntryApplied?: (entry: Entry, outcome: Applied, ms: number) => void;
-  /** See `Applied.isV2Write`. */
-  readonly onV2Write?: (index: number) => void;
 }
 
 /** The caller of `applySome`. */
@@ -193,7 +191,6 @@ export class Applier {
   #report(outcome: Applied, entry: Entry): void {
     const { proposals, onMembersChanged } = this.#deps;
     if (outcome.leaderEntry) proposals.leaderEntryApplied(entry.term);
-    if (outcome.isV2Write) this.#deps.onV2Write?.(entry.index);
     if (outcome.confChange !== undefined) onMembersChanged();
     for (const part of this.#parts) part.applied?.(outcome, entry);
     proposals.takeCaller(outcome.requestId)?.succeed(outcome);

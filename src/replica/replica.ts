@@ -43,6 +43,7 @@ import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { StallDetector } from "./stall-detector.ts";
 import { sleep } from "./timers.ts";
+import { V2Writes } from "./v2-copies.ts";
 
 export interface ReplicaDeps {
   readonly env: Env;
@@ -93,6 +94,7 @@ export class Replica {
   readonly #node: Node;
   readonly #snapshotSender: SnapshotSender;
   readonly #logCutter: LogCutter;
+  readonly #v2Writes: V2Writes;
   readonly #withdrawal = new AbortController();
   /** Aborted by `withdraw`. Its reason is the error for clients. */
   readonly withdrawn: AbortSignal = this.#withdrawal.signal;
@@ -130,6 +132,7 @@ export class Replica {
     this.raft = raft;
     const quietLog = new QuietLog(env, log);
     this.disputes = new Disputes(raft, quietLog);
+    this.#v2Writes = new V2Writes({ disk: deps.disk, memberDir: memberDirOf(config), log: quietLog });
     const requestOptions = { memberId, maxRequestBytes, requestTimeoutMs: requestTimeoutMs(config), limits, observer };
     this.proposals = new Proposals(env, requestOptions, () => this.#node.wake());
     const askForReads = (id: Uint8Array): void => this.enqueue({ kind: "readIndex", id });
@@ -145,10 +148,6 @@ export class Replica {
         onMembersChanged: () => this.#setPeers(),
         onAppliedIndex: (index) => this.reads.applied(index),
         onEntryApplied: this.#warnings.applied,
-        onV2Write: (index) => {
-          const advice = "move that client to the v3 API, or return the members to etcd with quorate adopt --back";
-          quietLog.warn({ index, advice }, "skipped a write of the v2 API: only members of etcd store it");
-        },
         onTick: (lateMs, writingSince) => this.#ticked(lateMs, writingSince),
         onReads: (points) => this.reads.points(points),
         onSoftState: (state) => this.#roleChanged(state),
@@ -189,9 +188,9 @@ export class Replica {
 
   /** Starts the replica. After each applied entry, it notifies the parts in the given order, and the caller last. */
   run(parts: readonly Part[]): void {
-    this.#parts = parts;
+    this.#parts = [...parts, this.#v2Writes];
     this.#setPeers();
-    this.#node.start(parts);
+    this.#node.start(this.#parts);
     this.#logCutter.start();
     for (const part of parts) part.start?.();
   }

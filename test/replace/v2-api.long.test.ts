@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type MemberProcess, quorate } from "../support/cluster.ts";
@@ -37,4 +38,5 @@ test("clients of the v2 API stop no member, and their keys prevent the next adop
   expect(await status("DELETE", "/v2/keys/queue?recursive=true")).toBe(200);
   expect(await check()).toMatchObject({ code: 0 });
   expect(member.running).toBe(true);
+  expect(await readFile(`${member.dataDir}/member/v2-writes.jsonl`, "utf8")).toContain('"/1/queue","value":"1"');
 }, 400_000);

@@ -14,6 +14,7 @@ import { type SnapshotMessage, SnapshotRefusedError } from "../../peer/transport
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
+import { saveV2Store } from "../v2-copies.ts";
 
 /** The segments of a broken transfer wait this long for the next one, if they have this size. */
 const KEPT_MS = 600_000;
@@ -124,6 +125,7 @@ export class SnapshotReceiver {
     await (this.#building === undefined ? removeStaged(disk, memberDir) : disk.removeTree(part));
     try {
       const metadata = await closing(await disk.create(part), (file) => this.#fill(message, chunks, file));
+      await saveV2Store(message, this.#deps);
       await nameState(disk, memberDir, metadata);
       this.#throwIfStopped();
       log.info({ "snapshot-index": metadata.index }, "received and saved database snapshot");

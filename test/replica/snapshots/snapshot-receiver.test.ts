@@ -9,6 +9,7 @@ import { formatAnswer, receivedIn } from "../../../src/replica/snapshots/snapsho
 import { SnapshotReceiver } from "../../../src/replica/snapshots/snapshot-receiver.ts";
 import type { Backend, Bucket } from "../../../storage/backend.ts";
 import { openBolt } from "../../../storage/bbolt/reader.ts";
+import { readWholeFile } from "../../../storage/disk/files.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import {
   CONF_STATE,
@@ -95,6 +96,15 @@ describe("a received snapshot", () => {
     expect(received.map(({ snapshot }) => snapshot.metadata)).toEqual([{ index: 25, term: 3, confState }]);
     const named = `${DIR}/state-0000000000000003-0000000000000019`;
     expect(left()).toEqual([stateFiles(DIR).part, `${named}/000001.idx`, `${named}/000001.seg`, `${named}/table/rows`]);
+  });
+
+  test("leaves a copy of its keys of the v2 API", async () => {
+    const key = { Path: "/1/k", Value: "v", ExpireTime: "0001-01-01T00:00:00Z" };
+    const data = Buffer.from(JSON.stringify({ Root: { Children: { 1: { Children: { k: key } } } } }));
+    const message = snapshotAt(20, 3);
+    const chunks = [await writtenFile(sourceOf(rowsOf()))];
+    await receiver.receive({ ...message, snapshot: { ...message.snapshot, data } }, chunks as never);
+    expect(await readWholeFile(disk, `${DIR}/v2-store-20.json`)).toEqual(data);
   });
 
   test("is counted for its sender, and so is one that is refused", async () => {
