@@ -105,6 +105,8 @@ describe("a member that lost its disk while the others were down", () => {
     const cluster = await startForTest(3);
     const [lagging, lost] = (await cluster.followers()) as [MemberProcess, MemberProcess];
     const kept = await cluster.leader();
+    // After this write, its disk has the entries with which the others have announced their first start.
+    await cluster.client(lagging).put("before", "the lag");
     await lagging.kill();
     for (let n = 0; n < 50; n++) await cluster.client(lost).put(`acknowledged/${n}`, "yes");
     await lost.kill();
@@ -114,8 +116,8 @@ describe("a member that lost its disk while the others were down", () => {
     lost.start();
     lagging.start();
     // It stops whether it could ask the other member at its start or only later, and stops again after a restart.
+    await lost.logged("has already been bootstrapped");
     expect(await lost.exited()).toEqual({ code: 1, signal: null });
-    expect(lost.log).toContain("has already been bootstrapped");
     expect(await lost.failToStart()).toContain("has already been bootstrapped");
 
     kept.start();
