@@ -80,9 +80,10 @@ async function main(words: readonly string[]): Promise<void> {
   // These commands have the flags and the code of a member.
   const name = words[0] === "heal" ? "healOnce" : words[0] === "force-new-cluster" ? "forceOnce" : "serve";
   const flags = name === "serve" ? words : words.slice(1);
-  const ofMember = flags.filter((word) => word !== "--confirm-lost");
+  const isOfCommand = (word: string) => name === "forceOnce" && ["--confirm-lost", "--keep-revision"].includes(word);
+  const ofMember = flags.filter((word) => !isOfCommand(word));
   if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(ofMember);
-  await (await import("./serve.ts"))[name](flags);
+  await (await import("./serve.ts"))[name](ofMember, flags.filter(isOfCommand));
 }
 
 void main(process.argv.slice(2));

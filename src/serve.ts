@@ -54,9 +54,8 @@ export async function healOnce(words: readonly string[]): Promise<void> {
   await runWithLog(words, run, "failed to heal the member");
 }
 
-/** `words` are the flags of any member, and --confirm-lost. */
-export async function forceOnce(words: readonly string[]): Promise<void> {
-  const flags = words.filter((word) => word !== "--confirm-lost");
+/** `flags` are those of any member, and `options` are those of the command itself. */
+export async function forceOnce(flags: readonly string[], options: readonly string[]): Promise<void> {
   const config = configOf(flags, readFileSync);
   if (config === undefined) return;
   try {
@@ -74,7 +73,8 @@ export async function forceOnce(words: readonly string[]): Promise<void> {
       env,
       channel: new Channel({ env, ...access }, () => undefined),
       urls: [...config.join.founders, ...(isAdvertised ? config.advertisePeerUrls : [])],
-      isLossConfirmed: flags.length < words.length,
+      isLossConfirmed: options.includes("--confirm-lost"),
+      keepsRevision: options.includes("--keep-revision"),
       archive: config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities: [] }),
       say: (line) => process.stdout.write(`${line}\n`),
     });

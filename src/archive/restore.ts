@@ -1,12 +1,10 @@
 import { memberDirOf, stateFiles } from "../datadir/files/state-files.ts";
 import { descentText } from "../datadir/history/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
+import { LEAST_RAISE, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
 import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
 import { endOfHistory, isLost } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
-
-/** More than a cluster writes while its archive is away for hours. */
-const BUMP = 1e9;
 
 export interface RestoreRequest {
   readonly moment: Moment;
@@ -21,12 +19,10 @@ export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps &
   const { moment, bumpRevision } = request;
   const catalogs = await readCatalogs(archive);
   const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
-  // Rounded, so that the members of one restore agree while the archive still grows. A lost history had a raised revision too.
-  const bumped =
-    BUMP *
-    (2 +
-      2 * catalogs.filter(isLost).length +
-      Math.floor(Math.max(...catalogs.map(({ last }) => last.revision)) / BUMP));
+  // A history whose objects are lost had a raised revision too.
+  const known =
+    Math.max(...catalogs.map(({ last }) => last.revision)) + 2 * LEAST_RAISE * catalogs.filter(isLost).length;
+  const bumped = raisedForRestore(known, config.initialCluster.length, deps.wallClock());
   if (endsBefore(catalog, moment)) {
     progress.say(
       `warning: the archive ends before that time, with ${pointText(catalog.last)}; any later writes are missing`,

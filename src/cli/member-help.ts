@@ -15,14 +15,18 @@ const HEAL_USAGE = `Usage: quorate heal [flags]
 ${examplesOf(["heal"])}
 `;
 
-const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [flags]
+const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [--keep-revision] [flags]
 
   Continues a cluster with --join after most members have lost their data. The
   running member with the latest log becomes the only one, and empty members
-  join it. Writes that only the lost members had are gone.
+  join it. Writes that only the lost members had are gone. The revision is
+  raised above theirs and marked as compacted, so that fencing tokens still
+  grow, and watchers read their keys again.
 
-  --confirm-lost  voters that do not answer will never start with their data,
-                  and writes that only the archive has are given up
+  --confirm-lost   voters that do not answer will never start with their data,
+                   and writes that only the archive has are given up
+  --keep-revision  keep the revision and the former values of keys, as etcd
+                   does; fencing tokens can repeat, and watches can miss writes
 
   Give it the flags, variables or --config-file with which any member starts.
   'quorate help flags' lists them.

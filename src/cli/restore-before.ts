@@ -10,6 +10,7 @@ import { type History, readHistoryFile } from "../datadir/history/history-file.t
 import { applyWhole, finishCompaction } from "../datadir/recovery/apply-whole.ts";
 import { describeEntry } from "../datadir/recovery/entry-report.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
+import { raisedForRestore } from "../datadir/recovery/raised-revision.ts";
 import { restoreMachine } from "../datadir/start/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { refuseMoment } from "./archive/moment.ts";
@@ -36,8 +37,11 @@ export async function restoreBefore(
         "--source-wal-dir if its log is elsewhere",
     );
   }
+  // Another member may have applied the entry and later ones, and may have shown their revisions to clients.
+  const raise = (latest: number): number => raisedForRestore(latest, config.initialCluster.length, Date.now()) - latest;
+  const bump = given.has("bump-revision") ? bumpRevision : raise;
   // The source is checked again before the new directory becomes usable.
-  return await makeMember(config, deps, bumpRevision, (backend) =>
+  return await makeMember(config, deps, bump, (backend) =>
     openStopped(place, { ...deps, disk }, async (stored, { entries }) => {
       const applied = storedPoint(stored).index;
       const last = entries.at(-1)?.index ?? applied;

@@ -174,6 +174,8 @@ export interface Mvcc {
    * scheduledCompactRev, so that the compaction continues after a restart.
    */
   compact(revision: number): void;
+  /** Makes a higher revision the current one, and accepts a compaction to it. No key changes. */
+  skipTo(revision: number): void;
   /** The target of the latest compaction, while that is unfinished. */
   readonly pendingCompaction: number | undefined;
   /**

@@ -406,6 +406,13 @@ export class Store implements Mvcc {
     this.#backend.put("meta", SCHEDULED_COMPACT_REVISION, encodeRevision(revision));
   }
 
+  skipTo(revision: number): void {
+    assert(Number.isSafeInteger(revision) && revision > this.currentRevision, `a skip to revision ${revision}`);
+    // After a restart, the current revision is at least that of the stored compaction.
+    this.currentRevision = revision;
+    this.compact(revision);
+  }
+
   compactSlice(maxKeys: number, target = this.pendingCompaction): boolean {
     assert(maxKeys > 0, "a compaction slice of no keys was asked for");
     if (target === undefined) return true;

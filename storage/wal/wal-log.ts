@@ -346,7 +346,7 @@ class Log implements Wal {
       maxBytes += bytes;
       mustSync ||= needsSync(batch);
     }
-    if (this.#needsNewSegment(maxBytes)) await this.#roll();
+    if (group[0]?.batch.startsSegment || this.#needsNewSegment(maxBytes)) await this.#roll();
 
     const tail = this.#tail;
     let startSegment = this.#startSegment;

@@ -21,6 +21,8 @@ export interface WalBatch {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   readonly mustSync: boolean;
+  /** Begins a new file, so that a cut can delete all earlier entries. No other batch may be waiting. */
+  readonly startsSegment?: boolean;
 }
 
 export interface WalOptions {

@@ -66,7 +66,7 @@ export ETCDCTL_USER=root:secret`);
   const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, history)));
   expect(chosen).toContain(`Restores now take history ${history}`);
   expect(await type(block("bin/quorate restore s3:"))).toMatch(
-    /revision 2000000000, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
+    /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );
 });
 
@@ -245,10 +245,13 @@ test("empty founders do not start an empty cluster, and restore the archive each
   await Promise.all(first.map((member) => member.kill()));
 
   const members = [1, 2, 3].map((number) => start(number, [...flags, "--archive-restore"]));
-  for (const revision of [2e9, 4e9]) {
+  let former = 2;
+  for (let loss = 1; loss <= 2; loss++) {
     await expectKey(...members);
     expect(await voters(members[0] as (typeof first)[0])).toBe("m1,m2,m3");
-    expect((await cluster.client(members[2]).range({ key: "key" })).header?.revision).toBe(revision);
+    const revision = (await cluster.client(members[2]).range({ key: "key" })).header?.revision ?? 0;
+    expect(revision).toBeGreaterThanOrEqual(former + 1e9);
+    former = revision;
     await archived(cluster);
     await loseDisk(...members);
     for (const member of members) member.start();

@@ -44,7 +44,7 @@ test("three members with --join continue, and so does their archive", async () =
   await continueBeforeFatalEntry(cluster);
   await expect
     .poll(() => run(quorate, ["archive", "verify", archive]), { interval: 2_000 })
-    .toMatchObject({ code: 0, stdout: expect.stringContaining("revision 5") });
+    .toMatchObject({ code: 0, stdout: expect.stringContaining("revision 2000000001") });
 });
 
 test("a put to a large lease, which ends b888c1cc at each start, is applied", async () => {
@@ -135,9 +135,15 @@ test("a transaction of b888c1cc that copies 180 MB is applied within 256 MiB, an
 
   expect(await bounded("hashkv", old.dataDir)).toContain(String(hash));
   expect(await bounded("inspect", old.dataDir)).toContain("revision 129");
-  expect(await bounded("restore", old.dataDir, `--before-entry=${raftIndex}`, `--data-dir=${directory}/new`)).toContain(
-    "revision 130, 128 keys, 1 lease;",
-  );
+  expect(
+    await bounded(
+      "restore",
+      old.dataDir,
+      `--before-entry=${raftIndex}`,
+      "--bump-revision=0",
+      `--data-dir=${directory}/new`,
+    ),
+  ).toContain("revision 130, 128 keys, 1 lease;");
   cpSync(old.dataDir, `${directory}/etcd`, { recursive: true });
   expect(await bounded("adopt", "--back", `${directory}/etcd`)).toContain("revision 130");
   expect(await bounded("restore", archive, "--bump-revision=0", `--data-dir=${directory}/replayed`)).toContain(

@@ -30,6 +30,7 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
   expect(report).toMatchObject({ level: "error", "entry-kind": "authRoleAdd", user: "root", deaths: 2 });
   const { "entry-index": index, "entry-bytes": bytes } = report;
   const clusterIds = new Set<string | undefined>();
+  let raised = 0;
   for (const member of cluster.members) {
     // With --join, the reporter's store may not have a member's name yet. The command then has the id instead.
     const name = new RegExp(`[=,](\\w+)=${member.peerUrl}\\b`).exec(report.command)?.[1];
@@ -47,6 +48,8 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
       stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
     });
     expect(oldFiles()).toEqual(files);
+    raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
+    expect(raised).toBeGreaterThan(1e9);
     clusterIds.add(/in cluster (\w+)/.exec(result.stdout)?.[1]);
     cluster.replace(member, member.variant(words.filter((word) => /^--(data|wal)-dir/.test(word))));
   }
@@ -57,7 +60,7 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
     expect(await each.text("k")).toBe("last");
     expect((await each.unary(rpcs.AuthRoleList, {})).roles).toEqual([]);
   }
-  expect((await cluster.client().put("k", "new")).header?.revision).toBe(5);
+  expect((await cluster.client().put("k", "new")).header?.revision).toBe(raised + 1);
   return deaths;
 }
 

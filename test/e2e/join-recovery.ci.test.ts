@@ -71,13 +71,14 @@ test("a single founder grows, also by `member add`, and heals instead of foundin
 });
 
 test("a recovery leaves out members that do not answer only if their loss is confirmed", async () => {
-  const { joinFlags, startThree, expectKey } = await joinCluster();
+  const { cluster, joinFlags, startThree, expectKey } = await joinCluster();
   const [a, b, c] = await startThree();
   await loseDisk(b, c);
   const force = (...flags: string[]) => run(quorate, ["force-new-cluster", ...joinFlags, ...flags]);
   await until("the refusal", async () => (await force()).stderr.includes("add --confirm-lost"));
-  expect(await force("--confirm-lost")).toMatchObject({ code: 0 });
+  expect(await force("--confirm-lost", "--keep-revision")).toMatchObject({ code: 0 });
   await expectKey(a);
+  expect((await cluster.client(a).range({ key: "key" })).header?.revision).toBe(2);
 });
 
 test("a recovery finds a survivor that is not a founder", async () => {

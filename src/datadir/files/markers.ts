@@ -23,6 +23,8 @@ export const MARKS = {
   nospace: "nospace-raised",
   /** Contains the index of the entry that is being applied (entry-deaths.ts). */
   applying: "applying",
+  /** A forced cluster must raise its revision before it runs (forced-raise.ts). Releases that cannot do so ignore it. */
+  raising: "raising",
 } as const;
 /** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
 const RESTORED_NOSPACE = "nospace-restored-";

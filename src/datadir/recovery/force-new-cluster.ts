@@ -22,6 +22,8 @@
  * The cluster gets a new history id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
  * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
  * list, they can depose it as soon as it is not the only voter.
+ *
+ * The flag keeps the revision, as in etcd. The command `quorate force-new-cluster` also raises it (forced-raise.ts).
  */
 
 import { ConfChangeType } from "../../../proto/generated/raftpb.ts";
@@ -41,6 +43,8 @@ import { entriesOf } from "../start/founding.ts";
 import { askMembers, type JoinDeps, OPENING } from "../start/join.ts";
 import type { MemberData } from "../start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead.ts";
+import { pendingRaise, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
+import { MAX_RAISABLE } from "./raised-revision.ts";
 
 /**
  * With pre-vote, terms only rise with elections. Without it, a member that is cut off raises its term after each
@@ -49,8 +53,51 @@ import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead
 const TERM_LEAP = 1_000;
 const ASK_MS = 2_000;
 
-/** Writes the changes to the log. Throws ConfigError if this member must not become a cluster of its own. */
-export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDeps, opened: MemberData) {
+/** What `quorate force-new-cluster` asks of the member that it has chosen. */
+export interface ForceOrder {
+  readonly keepsRevision?: boolean | undefined;
+  /** The highest revision of the other survivors and of the archive. */
+  readonly knownRevision?: number | undefined;
+}
+
+type ForceDeps = JoinDeps & HistoryDeps;
+
+/**
+ * Returns the data of the forced cluster. Without `order`, it follows the flag, or completes an interrupted attempt. Throws
+ * ConfigError, before any change, if this member must not become a cluster of its own.
+ */
+export async function forceNewCluster(
+  config: Config,
+  deps: ForceDeps,
+  opened: MemberData,
+  order?: ForceOrder,
+): Promise<MemberData> {
+  const forced = pendingRaise(opened) ? opened : await removeOthers(config, deps, opened, order);
+  const raise = pendingRaise(forced);
+  return raise ? await raiseRevision(config, deps, forced, raise) : forced;
+}
+
+/** Returns undefined if the revision stays. The completion of a torn write does what the first attempt was asked to do. */
+function wantedRaise(config: Config, opened: MemberData, order: ForceOrder | undefined) {
+  if (order === undefined) {
+    const { raiseMark } = opened;
+    return raiseMark && tornEntry(config, opened)?.index === raiseMark.formerEnd + 1 ? raiseMark : undefined;
+  }
+  if (order.keepsRevision) return undefined;
+  const knownRevision = Math.max(order.knownRevision ?? 0, opened.machine.mvcc.currentRevision);
+  if (knownRevision > MAX_RAISABLE) {
+    throw new ConfigError(`revision ${knownRevision} is too high to be raised: run the command with --keep-revision`);
+  }
+  return { formerEnd: opened.wal.lastIndex, knownRevision };
+}
+
+/** Writes the changes to the log. */
+async function removeOthers(
+  config: Config,
+  deps: ForceDeps,
+  opened: MemberData,
+  order?: ForceOrder,
+): Promise<MemberData> {
   const { memberId, clusterId, machine, restored, wal } = opened;
   const cluster = membersAfter(machine.cluster, restored.entries, config.maxLearners);
   const own = cluster.member(memberId);
@@ -69,6 +116,7 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
     return opened;
   }
+  const raise = wantedRaise(config, opened, order);
   await refuseWithQuorum(config, deps, opened);
   // The start of a large store has skipped its values. No other member could repair them after this.
   await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
@@ -97,8 +145,10 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
     },
     "forcing a new cluster of this member alone: all of its log counts as committed, and all others are removed for good",
   );
+  const raiseMark = raise && { ...raise, historyId: history.id, term };
+  await writeRaiseMark(deps.disk, config, raiseMark);
   await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
-  await wal.append({ hardState, entries, mustSync: true });
+  await wal.append({ hardState, entries, mustSync: true, startsSegment: raise?.formerEnd === end.index });
   await writeOwnHistory(deps.disk, config, { history });
   const all = { ...restored, hardState, entries: concatEntries(restored.entries, entries) };
   return {
@@ -106,21 +156,35 @@ export async function forceNewCluster(config: Config, deps: JoinDeps & HistoryDe
     restored: all,
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
     history: { history },
+    raiseMark,
     isFounding: false,
     forcedBehind: { index: end.index, term: end.term },
   };
 }
 
 /**
- * Whether this start must force a new cluster. Without the flag, throws ConfigError if the log ends in a part of that write. A
+ * Whether this start must call `forceNewCluster`. Without the flag, throws ConfigError if the log ends in a part of that write. A
  * member with --join completes the write instead, because its flags never change.
+ */
+export function mustForce(config: Config, data: MemberData): boolean {
+  if (config.forceNewCluster || pendingRaise(data)) return true;
+  const torn = tornEntry(config, data);
+  if (torn === undefined) return false;
+  if (config.join) return true;
+  throw new ConfigError(
+    `the log in ${config.walDir} ends in an incomplete write of --force-new-cluster at entry ${torn.index}: start ` +
+      "this member with --force-new-cluster again to complete it; nothing was changed",
+  );
+}
+
+/**
+ * Returns the first entry of an incomplete write of `forceNewCluster`, if the log ends in such a write.
  *
  * In a log that Raft has written, the first entry of a term is the empty entry of its leader. Here it is a membership
  * change. A member may also receive these entries from the forced member, because it joined later. It is not a member
  * yet according to the entries before them, and a torn write in its log is handled as usual.
  */
-export function mustForce(config: Config, { memberId, machine, restored }: MemberData): boolean {
-  if (config.forceNewCluster) return true;
+function tornEntry(config: Config, { memberId, machine, restored }: MemberData): Entry | undefined {
   const { hardState, before, entries } = restored;
   const changes = confChangesIn(entries);
   for (const [place, entry] of changes.entries()) {
@@ -129,15 +193,10 @@ export function mustForce(config: Config, { memberId, machine, restored }: Membe
     const isLeap = entry.term >= previous.term + TERM_LEAP;
     if (entry.index > hardState.commit && isLeap) {
       const cluster = membersAfter(machine.cluster, changes.slice(0, place), config.maxLearners);
-      if (cluster.member(memberId) === undefined) return false;
-      if (config.join) return true;
-      throw new ConfigError(
-        `the log in ${config.walDir} ends in an incomplete write of --force-new-cluster at entry ${entry.index}: start ` +
-          "this member with --force-new-cluster again to complete it; nothing was changed",
-      );
+      return cluster.member(memberId) === undefined ? undefined : entry;
     }
   }
-  return false;
+  return undefined;
 }
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {

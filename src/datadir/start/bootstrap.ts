@@ -28,6 +28,7 @@ import {
 } from "../files/state-files.ts";
 import { forgetHistory, type HistoryDeps, openHistory, refuseForeignLog } from "../history/own-history.ts";
 import { forceNewCluster, mustForce } from "../recovery/force-new-cluster.ts";
+import { readRaiseMark } from "../recovery/forced-raise.ts";
 import { HEAL_ADVICE, LostDataError, refuseHalfHealed } from "../repair/damaged-data.ts";
 import type { FirstStart } from "./founding.ts";
 import type { JoinDeps } from "./join.ts";
@@ -130,6 +131,7 @@ async function openData(config: Config, deps: BootDeps, start?: FirstStart, adop
       isFounding: isFounding(opened.restored),
       ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
       forcedBehind: undefined,
+      raiseMark: await readRaiseMark(disk, config),
       history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
       nospaceNote: await openNospaceNote(disk, memberDir),
       unlock,

@@ -7,6 +7,17 @@ import type { NospaceNote } from "../files/markers.ts";
 import type { HistoryRecord } from "../history/history-file.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
 
+/** The content of the marker `raising` (../recovery/forced-raise.ts). */
+export interface RaiseMark {
+  /** The history and the first term of the forced cluster. */
+  readonly historyId: string;
+  readonly term: number;
+  /** The index of the last entry of the former cluster. */
+  readonly formerEnd: number;
+  /** The highest revision that the command has found in a survivor or in the archive. */
+  readonly knownRevision: number;
+}
+
 /** The data of this member, opened at its start. */
 export interface MemberData {
   readonly memberId: bigint;
@@ -29,8 +40,9 @@ export interface MemberData {
   readonly isBehind?: boolean;
   /** The membership according to the log found at the start. The log may be ahead of the applied state. */
   readonly ahead: MembershipFrom;
-  /** The end of the old log, if this start made the member a cluster of one. */
-  readonly forcedBehind: LogPoint | undefined;
+  /** The end of the old log, if this start made the member a cluster of one. It has its revision if that was raised since. */
+  readonly forcedBehind: (LogPoint & { readonly revision?: number }) | undefined;
+  readonly raiseMark: RaiseMark | undefined;
   readonly history: HistoryRecord;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */

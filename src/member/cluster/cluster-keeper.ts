@@ -145,9 +145,10 @@ export class ClusterKeeper implements Part {
   }
 
   /** After --force-new-cluster, warns that writes which only other members had are lost. */
-  #warnOfLosses(appliedIndex: number, revision: number): void {
+  #warnOfLosses(appliedIndex: number, appliedRevision: number): void {
     const { forcedBehind } = this.#data;
     if (forcedBehind === undefined || forcedBehind.index > appliedIndex) return;
+    const { revision = appliedRevision } = forcedBehind;
     this.#replica.log.warn(
       { ...forcedBehind, revision },
       `writes acknowledged after entry ${forcedBehind.index} (term ${forcedBehind.term}, revision ${revision}) by members ` +

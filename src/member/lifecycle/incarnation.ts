@@ -4,7 +4,7 @@ import { hexId } from "../../api/ids.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { MARKS, setMark } from "../../datadir/files/markers.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
-import { forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
+import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
 import { bootstrap } from "../../datadir/start/bootstrap.ts";
 import type { FirstStart } from "../../datadir/start/founding.ts";
@@ -30,7 +30,7 @@ export interface RunOptions {
   withdrawal?: string;
   hasNewStore?: boolean;
   /** `quorate force-new-cluster` has chosen this member. */
-  continuesAlone?: boolean | undefined;
+  continuesAlone?: ForceOrder | undefined;
 }
 
 interface Restart extends Pick<RunOptions, "continuesAlone"> {
@@ -149,7 +149,7 @@ export class Incarnation {
       log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
     }
     try {
-      if (continuesAlone) data = await forceNewCluster(config, this.#deps, data);
+      if (continuesAlone) data = await forceNewCluster(config, this.#deps, data, continuesAlone);
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
       log.error({ reason: error.message }, "this member does not continue alone");
@@ -170,7 +170,7 @@ export class Incarnation {
 
   #depsOf(data: MemberData, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
-    const onForce = (): void => this.#restart({ why: "to continue alone", continuesAlone: true });
+    const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", continuesAlone: order });
     return {
       ...this.#deps,
       entryDeaths: this.#entryDeaths,

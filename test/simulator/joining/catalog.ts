@@ -21,6 +21,7 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "crashes while healing": 0.1,
   "joins without an alert": 0.3,
   "branches compared": 1,
+  "revisions compared after a recovery": 0.03,
   "restores compared": 1,
   "originals refused at their start": 0.01,
   "originals refused after a partition": 0.01,

@@ -8,7 +8,7 @@ import type { Config } from "../../../src/config/config.ts";
 import { ConfigError } from "../../../src/config/flag-values.ts";
 import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
-import { recover } from "../../../src/member/lifecycle/joining/recovery.ts";
+import { type Recovery, recover } from "../../../src/member/lifecycle/joining/recovery.ts";
 import { Machine } from "../machine.ts";
 import { createSimEnv } from "../sim-env.ts";
 import { peerUrl } from "../sim-network.ts";
@@ -124,7 +124,7 @@ async function recoverFrom(stage: Stage, survivors: readonly Pod[], isLossConfir
   const former = ledger.history;
   await until(stage, "force-new-cluster has worked", async () => {
     // The operator does not wait for a command whose member has crashed.
-    await Promise.race([forceNewCluster(stage, random.pick(survivors), isLossConfirmed), sleep(10_000)]);
+    await Promise.race([forceNewCluster(stage, random.pick(survivors), { isLossConfirmed }), sleep(10_000)]);
     return ledger.history !== former;
   });
   const outdated = [...survivors, ...fleet.pods.slice(fleet.size)].filter((pod) => pod !== ledger.origin);
@@ -138,20 +138,26 @@ async function emptyDisks({ fleet, faults, sleep }: Stage, pods: readonly Pod[],
   for (const pod of pods) fleet.loseDisk(pod);
 }
 
-async function forceNewCluster(stage: Stage, pod: Pod, isLossConfirmed: boolean): Promise<void> {
+/** Runs `quorate force-new-cluster` on the machine of the pod, and returns its output. */
+export async function forceNewCluster(stage: Stage, pod: Pod, options: Partial<Recovery>): Promise<string> {
   const { world, network, fleet, random } = stage;
   const owner = { name: "command", dead: false, heldUntil: 0 };
   const env = createSimEnv(world, owner, pod.clock, random);
   const askPeer: Host["askPeer"] = (...request) => network.ask(pod.number, owner, ...request);
   const channel = new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined);
   const urls = [...fleet.founders(), pod].map(({ url }) => url);
-  const say = (line: string): void => world.note(owner.name, "says", line);
+  const lines: string[] = [];
+  const say = (line: string): void => {
+    lines.push(line);
+    world.note(owner.name, "says", line);
+  };
   try {
-    await recover({ env, channel, urls, isLossConfirmed, say });
+    await recover({ env, channel, urls, isLossConfirmed: false, say, ...options });
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     say(error.message);
   }
+  return lines.join("\n");
 }
 
 async function resize(stage: Stage): Promise<void> {

@@ -21,7 +21,7 @@ const DELICATE = [
   { work: "founding", line: "all founders are empty", changes: 30 },
   { work: "joining", line: "the cluster has a seat", changes: 80 },
   { work: "healing", line: "healing this member", changes: 60 },
-  { work: "forcing", line: "forcing a new cluster", changes: 12 },
+  { work: "forcing", line: "forcing a new cluster", changes: 50 },
 ];
 
 const HIDDEN_MS = 15_000;

@@ -4,6 +4,7 @@ import { ApiError } from "../../../src/api/errors.ts";
 import type { Server } from "../../../src/member/server.ts";
 import type { Process } from "./process.ts";
 import type { Scene } from "./scene.ts";
+import { SeenRevisions } from "./seen-revisions.ts";
 
 const pastOf = (key: string, keys: readonly string[]): string => keys.slice(0, keys.indexOf(key)).join();
 
@@ -19,6 +20,7 @@ export class Ledger {
   /** Set while the log may have two branches. The writes that these machines acknowledge may be lost with their branch. */
   branch: readonly Process["machine"][] | undefined;
   readonly #scene: Scene;
+  readonly #seen: SeenRevisions;
   /** The ids that recoveries have drawn since the history last changed. */
   readonly #forced = new Set<unknown>();
   /** The revision of each acknowledged write. Each has its own key. */
@@ -28,6 +30,7 @@ export class Ledger {
 
   constructor(scene: Scene) {
     this.#scene = scene;
+    this.#seen = new SeenRevisions(scene);
   }
 
   logged(message: string, fields: object): void {
@@ -35,11 +38,13 @@ export class Ledger {
   }
 
   /** The process has become ready, or has acknowledged a write. */
-  serves({ name, history, machine }: Process): void {
+  serves(process: Process): void {
+    const { name, history, machine } = process;
     if (this.history === undefined || this.#forced.has(history.split("/")[1])) {
       this.history = history;
       this.origin = machine;
       this.#forced.clear();
+      this.#seen.recovered(process);
     }
     this.#scene.checked.add("histories compared");
     if (history !== this.history) this.#scene.fail("histories", `${name} serves ${history} after ${this.history}`);
@@ -59,6 +64,7 @@ export class Ledger {
       const put = PutRequest.create({ key, value: Buffer.alloc(100) });
       const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
       witness.writes.set(key, { from, to: world.now });
+      this.#seen.written(process, key, Number(header?.revision));
       if (this.branch !== undefined) this.#pasts.set(key, pastOf(key, this.#keysAt(server)));
       if (this.branch?.includes(process.machine)) return true;
       this.#revisions.set(key, Number(header?.revision));
@@ -107,12 +113,12 @@ export class Ledger {
 
   /** In the order of their revisions. */
   #keysAt({ state: { mvcc } }: Server): string[] {
-    const keys: string[] = [];
+    const stored: { key: string; revision: number }[] = [];
     for (const key of this.#scene.witness.writes.keys()) {
       const found = mvcc.get(key, mvcc.currentRevision);
-      if (found) keys[found.createRevision] = key;
+      if (found) stored.push({ key, revision: found.createRevision });
     }
-    return keys;
+    return stored.sort((a, b) => a.revision - b.revision).map(({ key }) => key);
   }
 
   #has({ state: { mvcc } }: Server, key: string): boolean {

@@ -120,6 +120,16 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     aim: only("lost majority", 5),
   },
   {
+    name: "a-forced-cluster-repeats-revisions",
+    file: "src/datadir/recovery/forced-raise.ts",
+    from: `machine.mvcc.skipTo(revision);`,
+    to: `machine.mvcc.skipTo(former + 1);`,
+    why: "New writes get the revisions of writes that only the lost members had, so fencing tokens repeat and watches miss events.",
+    seenBy: ["revisions"],
+    scenario: ["simulator/schedules/revisions", "a forced cluster continues above the lost revisions"],
+    aim: only("lost majority", 3),
+  },
+  {
     name: "an-old-copy-leads-alone",
     file: "src/member/lifecycle/decide.ts",
     from: `members.some(isNew)`,

@@ -13,7 +13,7 @@ import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
 import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
-import { type Application, idOf, type JoinRequest, type Phase, type View } from "./messages.ts";
+import { type Application, type ForceRequest, idOf, type JoinRequest, type Phase, type View } from "./messages.ts";
 import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
 
@@ -28,7 +28,7 @@ const SHRINK_MS = 15_000;
 /** The longest wait for a turn while all other members stop or are down. The whole cluster may be shutting down. */
 const TURN_MS = 20_000;
 
-type Events = { readonly onFatal: (error: unknown) => void; readonly onForce: () => void };
+type Events = { readonly onFatal: (error: unknown) => void; readonly onForce: (order: ForceRequest) => void };
 
 /** What a running member with --join does for its place in the cluster. */
 export class Autopilot implements Part {
@@ -72,6 +72,7 @@ export class Autopilot implements Part {
       surplus: this.#shrinking?.surplus ?? [],
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replica.status().lastIndex,
+      revision: machine.mvcc.currentRevision,
     };
   };
 
@@ -92,11 +93,11 @@ export class Autopilot implements Part {
   }
 
   /** For `quorate force-new-cluster`. Returns false if the log no longer ends at this index, or if there is a leader. */
-  continueAlone(lastIndex: number): boolean {
+  continueAlone(order: ForceRequest): boolean {
     const view = this.view();
-    if (view.lastIndex !== lastIndex || view.leaderId !== undefined) return false;
+    if (view.lastIndex !== order.lastIndex || view.leaderId !== undefined) return false;
     // The reply leaves before the connections close.
-    this.#timers.after(this.#replica.config.heartbeatMs, this.#events.onForce);
+    this.#timers.after(this.#replica.config.heartbeatMs, () => this.#events.onForce(order));
     return true;
   }
 

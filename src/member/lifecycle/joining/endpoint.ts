@@ -100,7 +100,7 @@ export class JoinEndpoint {
     const { autopilot } = this.#progress();
     const { from, force } = request;
     if (from !== undefined && autopilot === undefined) this.#hear(from);
-    const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force.lastIndex);
+    const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force);
     const verdict =
       force && !isForced
         ? { refusal: "it has restarted or found a leader meanwhile" }

@@ -1,5 +1,6 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
+import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { type Check, count, flag, list, optional, shape, text } from "../../../platform/json-shape.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
 
@@ -23,6 +24,8 @@ export interface View {
   /** The end of the log. */
   readonly lastTerm: number;
   readonly lastIndex: number;
+  /** Missing in the releases that cannot raise the revision of a forced cluster. */
+  readonly revision?: number | undefined;
 }
 
 /**
@@ -70,8 +73,13 @@ export interface JoinRequest {
   readonly from?: Presence | undefined;
   /** Asks the receiver to call the sender back, and to grant the application in that reply. So a recorded request is useless. */
   readonly applies?: boolean;
-  /** Asks this process to continue alone, if its log still ends there. */
-  readonly force?: { readonly processId: string; readonly lastIndex: number };
+  readonly force?: ForceRequest;
+}
+
+/** Asks this process to continue alone, if its log still ends there. */
+export interface ForceRequest extends ForceOrder {
+  readonly processId: string;
+  readonly lastIndex: number;
 }
 
 export interface Verdict {
@@ -132,6 +140,7 @@ const presence = shape<Presence>({
       surplus: list(id),
       lastTerm: count,
       lastIndex: count,
+      revision: optional(count),
     }),
   ),
   application: optional(shape<Application>({ memberId: optional(id), limit: optional(count), mayReplace: flag })),
@@ -140,7 +149,14 @@ const presence = shape<Presence>({
 export const isJoinRequest = shape<JoinRequest>({
   from: optional(presence),
   applies: optional(flag),
-  force: optional(shape<NonNullable<JoinRequest["force"]>>({ processId: text, lastIndex: count })),
+  force: optional(
+    shape<ForceRequest>({
+      processId: text,
+      lastIndex: count,
+      keepsRevision: optional(flag),
+      knownRevision: optional(count),
+    }),
+  ),
 });
 
 export const isJoinReply = shape<JoinReply>({ from: presence, recordId: optional(id), refusal: optional(text) });

@@ -6,13 +6,20 @@ import { pointText } from "../../../archive/catalog.ts";
 import { historyIdOf } from "../../../archive/objects.ts";
 import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
+import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
+import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
 import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
 import type { Answers, View } from "./messages.ts";
-import { attendanceOf, isSameCluster, labelOf, runningMembers, withdrawnAdvice } from "./presences.ts";
+import { attendanceOf, isSameCluster, labelOf, presencesIn, runningMembers, withdrawnAdvice } from "./presences.ts";
 
-const POLL_MS = 250;
+/** Each question opens a connection, which costs a busy member time. */
+const POLL_MS = 500;
+/** An overloaded member takes many seconds to accept a connection and to answer. It must not pass for a lost one. */
+const ANSWER_MS = 15_000;
+/** A member that heals also says that it is starting, and does so until there is a majority. */
+const OPENING_MS = 20_000;
 /** The member reads its data again. */
 const RESTART_MS = 120_000;
 
@@ -22,41 +29,70 @@ export interface Recovery {
   readonly urls: readonly string[];
   /** The operator knows that the voters that do not answer will not return. */
   readonly isLossConfirmed: boolean;
+  /** New writes reuse the revisions of the lost ones, as in etcd. */
+  readonly keepsRevision?: boolean;
   readonly archive?: Archive | undefined;
   readonly say: (line: string) => void;
 }
 
+type Survivor = ReturnType<typeof chooseSurvivor>["chosen"];
+
 /** Throws ConfigError. */
-export async function recover({ env, channel, urls, isLossConfirmed, archive, say }: Recovery): Promise<void> {
-  const answers = await channel.surveyAll(urls);
+export async function recover(recovery: Recovery): Promise<void> {
+  const { isLossConfirmed, keepsRevision, say } = recovery;
+  const answers = await surveyPatiently(recovery);
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
   const { chosen, others } = chooseSurvivor(answers, isLossConfirmed);
-  const { url, name, processId, view } = chosen;
-  if (archive !== undefined) {
-    const loss = await archivedBeyond(archive, view);
-    if (loss !== undefined && !isLossConfirmed) {
-      throw refusal(
-        `${loss}. To keep them, move the data of the remaining members away and restore the archive. To continue without ` +
-          "them, add --confirm-lost",
-      );
-    }
-    if (loss !== undefined)
-      say(`Warning: ${loss}. \`quorate recover ${archive.url} --history ${view.historyId}\` can read them.`);
+  const { name, view } = chosen;
+  if (view.revision === undefined && !keepsRevision) {
+    throw refusal(
+      `${name} has the latest log, but runs a release that cannot raise the revision. Upgrade that member first. To continue ` +
+        "with revisions and fencing tokens that clients may have seen before, add --keep-revision",
+    );
   }
+  const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
+  const knownRevision = Math.max(...revisions, await checkArchive(recovery, view));
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only member.`,
   );
-  const reply = await channel.ask(url, { force: { processId, lastIndex: view.lastIndex } });
+  const { revision = 0 } = await restartAlone(recovery, chosen, { keepsRevision, knownRevision });
+  say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
+  if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
+  if (keepsRevision) return;
+  // Another command may have been first, or the member may have restarted with an earlier release.
+  if (revision < knownRevision + LEAST_RAISE) {
+    throw new ConfigError(
+      `${name} has not raised the revision, so fencing tokens may repeat: take a snapshot, and restore it with --bump-revision ` +
+        "and --mark-compacted",
+    );
+  }
+  say(`The revision is now ${revision}, and all former ones are compacted. Watchers must read their keys again.`);
+}
+
+/** Waits for members that are still reading their data, because one of them may have the latest log. */
+async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<Answers> {
+  const end = env.now() + OPENING_MS;
+  for (let round = 0; ; round++) {
+    const answers = await channel.surveyAll(urls, ANSWER_MS);
+    const opening = presencesIn(answers).find(({ phase, view }) => phase === "starting" && view === undefined);
+    if (opening === undefined || env.now() >= end) return answers;
+    if (round === 0) say(`Waiting for ${opening.name}, which is starting.`);
+    await sleep(env, POLL_MS);
+  }
+}
+
+/** Returns the view of the survivor when it leads the forced cluster. */
+async function restartAlone({ env, channel }: Recovery, survivor: Survivor, order: ForceOrder): Promise<View> {
+  const { url, name, processId, view } = survivor;
+  const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
   if (typeof reply !== "string" && reply.refusal !== undefined) throw refusal(`${name} refuses: ${reply.refusal}`);
   for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
-    const answer = await channel.ask(url);
+    const answer = await channel.ask(url, {}, ANSWER_MS);
     const now = typeof answer === "string" ? undefined : answer.from.view;
     if (now?.leaderId === undefined) continue;
     if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
-    say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
-    if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
-    return;
+    return now;
   }
   const advice =
     typeof reply === "string"
@@ -65,19 +101,35 @@ export async function recover({ env, channel, urls, isLossConfirmed, archive, sa
   throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
 }
 
-/** Says which writes the archive has beyond the log of the survivor, or may have. */
-async function archivedBeyond(archive: Archive, { historyId, lastIndex }: View): Promise<string | undefined> {
+/** Returns the highest archived revision, or 0. Throws ConfigError if archived writes would be lost without the operator's consent. */
+async function checkArchive({ archive, isLossConfirmed, say }: Recovery, view: View): Promise<number> {
+  if (archive === undefined) return 0;
+  const { loss, revision } = await compareWithArchive(archive, view);
+  if (loss === undefined) return revision;
+  if (!isLossConfirmed) {
+    throw refusal(
+      `${loss}. To keep them, move the data of the remaining members away and restore the archive. To continue without ` +
+        "them, add --confirm-lost",
+    );
+  }
+  say(`Warning: ${loss}. \`quorate recover ${archive.url} --history ${view.historyId}\` can read them.`);
+  return revision;
+}
+
+/** `loss` says which writes the archive has beyond the log of the survivor, or may have. `revision` is the highest of all histories. */
+async function compareWithArchive(archive: Archive, { historyId, lastIndex }: View) {
   try {
     const { tips, records } = await readOverview(archive);
     const tip = openHistories(tips, records).find(
       ({ history, last }) => historyIdOf(history) === historyId && last.index > lastIndex,
     );
-    return (
+    const loss =
       tip &&
-      `the archive has ${tip.last.index - lastIndex} later entries than any remaining member, up to ${pointText(tip.last)}`
-    );
+      `the archive has ${tip.last.index - lastIndex} later entries than any remaining member, up to ${pointText(tip.last)}`;
+    return { loss, revision: Math.max(0, ...tips.map(({ last }) => last.revision)) };
   } catch (error) {
-    return `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
+    const loss = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
+    return { loss, revision: 0 };
   }
 }
 

@@ -195,7 +195,8 @@ test.for([member(1), empty(1)])(
   async (first) => {
     const lines: string[] = [];
     const channel = { surveyAll: async () => answersOf(first, "has withdrawn", empty(3)) };
-    const recovery = { channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
+    const env = { now: () => 0 };
+    const recovery = { env, channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
     await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
     expect(lines).toEqual([`Warning: ${url(2)} has withdrawn: save its data first, as its log says.`]);
   },

@@ -1,0 +1,42 @@
+/**
+ * Chooses the revision with which a cluster continues after a recovery. Clients may have seen revisions that the recovered data
+ * lacks, and may hold them as fencing tokens. The new revisions must be above those.
+ */
+
+/** More than a cluster writes while a member or its archive is away for hours. */
+export const LEAST_RAISE = 1e9;
+
+/** A higher revision leaves no room for a raise. */
+export const MAX_RAISABLE = Number.MAX_SAFE_INTEGER - 4 * LEAST_RAISE;
+
+const CLOCK_START_MS = Date.UTC(2025, 0, 1);
+/** More than a cluster writes on average. For thirty years the result has at most 14 digits, which clients in Lua print exactly. */
+const REVISIONS_PER_MS = 100;
+/** A later time is taken for a wrong clock, because it could use up the revisions below 2^53. */
+const CLOCK_END_MS = Date.UTC(2200, 0, 1);
+
+/**
+ * For a recovery on one machine. `known` is the highest revision of which the recovery knows. The result is at least LEAST_RAISE
+ * above it, whatever the clock says.
+ *
+ * The clock covers an earlier recovery that has left no trace in this data:
+ *
+ * 1. A recovery continues with a copy at revision 10, and clients use the new cluster.
+ * 2. That cluster is lost too, and a second recovery continues with another copy at revision 10.
+ * 3. A fixed distance would give both clusters the same revisions. The time has grown faster than those of the first cluster.
+ */
+export function raisedByClock(known: number, wallClockMs: number): number {
+  const ofClock = Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS;
+  // If the clock is behind `known`, two recoveries of the same data still get different revisions.
+  const offset = ((ofClock % LEAST_RAISE) + LEAST_RAISE) % LEAST_RAISE;
+  return Math.max(known + LEAST_RAISE + offset, wallClockMs < CLOCK_END_MS ? ofClock : 0);
+}
+
+/**
+ * For a restore of a cluster with this many members. Several members are restored one by one and must get the same revision, so
+ * they cannot use their clocks. Their revision is rounded, so that they also agree while their archive still grows.
+ */
+export function raisedForRestore(known: number, members: number, wallClockMs: number): number {
+  if (members === 1) return raisedByClock(known, wallClockMs);
+  return LEAST_RAISE * (2 + Math.floor(known / LEAST_RAISE));
+}

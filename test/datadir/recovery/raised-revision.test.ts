@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { raisedByClock, raisedForRestore } from "../../../src/datadir/recovery/raised-revision.ts";
+
+const NOW = Date.UTC(2027, 0, 1);
+
+test.each([1970, 2024, 2027, 2199, 9999])(
+  "with a clock in %i, a raise is large, leaves room, and does not repeat",
+  (year) => {
+    const time = Date.UTC(year, 5, 1);
+    for (const known of [1, 5e9, raisedByClock(1, NOW)]) {
+      const raised = raisedByClock(known, time);
+      expect(raised).toBeGreaterThanOrEqual(known + 1e9);
+      expect(raised).toBeLessThan(1e15);
+      expect(Math.abs(raisedByClock(known, time + 60_000) - raised)).toBeGreaterThanOrEqual(6e6);
+    }
+  },
+);
+
+test("a later recovery of older data is above an hour of 50,000 writes a second after the first recovery", () => {
+  expect(raisedByClock(1, NOW + 3_600_000)).toBeGreaterThan(raisedByClock(5e9, NOW) + 3_600 * 50_000);
+});
+
+test("the members of one restore agree, although their clocks and the ends of the archive differ", () => {
+  expect([raisedForRestore(5, 3, NOW), raisedForRestore(900, 3, 0)]).toEqual([2e9, 2e9]);
+  expect(raisedForRestore(3e9 - 1, 3, NOW)).toBe(4e9);
+});

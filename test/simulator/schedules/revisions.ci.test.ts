@@ -1,0 +1,130 @@
+/** Recoveries after which clients must not see a revision again. */
+import { expect, test } from "vitest";
+import { must } from "../../../raft/assert.ts";
+import { chooseHistory, NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
+import { type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { restored } from "../checkers/archive.ts";
+import { forceNewCluster } from "../joining/episodes.ts";
+import { SeenRevisions } from "../joining/seen-revisions.ts";
+import type { Stage } from "../joining/stage.ts";
+import { ARCHIVE_URL } from "../sim-archive.ts";
+import { wallClockOf } from "../sim-env.ts";
+import { joining, restartEmpty, startAll } from "./steps.ts";
+
+const THREE = joining(1, 2, 3);
+const ARCHIVE = [`--archive=${ARCHIVE_URL}`, "--archive-interval=1s"];
+const UPLOADED_MS = 5_000;
+const YEAR_MS = 365 * 86_400_000;
+
+const processOf = ({ pod }: Host) => must(pod.process, "a process");
+const revisionOf = ({ server }: Host): number => server.state.mvcc.currentRevision;
+
+async function write(host: Host, seen: SeenRevisions, key: string): Promise<void> {
+  await host.put(key, 1);
+  seen.written(processOf(host), key, revisionOf(host));
+}
+
+/** Returns a stopped survivor that lacks the last write. The other two members are lost. */
+async function loseMajority(hosts: Hosts, stage: Stage) {
+  const seen = new SeenRevisions(stage);
+  const [leader, other, survivor] = await startAll(hosts);
+  await write(leader, seen, "kept");
+  await survivor.serves();
+  survivor.kill();
+  await write(leader, seen, "lost");
+  await stage.sleep(UPLOADED_MS);
+  const lost = [leader, other];
+  for (const host of lost) host.kill();
+  return { seen, survivor, lost };
+}
+
+async function startAndForce(stage: Stage, host: Host, options: Parameters<typeof forceNewCluster>[2] = {}) {
+  host.start();
+  await host.logs("joined the cluster's peers");
+  const said = await forceNewCluster(stage, host.pod, { isLossConfirmed: true, ...options });
+  await host.serves();
+  return said;
+}
+
+test("a forced cluster continues above the lost revisions, also on members that join, and when it is forced again", () =>
+  play(THREE, async (hosts, stage) => {
+    const { seen, survivor, lost } = await loseMajority(hosts, stage);
+    const said = await startAndForce(stage, survivor);
+    seen.recovered(processOf(survivor));
+    expect(said).toContain(`The revision is now ${revisionOf(survivor)},`);
+    expect(survivor.logged).toMatch(/revision 2\) by members that are gone[\s\S]*removed member/);
+    for (const host of lost) restartEmpty(host);
+    for (const host of lost) await host.serves();
+    expect(new Set(hosts.map(revisionOf)).size).toBe(1);
+
+    const next = must(lost[0], "a member");
+    await write(next, seen, "between");
+    for (const host of hosts) host.kill();
+    await startAndForce(stage, next);
+    seen.recovered(processOf(next));
+    expect(["kept", "lost", "between"].map((key) => next.count(key))).toEqual([1, 0, 1]);
+  }));
+
+test("--keep-revision continues with the revision and the former values of the survivor", () =>
+  play(THREE, async (hosts, stage) => {
+    const { survivor } = await loseMajority(hosts, stage);
+    expect(await startAndForce(stage, survivor, { keepsRevision: true })).toMatch(/join by themselves\.$/);
+    expect(survivor.server.state.mvcc).toMatchObject({ currentRevision: 2, compactRevision: -1 });
+  }));
+
+test("a copy from before an earlier raise is forced above that raise", () =>
+  play(THREE, async (hosts, stage) => {
+    const { seen, survivor } = await loseMajority(hosts, stage);
+    const setBack = survivor.copyDisk();
+    await startAndForce(stage, survivor);
+    await write(survivor, seen, "first");
+    setBack();
+    await startAndForce(stage, survivor);
+    seen.recovered(processOf(survivor));
+    expect(survivor.count("first")).toBe(0);
+  }));
+
+test("the archive continues across a raise, and keeps a clock that is behind from lowering the next raise", () =>
+  play([...THREE, ...ARCHIVE], async (hosts, stage) => {
+    const { stored: archive } = stage.archive;
+    const { seen, survivor } = await loseMajority(hosts, stage);
+    const setBack = survivor.copyDisk();
+    await startAndForce(stage, survivor, { archive });
+    await stage.sleep(UPLOADED_MS);
+    await write(survivor, seen, "first");
+    await stage.sleep(UPLOADED_MS);
+    const catalog = chooseHistory(ARCHIVE_URL, await readCatalogs(archive), NEWEST, undefined);
+    const now = wallClockOf(stage.world, survivor.pod.clock);
+    const { mvcc } = await restored(archive, catalog, NEWEST, processOf(survivor).config, now);
+    const revisions = ["kept0", "lost0", "first0"].map((key) => mvcc.get(key, mvcc.currentRevision)?.createRevision);
+    expect(revisions).toEqual([2, undefined, revisionOf(survivor)]);
+
+    setBack();
+    survivor.pod.clock.wallOffsetMs -= 20 * YEAR_MS;
+    await startAndForce(stage, survivor, { archive });
+    seen.recovered(processOf(survivor));
+  }));
+
+test("a second restore of the archive continues above a first one that has archived nothing", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+    const seen = new SeenRevisions(stage);
+    founder.start();
+    await founder.serves();
+    await write(founder, seen, "archived");
+    await stage.sleep(UPLOADED_MS);
+    for (const key of ["first", "second"]) {
+      restartEmpty(founder, "--archive-read-only");
+      await founder.serves();
+      seen.recovered(processOf(founder));
+      await write(founder, seen, key);
+    }
+  }));
+
+test("the command waits for a survivor that needs ten seconds to answer", () =>
+  play(THREE, async (hosts, stage) => {
+    const { survivor } = await loseMajority(hosts, stage);
+    survivor.start();
+    await survivor.logs("joined the cluster's peers");
+    processOf(survivor).heldUntil = stage.world.now + 10_000;
+    expect(await forceNewCluster(stage, survivor.pod, { isLossConfirmed: true })).toContain("The revision is now");
+  }));
