@@ -32,7 +32,7 @@ export class Turn implements AsyncDisposable {
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
    * late writes of a former holder. Tokens can repeat if an operator sets the cluster back, for example with
-   * `force-new-cluster`, or by restoring a snapshot file without `--bump-revision`.
+   * the flag `--force-new-cluster`, or by restoring a snapshot file without `--bump-revision`.
    */
   readonly token: number;
   readonly #lease: Lease;

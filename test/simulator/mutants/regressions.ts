@@ -9,6 +9,13 @@ const SCRIPTS = "raft/scripts";
 /** Bugs that too few seeds reach for a search. A unit test has the order of events instead. */
 export const regressions: readonly Regression[] = [
   {
+    name: "a-second-recovery-ignores-the-time",
+    file: "src/datadir/recovery/raised-revision.ts",
+    from: `Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS`,
+    to: `0 * (wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS`,
+    scenario: ["simulator/schedules/revisions", "a copy from before an earlier raise"],
+  },
+  {
     name: "joining-members-keep-each-other-out",
     file: "src/datadir/start/join.ts",
     from: `known.length > 0 && known.every(fits)`,

@@ -125,6 +125,6 @@ test("the command waits for a survivor that needs ten seconds to answer", () =>
     const { survivor } = await loseMajority(hosts, stage);
     survivor.start();
     await survivor.logs("joined the cluster's peers");
-    processOf(survivor).heldUntil = stage.world.now + 10_000;
+    stage.world.hold(processOf(survivor), 10_000);
     expect(await forceNewCluster(stage, survivor.pod, { isLossConfirmed: true })).toContain("The revision is now");
   }));
