@@ -61,9 +61,11 @@ export class PeerListener {
     });
     server.on("request", (request, response) => {
       listener.used(request.socket);
-      if (!this.#attached && request.url?.startsWith(STREAM_PREFIX) && this.#delayed.size < MAX_DELAYED)
-        this.#delay(() => request.destroyed || own.route(request, response));
-      else (request.url === JOIN_PATH ? own : (this.#attached ?? own)).route(request, response);
+      const router = request.url === JOIN_PATH ? own : (this.#attached ?? own);
+      const isRefusedStream = request.url?.startsWith(STREAM_PREFIX) && (this.#attached?.refusesStreams ?? true);
+      if (isRefusedStream && this.#delayed.size < MAX_DELAYED)
+        this.#delay(() => request.destroyed || router.route(request, response));
+      else router.route(request, response);
     });
     // Node checks the timeouts only after this event, and this server never listens itself.
     server.emit("listening");
@@ -93,6 +95,7 @@ export class PeerListener {
     for (const end of this.#delayed) end();
     return async () => {
       if (this.#attached !== router) return;
+      for (const end of this.#delayed) end();
       this.#attached = undefined;
       await this.#open?.listener.closeConnections();
     };

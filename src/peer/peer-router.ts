@@ -142,6 +142,11 @@ export class PeerRouter extends RequestRouter {
     this.#snapshots = new SnapshotIntake({ env, limits, memberId: identity.memberId, onSnapshot: hooks.onSnapshot });
   }
 
+  /** The member heals or joins, and takes no part in Raft. */
+  get refusesStreams(): boolean {
+    return this.#options.hooks.absence !== undefined;
+  }
+
   protected override serve(request: IncomingMessage, path: string, response: ServerResponse): Reply | Promise<Reply> {
     const { identity } = this.#options;
     response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));

@@ -53,3 +53,17 @@ test("a starting member refuses a stream only after 2 s or when it has a transpo
     expect(new Set(await Promise.all(streams))).toEqual(new Set([503]));
   }
 });
+
+test("a healing member delays its refusal of a stream too", async () => {
+  const [url, env] = [`http://127.0.0.1:${await freePort()}`, new FakeEnv()];
+  const listener = new PeerListener({ env, logger: silent, listenUrls: [url] });
+  onTestFinished(() => listener.close());
+  await listener.open();
+  const route = vi.fn<PeerRouter["route"]>((_, response) => void response.writeHead(503).end());
+  listener.attach({ refusesStreams: true, route } as unknown as PeerRouter);
+  const streams = Array.from({ length: 65 }, () => fetch(`${url}/raft/stream/message/1`));
+  await Promise.race(streams);
+  expect(route).toHaveBeenCalledTimes(1);
+  await env.advance(2_000);
+  await Promise.all(streams);
+});
