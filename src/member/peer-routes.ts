@@ -55,54 +55,70 @@ const PROTOBUF = "application/protobuf";
 const TEXT = "text/plain; charset=utf-8";
 const PROMOTE = "/members/promote/";
 
-/**
- * Serves the requests of etcd's peer protocol, except for Raft messages, and those below /quorate. Invalid input gets an
- * error response.
- */
+interface RouteRequest {
+  readonly path: string;
+  readonly body: Buffer;
+  readonly headers: HttpHeaders;
+  readonly address: string;
+}
+
+interface Route {
+  readonly method: "GET" | "POST";
+  /** A path that ends with a slash matches all paths below it. */
+  readonly path: string;
+  readonly answer: (request: RouteRequest) => PeerHttpAnswer | Promise<PeerHttpAnswer>;
+}
+
+const get = (path: string, answer: Route["answer"]): Route => ({ method: "GET", path, answer });
+const post = (path: string, answer: Route["answer"]): Route => ({ method: "POST", path, answer });
+
+/** Serves all requests of peers to a running member, except for Raft messages and --join. Invalid input gets an error response. */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
+  const routes = [...etcdRoutes(deps), ...quorateRoutes(deps), ...archiveRoutes(deps), ...settingsRoutes(deps)];
   return async (method, path, body, headers, address = "") => {
-    switch (path) {
-      case "/members":
-        return method === "GET" ? membersAnswer(deps) : wrongMethod("GET");
-      case "/version":
-        return method === "GET" ? json(JSON.stringify(versionsJson(deps.versions()))) : wrongMethod("GET");
-      case "/leases":
-        return method === "POST" ? leaseAnswer(keepAliveAnswer(deps, body, headers)) : wrongMethod("POST");
-      case RENEWALS_PATH:
-        return method === "POST" ? leaseAnswer(renewalsAnswer(deps, body, headers)) : wrongMethod("POST");
-      case "/leases/internal":
-        return method === "POST" ? leaseAnswer(timeToLiveAnswer(deps, body, headers)) : wrongMethod("POST");
-      case "/members/hashkv":
-        // A hash of another cluster's data would look like corruption. etcd 3.5 does not send its cluster id.
-        if ((headers["x-etcd-cluster-id"] ?? hexId(deps.clusterId)) !== hexId(deps.clusterId)) {
-          return text(412, "cluster ID mismatch");
-        }
-        return method === "GET" ? hashAnswer(deps, body) : wrongMethod("GET");
-      case "/downgrade/enabled":
-        return method === "GET" ? downgradeAnswer(deps) : wrongMethod("GET");
-      case HISTORY_PATH:
-        return method === "GET" ? deps.history(body) : wrongMethod("GET");
-      case ARCHIVE_PATH:
-        return (
-          deps.archiver &&
-          (method === "GET" ? text(200, String(deps.archiver.report.shipped?.index ?? 0)) : wrongMethod("GET"))
-        );
-      case ARCHIVE_REPORT_PATH:
-        return deps.archiver && (method === "GET" ? json(JSON.stringify(deps.archiver.report)) : wrongMethod("GET"));
-      case SETTINGS_PATH:
-        return deps.settings && (method === "GET" ? json(deps.settings.answer()) : wrongMethod("GET"));
-      case STALLS_PATH:
-        return method === "GET" ? text(200, deps.stalls()) : wrongMethod("GET");
-      case SNAPSHOT_FORMAT_PATH:
-        return method === "GET" ? formatAnswer(deps.receivedFiles()) : wrongMethod("GET");
-      default:
-        if (path.startsWith(HEAL_PATH)) return method === "GET" ? healAnswer(deps, path) : wrongMethod("GET");
-        if (!path.startsWith(PROMOTE)) return deps.copies(path);
-        return method === "POST"
-          ? promoteAnswer(deps, path.slice(PROMOTE.length), headers, address)
-          : wrongMethod("POST");
-    }
+    const route = routes.find((each) => matches(each, path));
+    if (route === undefined) return deps.copies(path);
+    if (method !== route.method) return wrongMethod(route.method);
+    return route.answer({ path, body, headers, address });
   };
+}
+
+function matches(route: Route, path: string): boolean {
+  return route.path.endsWith("/") ? path.startsWith(route.path) : path === route.path;
+}
+
+function etcdRoutes(deps: PeerRouteDeps): Route[] {
+  return [
+    get("/members", () => membersAnswer(deps)),
+    get("/members/hashkv", ({ body, headers }) => hashAnswer(deps, body, headers)),
+    post(PROMOTE, ({ path, headers, address }) => promoteAnswer(deps, path.slice(PROMOTE.length), headers, address)),
+    get("/version", () => json(JSON.stringify(versionsJson(deps.versions())))),
+    get("/downgrade/enabled", () => downgradeAnswer(deps)),
+    post("/leases", ({ body, headers }) => leaseAnswer(keepAliveAnswer(deps, body, headers))),
+    post("/leases/internal", ({ body, headers }) => leaseAnswer(timeToLiveAnswer(deps, body, headers))),
+  ];
+}
+
+function quorateRoutes(deps: PeerRouteDeps): Route[] {
+  return [
+    post(RENEWALS_PATH, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
+    get(HISTORY_PATH, ({ body }) => deps.history(body)),
+    get(STALLS_PATH, () => text(200, deps.stalls())),
+    get(SNAPSHOT_FORMAT_PATH, () => formatAnswer(deps.receivedFiles())),
+    get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),
+  ];
+}
+
+function archiveRoutes({ archiver }: PeerRouteDeps): Route[] {
+  if (archiver === undefined) return [];
+  return [
+    get(ARCHIVE_PATH, () => text(200, String(archiver.report.shipped?.index ?? 0))),
+    get(ARCHIVE_REPORT_PATH, () => json(JSON.stringify(archiver.report))),
+  ];
+}
+
+function settingsRoutes({ settings }: PeerRouteDeps): Route[] {
+  return settings === undefined ? [] : [get(SETTINGS_PATH, () => json(settings.answer()))];
 }
 
 function text(status: number, message: string): PeerHttpAnswer {
@@ -131,17 +147,27 @@ async function promoteAnswer(
   headers: HttpHeaders,
   address: string,
 ): Promise<PeerHttpAnswer> {
-  const id = /^\d{1,20}$/.test(decimalId) ? BigInt(decimalId) : 1n << 64n;
-  if (id >= 1n << 64n) return text(404, `member ${decimalId} not found in cluster`);
+  const id = parseMemberId(decimalId);
+  if (id === undefined) return text(404, `member ${decimalId} not found in cluster`);
   try {
     const members = await promote(id, { metadata: (name) => [headers[name]].flat()[0] }, address);
     const rows = members.map(({ ID, ...member }) => memberJson({ id: ID, ...member }));
     return json(`[${rows.join(",")}]`, { "X-Etcd-Cluster-ID": hexId(clusterId) });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    const isRefused = error === errors.memberNotLearner || error === errors.learnerNotReady;
-    return text(error === errors.memberNotFound ? 404 : isRefused ? 412 : 500, promotionFailure(error));
+    return text(promotionStatus(error), promotionFailure(error));
   }
+}
+
+function parseMemberId(decimal: string): bigint | undefined {
+  const isUint64 = /^\d{1,20}$/.test(decimal) && BigInt(decimal) < 1n << 64n;
+  return isUint64 ? BigInt(decimal) : undefined;
+}
+
+function promotionStatus(error: ApiError): number {
+  if (error === errors.memberNotFound) return 404;
+  if (error === errors.memberNotLearner || error === errors.learnerNotReady) return 412;
+  return 500;
 }
 
 async function healAnswer({ donate, clusterId }: PeerRouteDeps, path: string): Promise<PeerHttpAnswer> {
@@ -204,7 +230,15 @@ function parseHashRequest(body: Buffer): { readonly revision: number; readonly i
   }
 }
 
-async function hashAnswer(deps: PeerRouteDeps, body: Buffer): Promise<PeerHttpAnswer> {
+/** etcd 3.5 does not send its cluster id. */
+function isFromOtherCluster({ clusterId }: PeerRouteDeps, headers: HttpHeaders): boolean {
+  const claimed = headers["x-etcd-cluster-id"];
+  return claimed !== undefined && claimed !== hexId(clusterId);
+}
+
+async function hashAnswer(deps: PeerRouteDeps, body: Buffer, requestHeaders: HttpHeaders): Promise<PeerHttpAnswer> {
+  // A hash of another cluster's data would look like corruption.
+  if (isFromOtherCluster(deps, requestHeaders)) return text(412, "cluster ID mismatch");
   const request = parseHashRequest(body);
   if (request === undefined) return text(400, "error unmarshalling request");
   const headers = () => ({
