@@ -26,14 +26,15 @@ import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { PeerDialer } from "./peer/dialer.ts";
 import { JOIN_PATH } from "./peer/history-claim.ts";
-import { PeerHttpClient } from "./peer/http-client.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import { PeerListener } from "./peer/peer-listener.ts";
+import { SurveyClient } from "./peer/survey-client.ts";
 import type { Env } from "./platform/env.ts";
 import type { AuditLog } from "./platform/logging/audit-log.ts";
 import type { Logger } from "./platform/logging/log.ts";
+import { CurrentState } from "./platform/member-state.ts";
 import { heapRoomKeeper } from "./platform/memory/heap-room.ts";
 import { MemoryPressure } from "./platform/memory/pressure.ts";
 import { processMemory } from "./platform/memory/process-memory.ts";
@@ -94,6 +95,7 @@ export async function createNodeHost(
     log.info({ rows }, "copying the state store, row by row");
   };
   const forMetrics = config.listenMetricsUrls.length === 0 ? 0 : Math.min(METRICS_CONNECTIONS, room.clients >> 2);
+  const state = new CurrentState();
   const observer = new Observer({ hasCallSeconds: config.hasExtensiveMetrics });
   const { limits } = config;
   const pressure = new MemoryPressure(config.memoryBytes);
@@ -106,6 +108,7 @@ export async function createNodeHost(
   const ports = new MemberPorts(config, {
     ...common,
     tls: clients,
+    state,
     observer,
     pressure,
     processMetrics,
@@ -134,6 +137,7 @@ export async function createNodeHost(
   const dataWatch = new DataWatch(config, env);
   const disk = dataWatch.guard(nodeDisk);
   const nextSlice: NextSlice = (kind) => claimSlice(env.scheduler.lanes[kind]);
+  const { closeConnections, ...access } = peerAccess(config, env, peers);
   // A generated certificate has its own warning, with other advice.
   const expiryWatches = certificates
     .filter((files) => files.config.selfSigned === undefined && files.current().expiries.length > 0)
@@ -141,6 +145,7 @@ export async function createNodeHost(
   return {
     env,
     log,
+    state,
     observer,
     disk: config.unsafeNoFsync ? withoutSync(disk) : disk,
     dataWatch,
@@ -167,6 +172,7 @@ export async function createNodeHost(
       pressure.stop();
       for (const watch of expiryWatches) watch.cancel();
       archive?.close();
+      closeConnections();
       await Promise.all([passwords.close(), listener.close(), ports.close(0)]);
       await auditLog?.close();
     },
@@ -208,7 +214,7 @@ export async function createNodeHost(
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
     discover: (given) => discoverMembers(given, env, log),
-    ...peerAccess(config, env, peers),
+    ...access,
     createTransport: (identity, callbacks) =>
       openPeerTransport({ listener, identity, ownAddress: config.ownAddress, callbacks }),
     answerPeers: (handler) => {
@@ -220,19 +226,19 @@ export async function createNodeHost(
   };
 }
 
+type PeerAccess = Pick<Host, "askPeer" | "joinToken"> & { readonly closeConnections: () => void };
+
 /** How a process calls peer ports outside of Raft. Throws ConfigError. */
-export function peerAccess(config: Config, env: Env, tls: TlsFiles): Pick<Host, "askPeer" | "joinToken"> {
-  const names = new NameLookup(env);
+export function peerAccess(config: Config, env: Env, tls: TlsFiles): PeerAccess {
+  const client = new SurveyClient(env, new PeerDialer(new NameLookup(env), tls, config.ownAddress));
   return {
     joinToken: readJoinToken(config.join),
     askPeer: async (url, path, timeoutMs, body) => {
-      const dialer = new PeerDialer(names, tls, config.ownAddress);
-      const sockets = { perHost: DEFAULT_PEER_LIMITS.callSockets, total: Number.POSITIVE_INFINITY, kept: false };
-      const client = new PeerHttpClient(env, DEFAULT_PEER_LIMITS.responseBytes, dialer, sockets);
       const method = path === JOIN_PATH ? "POST" : "GET";
       const request = { method, path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
-      return await client.call(url, body ? { ...request, body } : request).finally(() => client.close());
+      return await client.call(url, body ? { ...request, body } : request);
     },
+    closeConnections: () => client.closeConnections(),
   };
 }
 

@@ -2,27 +2,26 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { Code, NotReady } from "../api/errors.ts";
 import { type AnyHandler, type Rpc, stream, unary } from "../api/rpc.ts";
-import { stateText } from "../platform/metrics/member-state.ts";
-import type { Observer } from "../platform/metrics/observer.ts";
+import { type MemberState, stateText } from "../platform/member-state.ts";
 import type { ClientAddresses } from "./client-listener.ts";
 import { splitTarget } from "./request-target.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
 /** The member is alive, so that no probe ends it. It has no metrics, because alert rules must count it as down. */
-export function absentRoutes(observer: Observer): PlainHandler {
+export function absentRoutes(state: MemberState): PlainHandler {
   return async ({ target }) => {
     const [path] = splitTarget(target);
     if (/^\/livez(\/|$)/.test(path)) return textAnswer(200, "ok\n");
     if (path === "/health" && !meansReady(target))
       return textAnswer(200, JSON.stringify({ health: "true", reason: "" }));
-    const reason = stateText(observer.state);
+    const reason = stateText(state);
     return textAnswer(503, `${path === "/health" ? JSON.stringify({ health: "false", reason }) : reason}\n`);
   };
 }
 
-export function absentServices(observer: Observer): AnyHandler[] {
+export function absentServices(state: MemberState): AnyHandler[] {
   const refuse = (): never => {
-    throw new NotReady(Code.Unavailable, `etcdserver: ${stateText(observer.state)}`);
+    throw new NotReady(Code.Unavailable, `etcdserver: ${stateText(state)}`);
   };
   return (Object.values(rpcs) as Rpc<unknown, unknown>[]).map((rpc) =>
     rpc.stream === "unary" ? unary(rpc, refuse) : stream(rpc, refuse),

@@ -5,6 +5,7 @@ import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import type { MemberState } from "../platform/member-state.ts";
 import type { MemoryPressure } from "../platform/memory/pressure.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { type Address, formatAddress } from "../platform/network/address.ts";
@@ -33,6 +34,7 @@ export interface ClientPortOptions {
   readonly logger: Logger;
   readonly auditLog?: AuditOutput | undefined;
   readonly tls: TlsFiles | undefined;
+  readonly state: MemberState;
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
@@ -55,7 +57,7 @@ export function clientServers(
   { stopping, isStarting }: Stage,
   options: ClientPortOptions,
 ): ClientAddresses[] {
-  const { env, logger, observer, processMetrics } = options;
+  const { env, logger, state, observer, processMetrics } = options;
   const { limits, allowedOrigins: cors } = config;
   const accounting = new Accounting(server, env, stopping);
   const services = clientServices(server, {
@@ -72,7 +74,7 @@ export function clientServers(
     pressure: options.pressure,
     slowestClient: { bytes: limits.databasePaceBytes, waitMs: limits.databasePaceMs },
   });
-  const metrics = createMetrics(server, observer, processMetrics);
+  const metrics = createMetrics(server, state, observer, processMetrics);
   const { slowApplyMs, slowRequestMs } = config;
   const handlers = logSlowRequests(services, {
     accounting,
@@ -93,7 +95,7 @@ export function clientServers(
     requestTimeoutMs: requestMs,
     cors,
   });
-  const starting = absentRoutes(observer);
+  const starting = absentRoutes(state);
   const plain: PlainHandler = (request, gone) =>
     (isStarting() && meansReady(request.target) ? starting : routes)(request, gone);
   return serversOf(config, handlers, plain, options, server);
@@ -101,7 +103,7 @@ export function clientServers(
 
 /** Creates the servers of the client port for the time in which the member has no state to answer from. */
 export function absentClientServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
-  return serversOf(config, absentServices(options.observer), absentRoutes(options.observer), options);
+  return serversOf(config, absentServices(options.state), absentRoutes(options.state), options);
 }
 
 /** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */
@@ -109,7 +111,7 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   routes: PlainHandler,
-  { env, logger, observer, pressure, holdNext, auditLog }: ClientPortOptions,
+  { env, logger, state, observer, pressure, holdNext, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
@@ -136,7 +138,7 @@ function serversOf(
   const serveJson = config.isGatewayEnabled
     ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
     : undefined;
-  const plain = withState(routes, observer);
+  const plain = withState(routes, state);
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
   const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
   if (serveJson !== undefined) {

@@ -46,13 +46,13 @@ export class MemberPorts {
   }
 
   #offer(arrivedAt: number): Offer {
-    const { env, observer } = this.#options;
+    const { env, state } = this.#options;
     if (this.#isReady) return "everything";
-    if (this.#replayed === undefined) return observer.state.reason === undefined ? "soon" : "nothing";
-    if (observer.state.name === "withdrawn") return "rescue";
+    if (this.#replayed === undefined) return state.reason === undefined ? "soon" : "nothing";
+    if (state.name === "withdrawn") return "rescue";
     const { at, statusAt, server } = this.#replayed;
     // The first connections are those of clients that reconnect. Their calls would be slow to fail at a member that catches up.
-    if (arrivedAt < at && observer.state.name === "starting" && server.status().leader !== 0n) return "soon";
+    if (arrivedAt < at && state.name === "starting" && server.status().leader !== 0n) return "soon";
     return env.now() < statusAt ? "soon" : "status";
   }
 

@@ -27,8 +27,8 @@ export function metricsServers(
   options: ClientPortOptions,
 ): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
-  const { env, logger, observer, processMetrics } = options;
-  const metrics = createMetrics(server, observer, processMetrics);
+  const { env, logger, state, observer, processMetrics } = options;
+  const metrics = createMetrics(server, state, observer, processMetrics);
   const all = createRoutes(server, {
     env,
     logger,
@@ -44,7 +44,7 @@ export function metricsServers(
     // A failed check tells more than the reason.
     const answer = await all(request, gone);
     const isPremature = answer.status === 200 && meansReady(request.target) && !isReady();
-    return isPremature ? await absentRoutes(observer)(request, gone) : answer;
+    return isPremature ? await absentRoutes(state)(request, gone) : answer;
   };
   return serversOf(config, plain, options);
 }
@@ -52,7 +52,7 @@ export function metricsServers(
 /** Answers on the same addresses between the incarnations of the member. */
 export function absentMetricsServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
-  const absent = absentRoutes(options.observer);
+  const absent = absentRoutes(options.state);
   const plain: PlainHandler = async (request, gone) =>
     SERVED.test(request.target) ? await absent(request, gone) : textAnswer(404, "404 page not found\n");
   return withoutKeepAlive(serversOf(config, plain, options));
@@ -61,9 +61,9 @@ export function absentMetricsServers(config: Config, options: ClientPortOptions)
 function serversOf(
   config: Config,
   routes: PlainHandler,
-  { env, logger, observer }: ClientPortOptions,
+  { env, logger, state, observer }: ClientPortOptions,
 ): ClientAddresses[] {
-  const plain = withState(routes, observer);
+  const plain = withState(routes, state);
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,

@@ -6,6 +6,7 @@ import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
+import type { MemberState } from "../platform/member-state.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { QUORATE_BUILD } from "../platform/version.ts";
 import { type Check, createHealthChecks, textOf } from "./checks.ts";
@@ -70,16 +71,16 @@ export function createRoutes(server: Server, options: RouteOptions): PlainHandle
 }
 
 /** Adds the state of the member to the answers of probes, and serves it at /metrics/state, which succeeds in every state. */
-export function withState(routes: PlainHandler, observer: Observer): PlainHandler {
+export function withState(routes: PlainHandler, state: MemberState): PlainHandler {
   const page = new MetricPage();
-  addStateMetrics(page, observer);
+  addStateMetrics(page, state);
   return async (request, gone) => {
     const [path] = splitTarget(request.target);
     if (path === `${METRICS}/state`)
       return { status: 200, headers: { "content-type": METRICS_TYPE }, body: await page.registry.metrics() };
     const answer = await routes(request, gone);
     if (!/^\/(livez|readyz|health)(\/|$)/.test(path)) return answer;
-    return { ...answer, headers: { ...answer.headers, "quorate-state": observer.state.name } };
+    return { ...answer, headers: { ...answer.headers, "quorate-state": state.name } };
   };
 }
 

@@ -1,5 +1,5 @@
 /** The result of an examination. Its texts have no control characters. The page of the console imports these types. */
-import type { StateName } from "../platform/metrics/member-state.ts";
+import type { StateName } from "../platform/member-state.ts";
 
 export type Severity = "ok" | "notice" | "warning" | "critical";
 

@@ -1,6 +1,6 @@
 /** What the rules judge. Everything here is pure. */
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
-import type { MemberState } from "../platform/metrics/member-state.ts";
+import type { MemberState } from "../platform/member-state.ts";
 import { isSamePlace } from "../platform/network/address.ts";
 import type { Backups } from "./backups.ts";
 import type { Problem } from "./diagnosis.ts";

@@ -12,10 +12,10 @@ import { encodeRequest } from "../client/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../client/request-error.ts";
 import { wallNow } from "../client/timers.ts";
 import { withoutTlsCause } from "../client/tls-causes.ts";
-import { type MemberState, stateText } from "../platform/metrics/member-state.ts";
+import { type MemberState, stateInText, stateText } from "../platform/member-state.ts";
 import { parseAddress } from "../platform/network/address.ts";
 import { type Handshake, shakeHands } from "./handshake.ts";
-import { stateInText, stateNameIn } from "./states.ts";
+import { stateNameIn } from "./states.ts";
 
 export type FailureKind =
   | "refused"

@@ -1,19 +1,12 @@
 /** The named states of a member: how the doctor learns them, and what it says about them. */
 import { BRANCH_ADVICE } from "../api/data-lost.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
-import { type MemberState, STATE_NAMES, type StateName, stateText } from "../platform/metrics/member-state.ts";
+import { type MemberState, STATE_NAMES, type StateName } from "../platform/member-state.ts";
 
 /** etcd and earlier releases do not have the metric. */
 export function stateNameIn(metrics: Metrics | undefined): StateName | undefined {
   const current = metrics?.series("quorate_member_state").find(({ value }) => value === 1);
   return STATE_NAMES.find((name) => name === current?.labels["state"]);
-}
-
-/** Reads the refusal of a member of any release. If states share a text, the result is the first of them. */
-export function stateInText(text: string): MemberState | undefined {
-  const [whole, reason] = /the member [a-z ]+(?:: (.*))?$/s.exec(text) ?? [];
-  const name = STATE_NAMES.find((name) => stateText({ name, reason }) === whole);
-  return name && { name, reason };
 }
 
 const START = "run.md#what-a-member-does-at-its-start";

@@ -3,8 +3,9 @@ import { DATA_LOST, isWithdrawal } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
 import type { ArchiveStatus } from "../archive/status.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
-import type { StateName } from "../platform/metrics/member-state.ts";
-import { stateInText, stateNameIn } from "./states.ts";
+import type { StateName } from "../platform/member-state.ts";
+import { stateInText } from "../platform/member-state.ts";
+import { stateNameIn } from "./states.ts";
 
 export interface Alarm {
   readonly type: string;

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { MemberPorts } from "../../src/client-port/member-ports.ts";
 import { PREFACE } from "../../src/client-port/rpc/http2/protocol.ts";
+import { CurrentState, STATE_NAMES } from "../../src/platform/member-state.ts";
 import { MemoryPressure } from "../../src/platform/memory/pressure.ts";
-import { STATE_NAMES } from "../../src/platform/metrics/member-state.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { configOf } from "../member/lone-member.ts";
 import { FakeServer } from "../services/fake-server.ts";
@@ -18,29 +18,30 @@ async function createPorts() {
     `--advertise-client-urls=${clients}`,
     `--listen-metrics-urls=${metrics}`,
   );
-  const observer = new Observer();
+  const state = new CurrentState();
   const ports = new MemberPorts(config, {
     pressure: new MemoryPressure(config.memoryBytes),
     env,
     logger: silent,
     tls: undefined,
-    observer,
+    state,
+    observer: new Observer(),
     processMetrics: async () => "",
     maxConnections: { clients: 10, metrics: 10 },
   });
   onTestFinished(() => ports.close(0));
-  return { ports, observer, clients, metrics };
+  return { ports, state, clients, metrics };
 }
 
 test("a client that has reconnected early gets no SETTINGS while the member catches up, unlike a later one", async () => {
-  const { ports, observer, clients } = await createPorts();
+  const { ports, state, clients } = await createPorts();
   const port = Number(new URL(`${clients}`).port);
   await ports.open();
   const early = new FrameClient(port);
   early.send(PREFACE, settings());
   await fetch(`${clients}/livez`);
   const { server } = await FakeServer.open();
-  observer.state = { name: "starting" };
+  state.enter("starting");
   const attached = await ports.attach(server, new AbortController().signal, () => true);
   await expect.poll(async () => (await fetch(`${clients}/nowhere`)).status).toBe(404);
   // The second connection arrives when the status is offered, and waits longer than one check of the early connection.
@@ -51,7 +52,7 @@ test("a client that has reconnected early gets no SETTINGS while the member catc
 });
 
 test("both ports report the state, and readiness only while new clients are served", async () => {
-  const { ports, observer, clients, metrics } = await createPorts();
+  const { ports, state, clients, metrics } = await createPorts();
   const ask = async (url: string): Promise<string> => {
     const response = await fetch(url);
     return `${response.status} ${response.headers.get("quorate-state")} ${(await response.text()).trim()}`;
@@ -64,7 +65,7 @@ test("both ports report the state, and readiness only while new clients are serv
   };
 
   await ports.open();
-  observer.state = { name: "waiting", reason: "b is down" };
+  state.enter("waiting", "b is down");
   const text = "the member waits to join: b is down";
   for (const port of [clients, metrics]) {
     expect(await probes(port)).toEqual(["200 waiting ok", `503 waiting ${text}`]);
@@ -75,16 +76,16 @@ test("both ports report the state, and readiness only while new clients are serv
   }
 
   const { server } = await FakeServer.open();
-  observer.state = { name: "starting" };
+  state.enter("starting");
   const attached = await ports.attach(server, new AbortController().signal, () => true);
   expect(await probes()).toEqual(["200 starting ok", "503 starting the member is starting"]);
-  observer.state = { name: "serving" };
+  state.enter("serving");
   attached.ready();
   for (const port of [clients, metrics]) {
     expect(await probes(port)).toEqual(["200 serving ok", "200 serving ok"]);
     expect(await states(`${port}/metrics/state`, 1)).toEqual(["serving"]);
   }
-  observer.state = { name: "stopping" };
+  state.enter("stopping");
   await ports.sendClientsOn();
   expect(await probes()).toEqual(["200 stopping ok", "503 stopping the member is stopping"]);
 });

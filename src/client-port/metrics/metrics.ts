@@ -1,4 +1,5 @@
 import type { Server } from "../../member/server.ts";
+import type { MemberState } from "../../platform/member-state.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { addArchiveMetrics, archiveNotes } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
@@ -16,9 +17,14 @@ import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-
 export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Creates the metrics of one incarnation of a member. `ofProcess` is the same for all incarnations. */
-export function createMetrics(server: Server, observer: Observer, ofProcess: ReadMetrics): ReadMetrics {
+export function createMetrics(
+  server: Server,
+  state: MemberState,
+  observer: Observer,
+  ofProcess: ReadMetrics,
+): ReadMetrics {
   const page = new MetricPage();
-  addStateMetrics(page, observer);
+  addStateMetrics(page, state);
   addServerMetrics(page, server, observer);
   addRequestMetrics(page, observer);
   addDiskMetrics(page, server, observer);

@@ -40,7 +40,7 @@ import { descentText, parseDescent } from "../history/descent.ts";
 import { writeHistoryFile } from "../history/history-file.ts";
 import { drawHistory, type HistoryDeps, writeOwnHistory } from "../history/own-history.ts";
 import { entriesOf } from "../start/founding.ts";
-import { askMembers, type JoinDeps, OPENING } from "../start/join.ts";
+import { askMembers, type JoinDeps } from "../start/join.ts";
 import type { MemberData } from "../start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead.ts";
 import { pendingRaise, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
@@ -218,7 +218,7 @@ async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberDa
   const ask = async (id: bigint, url: string): Promise<void> => {
     const found = await askMembers(url, ASK_MS, deps);
     // After a power failure, all members start at once. `quorate force-new-cluster` has already made sure of its peers.
-    if ("error" in found ? found.error === OPENING && config.forceNewCluster : found.clusterId === clusterId)
+    if ("error" in found ? found.state === "opening" && config.forceNewCluster : found.clusterId === clusterId)
       running.add(id);
   };
   await Promise.all(

@@ -8,7 +8,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { HISTORY_HEADER } from "../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../peer/transport.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import { stateText } from "../../platform/metrics/member-state.ts";
+import { type StateName, stateInText } from "../../platform/member-state.ts";
 import { formatUrl, parseAddress } from "../../platform/network/address.ts";
 import { oldEtcdAmong, oldEtcdRefusal, type PeerVersions, parseVersions } from "../etcd/old-etcd.ts";
 import { HEAL_ADVICE, LostDataError } from "../repair/damaged-data.ts";
@@ -25,8 +25,6 @@ export interface JoinDeps extends ResolveDeps {
   readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
 }
 
-/** The answer of a peer that reads its data. */
-export const OPENING = stateText({ name: "opening" });
 const ASK_MS = 10_000;
 const INCOMPATIBLE = "incompatible with current running cluster";
 
@@ -40,14 +38,23 @@ export interface Found {
   readonly assigned?: bigint | string | undefined;
 }
 
-/** `isBusy` means that a process is there, and may answer later. */
-type NoList = { readonly error: string; readonly isBusy: boolean };
+export interface NoList {
+  readonly error: string;
+  /** A process is there, and may answer later. */
+  readonly isBusy: boolean;
+  readonly state?: StateName | undefined;
+}
+
+/** A peer that takes no part in Raft answers with the status 503, and names its state only in the text. */
+export function stateInResponse({ status, body }: PeerResponse): StateName | undefined {
+  return status === 503 ? stateInText(body.toString("utf8", 0, 200).trim())?.name : undefined;
+}
 
 export async function askMembers(url: string, timeoutMs: number, { askPeer }: JoinDeps): Promise<Found | NoList> {
   try {
     const response = await askPeer(url, "/members", timeoutMs);
     if (response.status !== 503) return parseMembersResponse(response);
-    return { error: response.body.toString("utf8", 0, 200).trim(), isBusy: true };
+    return { error: response.body.toString("utf8", 0, 200).trim(), isBusy: true, state: stateInResponse(response) };
   } catch (error) {
     if (!(error instanceof PeerCallError || error instanceof StoredJsonError)) throw error;
     return { error: `no list of members (${error.message})`, isBusy: "connected" in error && error.connected };

@@ -11,7 +11,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { HEAL_ADVICE, LostDataError } from "../../datadir/repair/damaged-data.ts";
 import { asFounder, type FirstStart, foundingOf } from "../../datadir/start/founding.ts";
 import { addedMember, refuseFoundedCluster, refuseLostDisk } from "../../datadir/start/join.ts";
-import type { StateName } from "../../platform/metrics/member-state.ts";
+import type { StateName } from "../../platform/member-state.ts";
 import type { Damaged, Finding, Intact } from "./inspect.ts";
 import type { ArchiveFinding, JoinSurvey } from "./joining/messages.ts";
 import {

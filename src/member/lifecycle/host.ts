@@ -5,13 +5,15 @@ import type { DataWatch } from "../../datadir/files/data-watch.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
-import type { StateName } from "../../platform/metrics/member-state.ts";
+import type { CurrentState, MemberState, StateName } from "../../platform/member-state.ts";
 import type { Member, MemberDeps } from "../member.ts";
 
 export type RunnerEvents = Pick<MemberDeps, "onFatal" | "onRemoved">;
 
 /** The machine on which a member runs: clock, disk, network and client port. */
 export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "createAutopilot"> {
+  /** A host that reports the state, as in its probes, passes the object in which the loop keeps it. */
+  readonly state?: CurrentState;
   /** The free space of the disk with this directory. */
   readonly freeBytes?: (directory: string) => Promise<number>;
   /** Sets the handler that answers peers while no transport is open, and always at the path of --join. */
@@ -45,7 +47,8 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
 }
 
 /** What the loop gives to each of its parts. */
-export interface LoopDeps extends Host, RunnerEvents {
+export interface LoopDeps extends Omit<Host, "state">, RunnerEvents {
+  readonly state: MemberState;
   readonly config: Config;
   readonly stopSignal: AbortSignal;
   readonly setState: (state: StateName, reason?: string) => void;

@@ -9,6 +9,7 @@ import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
 import { bootstrap } from "../../datadir/start/bootstrap.ts";
 import type { FirstStart } from "../../datadir/start/founding.ts";
 import { type MemberData, release } from "../../datadir/start/member-data.ts";
+import type { StateName } from "../../platform/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
 import { withTimeout } from "../../replica/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
@@ -54,6 +55,7 @@ export class Incarnation {
   /** Resolves the result of `run`. */
   #finish: ((restart?: Restart) => void) | undefined;
   #isOpen = false;
+  #isRestarting = false;
   #marking: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
 
@@ -178,7 +180,7 @@ export class Incarnation {
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
       onWithdrawn: (reason) => {
         this.autopilot = undefined;
-        this.#deps.setState("withdrawn", reason);
+        this.#setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
       ...(channel && {
@@ -210,7 +212,8 @@ export class Incarnation {
       return;
     }
     if (signal.aborted) return;
-    if (this.#deps.observer.state.name !== "withdrawn") this.#deps.setState("serving");
+    const { name } = this.#deps.state;
+    if (name === "starting" || name === "joining") this.#setState("serving");
     ports.ready();
     if (!disarms) return;
     const { memberId: memberID } = member.server;
@@ -229,7 +232,7 @@ export class Incarnation {
       const finding = { kind: "removed", ...identity, wasRunning: this.autopilot.phase !== "starting" } as const;
       this.#restart({ why: "without its seat in the cluster", finding });
     } else if (this.#deps.config.join === undefined) {
-      this.#deps.setState("removed");
+      this.#setState("removed");
       this.#deps.onRemoved();
     }
   }
@@ -260,6 +263,14 @@ export class Incarnation {
   };
 
   #restart(restart: Restart): void {
-    if (!this.#deps.dataWatch?.isLost() && this.#deps.observer.state.name !== "withdrawn") this.#finish?.(restart);
+    const mayHaveLastCopy = this.#deps.dataWatch?.isLost() || this.#deps.state.name === "withdrawn";
+    if (mayHaveLastCopy || this.#finish === undefined) return;
+    this.#isRestarting = true;
+    this.#finish(restart);
+  }
+
+  /** Messages of peers can still arrive while an incarnation ends. The state belongs to the loop again by then. */
+  #setState(name: StateName, reason?: string): void {
+    if (!this.#isRestarting && !this.#ended.signal.aborted) this.#deps.setState(name, reason);
   }
 }

@@ -10,7 +10,7 @@ import { refuseOldFounders, refuseOtherVersions } from "../../datadir/start/join
 import { release } from "../../datadir/start/member-data.ts";
 import { JOIN_PATH } from "../../peer/history-claim.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import { type StateName, stateText } from "../../platform/metrics/member-state.ts";
+import { CurrentState, type StateName, stateText } from "../../platform/member-state.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import type { Member } from "../member.ts";
 import { type Action, decide, type Fetch, type Situation } from "./decide.ts";
@@ -51,6 +51,7 @@ export function logStart(config: Config, log: Logger): void {
 export class MemberRunner {
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
+  readonly #state: CurrentState;
   #deps: LoopDeps;
   #endpoint: JoinEndpoint | undefined;
   #loop: Promise<void> | undefined;
@@ -65,11 +66,19 @@ export class MemberRunner {
   #current: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
-    this.#deps = { ...host, ...events, config, stopSignal: this.#stopping.signal, setState: this.#setState };
+    this.#state = host.state ?? new CurrentState();
+    this.#deps = {
+      ...host,
+      ...events,
+      config,
+      state: this.#state,
+      stopSignal: this.#stopping.signal,
+      setState: this.#setState,
+    };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     this.#current = this.#prepare();
     host.answerPeers?.(async (_method, path, body, _headers, address) => {
-      const name = this.#state;
+      const name = this.#state.name;
       if (path === JOIN_PATH && !config.join) return undefined;
       // For the others, a member that has withdrawn is down.
       const endpoint = path === JOIN_PATH && name !== "withdrawn" ? this.#endpoint : undefined;
@@ -149,7 +158,7 @@ export class MemberRunner {
 
   /** With `creation`, the data is first created from that start, or else from the data of an etcd. */
   async #inspect(creation?: { readonly start?: FirstStart }): Promise<void> {
-    if (this.#state !== "joining") this.#setState("opening");
+    if (this.#state.name !== "joining") this.#setState("opening");
     await this.#closeHealing();
     const open = () => this.#current.incarnation.open(creation?.start);
     const salvage = this.#mayHeal ? this.#salvage : undefined;
@@ -165,7 +174,7 @@ export class MemberRunner {
 
   async #survey(finding: Finding): Promise<Situation> {
     const { config } = this.#deps;
-    const known = { config, isHealing: this.#state === "healing", mayHeal: this.#mayHeal, finding };
+    const known = { config, isHealing: this.#state.name === "healing", mayHeal: this.#mayHeal, finding };
     if (finding.kind === "etcd" || (finding.kind === "intact" && this.#isOriginal)) {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
@@ -238,12 +247,12 @@ export class MemberRunner {
     this.#inspection = undefined;
     this.#isOriginal = true;
     this.#endpoint?.forget();
-    if (this.#state !== "joining") this.#setState("starting");
+    if (this.#state.name !== "joining") this.#setState("starting");
     const restart = await incarnation.run(data, { ...this.#current, ...options }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
-    if (this.#state !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
+    if (this.#state.name !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.
     this.#configure({ forceNewCluster: false });
@@ -256,7 +265,7 @@ export class MemberRunner {
     // The operator has put the data back since the inspection.
     if (kind === "empty" && found.finding.ids !== undefined) return await this.#closeData();
     const healing = must(this.#healing, "a healing");
-    if (this.#state !== action.state) this.#setState(action.state);
+    if (this.#state.name !== action.state) this.#setState(action.state);
     const outcome = await healing.attempt(action);
     if (outcome === undefined) {
       if (kind === "damaged") this.#inspection = { finding: healing.finding };
@@ -307,17 +316,13 @@ export class MemberRunner {
   }
 
   readonly #setState = (name: StateName, reason?: string): void => {
-    const former = this.#state;
+    const former = this.#state.name;
     if (former === "stopping") return;
     // The probes of a member that heals without --join have a fixed text.
-    this.#deps.observer.state = { name, reason: name === "healing" && !this.#deps.config.join ? undefined : reason };
+    this.#state.enter(name, name === "healing" && !this.#deps.config.join ? undefined : reason);
     if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");
     if (name === "serving") this.#onServing();
   };
-
-  get #state(): StateName {
-    return this.#deps.observer.state.name;
-  }
 
   get #mayHeal(): boolean {
     return this.#current.incarnation.heals && this.#current.repairs < MAX_REPAIRS;

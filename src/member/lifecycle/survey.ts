@@ -4,12 +4,11 @@ import { crc32c } from "../../../storage/crc32c.ts";
 import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
-import { askMembers, assignedId, type Found, OPENING, resolvedUrls } from "../../datadir/start/join.ts";
+import { askMembers, assignedId, type Found, resolvedUrls } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
-import { stateText } from "../../platform/metrics/member-state.ts";
 import { type Report, reportIn } from "./history/report.ts";
-import type { Host } from "./host.ts";
+import type { LoopDeps } from "./host.ts";
 import type { Identity, Inspection } from "./inspect.ts";
 
 /** A member with intact data does not wait long, because some peers may be down. One that was added cannot start without an answer. */
@@ -18,7 +17,6 @@ export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
 const OPENING_ROUNDS = 120;
 /** Peers may name any number of URLs. */
 export const MAX_URLS = 128;
-const WAITING = stateText({ name: "waiting" });
 
 export interface MemberList extends Found {
   readonly url: string;
@@ -72,11 +70,11 @@ export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Ide
 /** Asks the members in the settings and in the data, and from then on also those that these have named. */
 export class Surveyor {
   readonly urls = new Set<string>();
-  readonly #deps: Host;
+  readonly #deps: LoopDeps;
   #rounds = 0;
   #quietRounds = 0;
 
-  constructor(deps: Host) {
+  constructor(deps: LoopDeps) {
     this.#deps = deps;
   }
 
@@ -87,16 +85,18 @@ export class Surveyor {
         if (!config.advertisePeerUrls.includes(url) && this.urls.size < MAX_URLS) this.urls.add(url);
     };
     learn([...configuredUrls(config), ...storedUrls(config, finding), ...heardOf]);
-    const isFirstStart = finding.kind === "empty" && deps.observer.state.name !== "healing";
+    const isFirstStart = finding.kind === "empty" && deps.state.name !== "healing";
     const isAdded = isFirstStart && config.initialClusterState === "existing";
     const timeoutMs = ASK_MS[finding.kind === "intact" ? "intact" : isAdded ? "added" : "other"];
     const resolves = finding.kind === "damaged" || (finding.kind === "empty" && config.heal && !config.join);
     this.#quietRounds++;
     let isPeerWaiting = false;
+    let isPeerOpening = false;
     const ask = async (url: string): Promise<MemberList | string> => {
       const found = await askMembers(url, timeoutMs, deps);
       if ("error" in found) {
-        if (found.error.startsWith(WAITING)) isPeerWaiting = true;
+        if (found.state === "opening") isPeerOpening = true;
+        if (found.state === "waiting") isPeerWaiting = true;
         else if (found.isBusy) this.#quietRounds = 0;
         if (isAdded) deps.log.warn({ url, error: found.error }, "failed to get cluster response");
         else deps.log.debug({ url, error: found.error }, "could not ask a peer for its members");
@@ -122,10 +122,7 @@ export class Surveyor {
       lists,
       failures: answers.filter((answer) => typeof answer === "string"),
       quietRounds: this.#quietRounds,
-      isPeerOpening:
-        !data?.forcedBehind &&
-        this.#rounds++ < OPENING_ROUNDS &&
-        answers.some((answer) => String(answer).endsWith(OPENING)),
+      isPeerOpening: !data?.forcedBehind && this.#rounds++ < OPENING_ROUNDS && isPeerOpening,
     };
   }
 
@@ -141,14 +138,14 @@ export class Surveyor {
   }
 }
 
-export function reportAt(url: string, { askPeer }: Host, question?: Buffer): Promise<Report | undefined> {
+export function reportAt(url: string, { askPeer }: LoopDeps, question?: Buffer): Promise<Report | undefined> {
   return reportIn(askPeer(url, HISTORY_PATH, ASK_MS.other, question));
 }
 
 /** False also if one of the logs no longer has that entry. */
-async function lacksLog(url: string, { wal, memberId }: MemberData, host: Host) {
+async function lacksLog(url: string, { wal, memberId }: MemberData, deps: LoopDeps) {
   const { lastIndex } = wal;
-  const report = await reportAt(url, host, Buffer.from(`${memberId} ${lastIndex}`));
+  const report = await reportAt(url, deps, Buffer.from(`${memberId} ${lastIndex}`));
   if (report === undefined || report.index < lastIndex) return report && true;
   const [, term, checksum] = report.entries.find(([index]) => index === lastIndex) ?? [];
   const last = term && (await wal.read(lastIndex, lastIndex, 0))?.entries[0];

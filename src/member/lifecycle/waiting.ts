@@ -76,10 +76,10 @@ export class Waiting {
   }
 
   #log(reason: string, advice: string): void {
-    const { log, observer, setState } = this.#deps;
-    setState(observer.state.name, reason);
+    const { log, state, setState } = this.#deps;
+    setState(state.name, reason);
     if (this.#isNews(reason))
-      log.warn({ reason, advice }, observer.state.name === "joining" ? "cannot join yet" : "cannot heal yet");
+      log.warn({ reason, advice }, state.name === "joining" ? "cannot join yet" : "cannot heal yet");
   }
 
   #isNews(reason: string): boolean {

@@ -1,7 +1,6 @@
 import { ClientVersions } from "./client-versions.ts";
 import { Distribution, doubling } from "./distribution.ts";
 import { Labelled } from "./labelled.ts";
-import type { MemberState } from "./member-state.ts";
 import { SlowSteps } from "./slow-steps.ts";
 
 /** The number of status codes of gRPC. */
@@ -50,9 +49,6 @@ export interface CheckCounts {
  * as the size of the store, is in `Server.measure` instead.
  */
 export class Observer {
-  /** Only the loop of the life cycle sets it. */
-  state: MemberState = { name: "opening" };
-
   /** By the path of the gRPC method. */
   readonly calls = new Labelled(() => new CallCounts(this.hasCallSeconds));
   readonly hasCallSeconds: boolean;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { decide } from "../../../src/member/lifecycle/decide.ts";
 import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
+import { NoReply } from "../../../src/member/lifecycle/joining/messages.ts";
 import {
   disksOf,
   id,
@@ -59,7 +60,7 @@ describe("m1 with --join and without usable data", () => {
     ["another --join", [m2.empty, m3["has another --join"]]],
     ["the same --name", [m2.empty, process(3, { name: "m2" })]],
     ["with data: m3; without: m1, m2", [m2.empty, m3["has no leader"]]],
-    ["m2:2380 has withdrawn: save", [{ presence: "has withdrawn" }, m3["has no leader"]]],
+    ["m2:2380 has withdrawn: save", [{ presence: new NoReply("withdrawn", "has withdrawn") }, m3["has no leader"]]],
     ["different clusters", [m2.leads, m3["has another history"]]],
     ["another history", [m2["has another history"], m3.down], {}, disks.removed],
     ["has no leader", [running(2, { leader: 0, members: [unstarted(1), record(2)] })]],

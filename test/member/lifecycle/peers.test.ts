@@ -11,6 +11,7 @@ import { id, process, record, settingsOf, url } from "./situations.ts";
 const depsOf = () => ({
   ...new Machine().deps,
   observer: new Observer(),
+  state: { name: "healing" },
   config: { ...settingsOf(1).join, electionMs: 0 },
 });
 

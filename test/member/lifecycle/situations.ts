@@ -3,7 +3,7 @@ import { clusterIdOf, hexId, memberIdOf } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
 import type { Situation } from "../../../src/member/lifecycle/decide.ts";
 import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
-import type { Presence } from "../../../src/member/lifecycle/joining/messages.ts";
+import { type Answer, isPresence, NoReply, type Presence } from "../../../src/member/lifecycle/joining/messages.ts";
 import { configWith } from "../../datadir/machine.ts";
 
 export const FOUNDERS = [1, 2, 3];
@@ -23,7 +23,7 @@ export const record = (n: number) => ({
 export const unstarted = (n: number) => ({ ...record(n), name: "", clientURLs: [] as string[] });
 
 export interface Peer {
-  readonly presence: Presence | string;
+  readonly presence: Answer;
   readonly list?: {
     clusterId: bigint;
     claim: string | undefined;
@@ -64,8 +64,8 @@ export function peersAt(n: number, own: number) {
   const rest = FOUNDERS.filter((each) => each !== own).map(record);
   const forced = running(n, { claim: OTHER_HISTORY, members: [record(n)] });
   return {
-    down: { presence: "does not answer (refused)" },
-    nonsense: { presence: "does not answer like a member (status 200)" },
+    down: { presence: new NoReply("silent", "does not answer (refused)") },
+    nonsense: { presence: new NoReply("unusable", "does not answer like a member (status 200)") },
     empty: process(n, { archive: "empty" }),
     "empty, archive not read": process(n, { archive: "unknown" }),
     "empty, archive used": process(n, { archive: "used" }),
@@ -91,7 +91,10 @@ export function peersAt(n: number, own: number) {
     }),
     "was forced without it": { ...forced, list: { ...forced.list, hasForcedOut: true } },
     "is its clone": running(own),
-    "is an etcd": { presence: "runs without --join", list: { ...running(n).list, claim: undefined } },
+    "is an etcd": {
+      presence: new NoReply("unusable", "runs without --join"),
+      list: { ...running(n).list, claim: undefined },
+    },
   } satisfies Record<string, Peer>;
 }
 
@@ -153,7 +156,7 @@ export function situationOf(
     const assigned = (list?.members.length === 3 && found?.id) || "member count is unequal";
     return list ? { ...list, url: at, own: found, assigned } : [];
   });
-  const isPeerOpening = peers.some(({ presence }) => typeof presence !== "string" && presence.phase === "starting");
+  const isPeerOpening = peers.some(({ presence }) => isPresence(presence) && presence.phase === "starting");
   const failures = asked.flatMap((peer) => (peer.list ? [] : `${peer.url}: no list of members`));
   const { presence } = process(own, {
     phase: finding.kind === "empty" && hasListened ? "empty" : "waiting",

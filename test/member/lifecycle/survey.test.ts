@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
 import type { Config } from "../../../src/config/config.ts";
-import type { Host } from "../../../src/member/lifecycle/host.ts";
+import type { LoopDeps } from "../../../src/member/lifecycle/host.ts";
 import type { Inspection } from "../../../src/member/lifecycle/inspect.ts";
 import { Surveyor } from "../../../src/member/lifecycle/survey.ts";
-import { type StateName, stateText } from "../../../src/platform/metrics/member-state.ts";
-import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { type StateName, stateText } from "../../../src/platform/member-state.ts";
 import { silent } from "../../support/silent-logger.ts";
 
 const LIST = {
@@ -16,7 +15,7 @@ const busy = (name: StateName) => ({ status: 503, headers: {}, body: Buffer.from
 
 async function quietRounds(a: object, b: object): Promise<number> {
   const askPeer = async (url: string) => (url === "http://a:1" ? a : b);
-  const surveyor = new Surveyor({ askPeer, log: silent, observer: new Observer() } as unknown as Host);
+  const surveyor = new Surveyor({ askPeer, log: silent, state: { name: "opening" } } as unknown as LoopDeps);
   const config = { initialCluster: [], advertisePeerUrls: ["http://c:1"] } as unknown as Config;
   const empty = { finding: { kind: "empty" } } as Inspection;
   return (await surveyor.survey(config, empty, ["http://a:1", "http://b:1"])).quietRounds;

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { Waiting } from "../../../src/member/lifecycle/waiting.ts";
 import { SnapshotRefusedError } from "../../../src/peer/transport.ts";
 import type { Env } from "../../../src/platform/env.ts";
-import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { DISK_FULL } from "../../../src/replica/snapshots/snapshot-receiver.ts";
 import { silent } from "../../support/silent-logger.ts";
 
@@ -17,7 +16,7 @@ test("a member with a full disk asks ever less often, names the disk, and goes o
   const deps = {
     env: { now: () => now, setTimer } as unknown as Env,
     log: { ...silent, warn: (fields: unknown) => void lines.push(fields) },
-    observer: new Observer(),
+    state: { name: "healing" },
     freeBytes: async () => (now < 40_000 ? 1e6 : 1e9),
     config: { electionMs: 1_000 },
     stopSignal: new AbortController().signal,

@@ -4,6 +4,7 @@ import type { Host } from "../../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/member/server.ts";
 import type { PeerIdentity } from "../../../src/peer/transport.ts";
+import { CurrentState } from "../../../src/platform/member-state.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../member/auth/fake-passwords.ts";
@@ -41,7 +42,7 @@ export class Process implements Owner {
   readonly #scene: Scene;
   readonly #events: ProcessEvents;
   readonly #runner: MemberRunner;
-  readonly #observer = new Observer();
+  readonly #state = new CurrentState();
   #identity: PeerIdentity | undefined;
 
   constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, command?: "heal") {
@@ -58,7 +59,7 @@ export class Process implements Owner {
   }
 
   get state() {
-    return this.#observer.state.name;
+    return this.#state.name;
   }
 
   get history(): string {
@@ -120,7 +121,8 @@ export class Process implements Owner {
       disk,
       log: { debug: ignore, info: say, warn: say, error: say },
       passwords: fakePasswords,
-      observer: this.#observer,
+      state: this.#state,
+      observer: new Observer(),
       archive: this.#archive(),
       onOpened: async (booted) => {
         this.applied = booted.machine;

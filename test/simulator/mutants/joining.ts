@@ -22,8 +22,8 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "any-process-answers-for-a-founder",
     file: "src/member/lifecycle/joining/presences.ts",
-    from: `typeof answer === "string" ? answer : objectionOf(own, url, answer, answers);`,
-    to: `typeof answer === "string" ? answer : answer.phase === "empty" ? undefined : objectionOf(own, url, answer, answers);`,
+    from: `answer instanceof NoReply ? answer.text : objectionOf(own, url, answer, answers);`,
+    to: `answer instanceof NoReply ? answer.text : answer.phase === "empty" ? undefined : objectionOf(own, url, answer, answers);`,
     why: "The name of the founder with the data leads to an empty member, whose answer counts twice.",
     seenBy: ["histories"],
     scenario: ["member/lifecycle/decide", "must have that URL"],

@@ -158,7 +158,7 @@ export class Healing {
 
   async #connect(repair: Repair, ids: WalMetadata): Promise<Session> {
     const deps = this.#deps;
-    const { config, observer } = deps;
+    const { config, state } = deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
     repair.ids = ids;
     repair.donorHistory = undefined;
@@ -171,7 +171,7 @@ export class Healing {
     };
     const copies = new Copies({ ...deps, clusterId, integrity, members, peers });
     const prepare = async (): Promise<void> => {
-      deps.setState(observer.state.name);
+      deps.setState(state.name);
       await this.#lock(true);
       await deps.disk.makeDirectory(repair.receivingDir);
     };

@@ -2,12 +2,13 @@ import { must } from "../../../../raft/assert.ts";
 import type { LogPoint } from "../../../../storage/wal/wal.ts";
 import type { Repair } from "../../../datadir/repair/repair.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
-import { stateText } from "../../../platform/metrics/member-state.ts";
+import { type MemberState, stateText } from "../../../platform/member-state.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../../../replica/snapshots/snapshot-format.ts";
 import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../../replica/snapshots/snapshot-receiver.ts";
 import type { Copies } from "./copies.ts";
 
 export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect" | "memberDir"> {
+  readonly state: MemberState;
   /** Called before anything is written to the disk. */
   readonly prepare: () => Promise<void>;
   readonly repair: Pick<Repair, "receivingDir" | "misfitOf" | "lossThrough">;
@@ -32,7 +33,7 @@ export class Intake implements PeerCallbacks {
 
   constructor(deps: IntakeDeps) {
     this.#deps = deps;
-    this.absence = stateText({ name: deps.observer.state.name });
+    this.absence = stateText({ name: deps.state.name });
     this.#receiver = new SnapshotReceiver({
       ...deps,
       commitIndex: () => 0,

@@ -13,35 +13,59 @@ import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Channel } from "./channel.ts";
 import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
-import { type Application, type ForceRequest, idOf, type JoinRequest, type Phase, type View } from "./messages.ts";
+import {
+  type Application,
+  type ForceRequest,
+  idOf,
+  type JoinRequest,
+  NoReply,
+  type Phase,
+  type View,
+} from "./messages.ts";
 import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
 
-/** A learner becomes a voter after it has lagged by less than an election timeout for this many of them. */
+/** A learner is promoted after it has kept up with the leader for this many election timeouts. */
 const STEADY_ELECTIONS = 3;
 /** The timeout of a call to a missing member, in election timeouts. */
 const CALL_ELECTIONS = 2;
 /** A member that is not ready after this many election timeouts asks whether a copy of it has taken its place. */
 const SLOW_START_ELECTIONS = 3;
-/** A start waits this long for the removal of members that have stopped, so that a rolling update does not go on before. */
+/**
+ * A starting member delays its readiness for at most this time, while it removes surplus members that have stopped. A rolling update
+ * would otherwise stop the next member while those still count as voters, and the cluster could lose its majority.
+ */
 const SHRINK_MS = 15_000;
-/** The longest wait for a turn while all other members stop or are down. The whole cluster may be shutting down. */
+/** A stopping member gives up waiting when no other member has been running for this long. The whole cluster may be shutting down. */
 const TURN_MS = 20_000;
 
 type Events = { readonly onFatal: (error: unknown) => void; readonly onForce: (order: ForceRequest) => void };
 
-/** What a running member with --join does for its place in the cluster. */
+/**
+ * Makes the membership changes for a running member with --join, which an operator of etcd makes by hand. These tasks run side by side:
+ *
+ * - `#becomeVoter` promotes this member if it is a learner.
+ * - `#updateAddress` gets a new peer URL of this member into the member list.
+ * - `#callMissing` tells members that have lost their data that the cluster exists.
+ * - `#yieldToCopy` ends this process if a clone has taken its place.
+ * - `Shrinking` removes the members beyond --cluster-size.
+ * - `serve` admits other processes (join-handler.ts).
+ */
 export class Autopilot implements Part {
   /** Resolves when this member is a voter. Rejects if it stops before. */
   readonly ready: Promise<void>;
   phase: Phase = "starting";
-  /** Set until the member list has the address of this member. A later `member update` is not undone. */
+  /**
+   * Asks the other members to list this member at its own address. It is cleared once they do, so that the autopilot does not undo
+   * a later `member update` of an operator.
+   */
   application: Application | undefined;
   readonly #replica: Replica;
   readonly #cluster: ClusterKeeper;
   readonly #context: JoinContext;
   readonly #join: JoinConfig;
   readonly #events: Events;
+  /** The names of the processes whose requests to join are in progress. */
   readonly #applicants = new Set<string>();
   readonly #timers: Timers;
   readonly #quietLog: QuietLog;
@@ -56,7 +80,7 @@ export class Autopilot implements Part {
     this.#timers = new Timers(replica.env);
     this.#quietLog = new QuietLog(replica.env, replica.log);
     this.application = { memberId: hexId(replica.memberId), limit: 0, mayReplace: false };
-    this.ready = cluster.ready.then(() => this.#settle());
+    this.ready = cluster.ready.then(() => this.#becomeReady());
   }
 
   readonly view = (): View => {
@@ -77,9 +101,13 @@ export class Autopilot implements Part {
   };
 
   start(): void {
-    this.#until("could not call the missing members", () => this.#callMissing()).catch(this.#events.onFatal);
-    this.#until("could not change the address of this member", () => this.#move()).catch(this.#events.onFatal);
-    this.#until("could not look for a copy of this member", () => this.#yieldToCopy()).catch(this.#events.onFatal);
+    this.#repeatUntil("could not call the missing members", () => this.#callMissing()).catch(this.#events.onFatal);
+    this.#repeatUntil("could not change the address of this member", () => this.#updateAddress()).catch(
+      this.#events.onFatal,
+    );
+    this.#repeatUntil("could not look for a copy of this member", () => this.#yieldToCopy()).catch(
+      this.#events.onFatal,
+    );
   }
 
   stop(): void {
@@ -87,6 +115,7 @@ export class Autopilot implements Part {
     this.#timers.stop();
   }
 
+  /** Handles the request of another process with --join. */
   async serve({ from, applies }: JoinRequest) {
     if (from !== undefined) this.#shrinking?.heard(from);
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
@@ -96,7 +125,7 @@ export class Autopilot implements Part {
   continueAlone(order: ForceRequest): boolean {
     const view = this.view();
     if (view.lastIndex !== order.lastIndex || view.leaderId !== undefined) return false;
-    // The reply leaves before the connections close.
+    // The restart closes all connections, so it is delayed until the command has got its reply.
     this.#timers.after(this.#replica.config.heartbeatMs, () => this.#events.onForce(order));
     return true;
   }
@@ -110,7 +139,7 @@ export class Autopilot implements Part {
       const start = env.now();
       const leftMs = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS) - env.now();
       this.phase = "stopping";
-      // The others get their signals at about the same time.
+      // Other members may be told to stop a moment later. Without this pause, they would still answer that they run.
       await this.#timers.sleep(Math.min(config.electionMs, leftMs()));
       for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
         if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
@@ -124,7 +153,8 @@ export class Autopilot implements Part {
     return !this.#timers.isStopped && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
   }
 
-  async #settle(): Promise<void> {
+  /** Runs when the member has caught up. Resolves when it is a voter, and has had the time to remove surplus members. */
+  async #becomeReady(): Promise<void> {
     const { env } = this.#replica;
     const { founders, size } = this.#join;
     if (this.phase === "starting") this.phase = "running";
@@ -138,10 +168,10 @@ export class Autopilot implements Part {
         if (isOver || (await shrinking.step())) waitsUntil = 0;
         return isOver;
       };
-      this.#until("could not remove a member beyond --cluster-size yet", shrink).catch(this.#events.onFatal);
+      this.#repeatUntil("could not remove a member beyond --cluster-size yet", shrink).catch(this.#events.onFatal);
     }
     await this.#becomeVoter();
-    await this.#until("", async () => env.now() >= waitsUntil);
+    await this.#repeatUntil("", async () => env.now() >= waitsUntil);
     if (this.#timers.isStopped) throw errors.stopped;
   }
 
@@ -150,10 +180,10 @@ export class Autopilot implements Part {
     const { env, config, log } = replica;
     let steadySince = env.now();
     let caughtUpAt = steadySince;
-    await this.#until("could not promote this learner yet", async () => {
+    await this.#repeatUntil("could not promote this learner yet", async () => {
       if (replica.machine.cluster.member(replica.memberId)?.isLearner === false) return true;
       await replica.reads.barrier(timely(replica));
-      // Half of an election timeout is the pause between two attempts.
+      // The learner lags if catching up took more than an election timeout. The other half is the pause between two attempts.
       if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
         steadySince = env.now();
         this.#quietLog.warn({ "took-ms": Math.round(steadySince - caughtUpAt) }, "this learner does not keep up yet");
@@ -166,7 +196,10 @@ export class Autopilot implements Part {
     });
   }
 
-  /** Founders that have all lost their disks learn from this call that their cluster still exists. */
+  /**
+   * Calls each member to which there is no connection, for as long as this member runs. If all founders have lost their disks, only
+   * this call tells them that the cluster still exists, and keeps them from founding a second one.
+   */
   async #callMissing(): Promise<false> {
     const { records, memberId } = this.view();
     const { transport } = this.#replica;
@@ -174,7 +207,8 @@ export class Autopilot implements Part {
       transport.activeSince(id) === undefined || transport.traffic(id)?.hasDialed === false;
     const urls = records.flatMap(({ id, urls }) => (id !== memberId && isMissing(idOf(id)) ? urls : []));
     const { founders } = this.#join;
-    // A recovery or `member remove` may have removed all founders. One with a record would keep the others from founding.
+    // A recovery or `member remove` may have removed all founders, which must then be called too. While the list has a founder,
+    // that is not needed, because the other founders cannot found a cluster without it.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
     this.#context.channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#events.onFatal);
@@ -190,7 +224,7 @@ export class Autopilot implements Part {
     await this.#timers.sleep(SLOW_START_ELECTIONS * electionMs);
     if (this.phase !== "starting") return true;
     const own = this.view();
-    // A member that is not at its listed address meets the other process in `#move`.
+    // A member that is not at its listed address meets the other process in `#updateAddress`.
     if (!own.records.some((record) => record.id === own.memberId && hasUrls(record, advertisePeerUrls))) return false;
     const listed = own.records.flatMap(({ urls }) => urls);
     const answers = await this.#context.channel.surveyAll([...this.#join.founders, ...listed]);
@@ -199,8 +233,11 @@ export class Autopilot implements Part {
     return false;
   }
 
-  /** Another member makes the change, after it has reached the new address. Returns whether nothing is left to do. */
-  async #move(): Promise<boolean> {
+  /**
+   * Asks the other members to put this member's peer URLs into the member list. The member does not make that change itself, because
+   * a peer must first check that the new address can be reached. Returns true when the list has the address.
+   */
+  async #updateAddress(): Promise<boolean> {
     const { config } = this.#replica;
     const { channel } = this.#context;
     const view = this.view();
@@ -214,7 +251,7 @@ export class Autopilot implements Part {
     const answers = await channel.surveyAll([...this.#join.founders, ...listed, ...config.advertisePeerUrls]);
     const handlers = new Map<string, string>();
     for (const [url, answer] of answers) {
-      if (typeof answer === "string" || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
+      if (answer instanceof NoReply || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
       if (answer.view.memberId === view.memberId && !hasUrls(answer, config.advertisePeerUrls)) {
         throw new ConfigError(twinRefusal(answer));
       }
@@ -224,7 +261,7 @@ export class Autopilot implements Part {
     const replies = await Promise.all(
       [...handlers.values()].map((url) => channel.ask(url, { applies: true }, requestTimeoutMs(config))),
     );
-    const refusals = replies.map((reply) => (typeof reply === "string" ? reply : reply.refusal));
+    const refusals = replies.map((reply) => (reply instanceof NoReply ? reply.text : reply.refusal));
     if (refusals.includes(undefined)) return false;
     const reason = refusals.join("; ") || "no other member with --join answers";
     this.#quietLog.warn(
@@ -235,8 +272,8 @@ export class Autopilot implements Part {
     return false;
   }
 
-  /** Repeats `step` until it returns true or the member stops. A removed member only waits for its stop. */
-  async #until(failure: string, step: () => Promise<boolean>): Promise<void> {
+  /** Repeats `step` until it returns true or the member stops, and logs `failure` if it fails. A removed member skips all steps. */
+  async #repeatUntil(failure: string, step: () => Promise<boolean>): Promise<void> {
     for (; !this.#timers.isStopped; await this.#timers.sleep(this.#replica.config.electionMs / 2)) {
       try {
         if (this.#isMember && (await step())) return;

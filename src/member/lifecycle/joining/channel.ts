@@ -3,6 +3,7 @@
  * token, which is never sent. The HMAC of a reply also covers that of its request, which has a random nonce, so a reply is fresh.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
+import { stateInResponse } from "../../../datadir/start/join.ts";
 import { JOIN_PATH } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
 import type { Env } from "../../../platform/env.ts";
@@ -15,20 +16,21 @@ import {
   isJoinRequest,
   type JoinReply,
   type JoinRequest,
+  NoReply,
   type Presence,
 } from "./messages.ts";
-import { SILENT } from "./presences.ts";
+import { fromWire, toWire } from "./wire.ts";
 
 const MAC_LENGTH = 64;
 const MAX_BODY_BYTES = 64 << 10;
 const OTHER_TOKEN = "has another --join-token-file";
 const TOO_LARGE = `accepts no request above ${MAX_BODY_BYTES} bytes`;
-
-/** Two fields have other names on the wire, which released versions expect. A quote within a JSON string is escaped, so only keys match. */
-const toWire = (json: string): string =>
-  json.replaceAll(',"records":', ',"seats":').replace(/(?<=[{,])"recordId":/, '"seatId":');
-const fromWire = (json: string): string =>
-  json.replaceAll(',"seats":', ',"records":').replace(/(?<=[{,])"seatId":/, '"recordId":');
+const STATUS_TEXTS: Readonly<Record<number, string>> = {
+  401: OTHER_TOKEN,
+  404: "runs without --join, or is no peer URL",
+  413: TOO_LARGE,
+  503: "is starting",
+};
 
 export function drawId(env: Pick<Env, "random">): string {
   return Array.from({ length: 3 }, () => env.random(2 ** 32).toString(16)).join("-");
@@ -43,30 +45,27 @@ export class Channel {
     this.#own = own;
   }
 
-  /** A text says why there is no reply, and continues a sentence that begins with the URL. */
-  async ask(url: string, request: JoinRequest = {}, timeoutMs = ASK_MS.other): Promise<JoinReply | string> {
-    if (parseAddress(url) === undefined) return "is not a peer URL";
+  async ask(url: string, request: JoinRequest = {}, timeoutMs = ASK_MS.other): Promise<JoinReply | NoReply> {
+    if (parseAddress(url) === undefined) return new NoReply("unusable", "is not a peer URL");
     const sent = this.#seal("request", { ...request, from: this.#own(), nonce: drawId(this.#host.env) });
     let response: PeerResponse;
     try {
       response = await this.#host.askPeer(url, JOIN_PATH, timeoutMs, sent);
     } catch (error) {
-      if (error instanceof PeerCallError) return `${SILENT}${error.message})`;
+      if (error instanceof PeerCallError) return new NoReply("silent", `does not answer (${error.message})`);
       throw error;
     }
-    const { status, body } = response;
-    if (status === 401) return OTHER_TOKEN;
-    if (status === 404) return "runs without --join, or is no peer URL";
-    if (status === 413) return TOO_LARGE;
-    if (status === 503) return body.includes("withdrawn") ? "has withdrawn" : "is starting";
-    const reply = status === 200 ? this.#open(macOf(sent), body) : undefined;
-    return isJoinReply(reply) ? reply : `does not answer like a member (status ${status})`;
+    const reply = response.status === 200 ? this.#open(macOf(sent), response.body) : undefined;
+    if (isJoinReply(reply)) return reply;
+    if (stateInResponse(response) === "withdrawn") return new NoReply("withdrawn", "has withdrawn");
+    const { status } = response;
+    return new NoReply("unusable", STATUS_TEXTS[status] ?? `does not answer like a member (status ${status})`);
   }
 
   async survey(urls: Iterable<string>, timeoutMs = ASK_MS.other): Promise<Answers> {
     const asked = [...new Set(urls)].slice(0, MAX_URLS).map(async (url) => {
       const reply = await this.ask(url, {}, timeoutMs);
-      return [url, typeof reply === "string" ? reply : reply.from] as const;
+      return [url, reply instanceof NoReply ? reply : reply.from] as const;
     });
     return new Map(await Promise.all(asked));
   }
@@ -75,7 +74,7 @@ export class Channel {
   async surveyAll(urls: readonly string[], timeoutMs = ASK_MS.other): Promise<Answers> {
     const first = await this.survey(urls, timeoutMs);
     const named = [...first.values()].flatMap((answer) =>
-      typeof answer === "string" ? [] : (answer.heardOf ?? memberUrlsOf(answer)),
+      answer instanceof NoReply ? [] : (answer.heardOf ?? memberUrlsOf(answer)),
     );
     const further = named.filter((url) => !first.has(url));
     return new Map([...first, ...(await this.survey(further, timeoutMs))]);
@@ -102,7 +101,7 @@ export class Channel {
   }
 
   #seal(context: string, message: object): Buffer {
-    const json = Buffer.from(toWire(JSON.stringify(message)));
+    const json = toWire(message);
     return Buffer.concat([this.#mac(context, json), json]);
   }
 
@@ -112,7 +111,7 @@ export class Channel {
     const json = body.subarray(MAC_LENGTH);
     if (!timingSafeEqual(body.subarray(0, MAC_LENGTH), this.#mac(context, json))) return undefined;
     try {
-      return JSON.parse(fromWire(json.toString()));
+      return fromWire(json);
     } catch {
       return null;
     }

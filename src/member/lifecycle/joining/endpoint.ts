@@ -10,7 +10,16 @@ import type { Finding } from "../inspect.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import type { Autopilot } from "./autopilot.ts";
 import { Channel, drawId, memberUrlsOf } from "./channel.ts";
-import { idOf, type JoinReply, type JoinRequest, type JoinSurvey, type Presence, shortened } from "./messages.ts";
+import {
+  idOf,
+  isPresence,
+  type JoinReply,
+  type JoinRequest,
+  type JoinSurvey,
+  NoReply,
+  type Presence,
+  shortened,
+} from "./messages.ts";
 import { hasMemberData, isNameInUse } from "./presences.ts";
 
 /** A member that is down at another address keeps its name for this many election timeouts. */
@@ -64,9 +73,9 @@ export class JoinEndpoint {
     const hasListened = this.#hasListened;
     const urls = [...this.#join.founders, ...members.flatMap(({ peerURLs }) => peerURLs), ...this.heardOf];
     const answers = await this.channel.surveyAll(urls, kind === "intact" ? ASK_MS.intact : ASK_MS.other);
-    for (const answer of answers.values()) if (typeof answer !== "string") this.#hear(answer);
+    for (const answer of answers.values()) if (isPresence(answer)) this.#hear(answer);
     for (const [url, answer] of answers) {
-      if (typeof answer === "string" || !this.#heard.has(url)) continue;
+      if (answer instanceof NoReply || !this.#heard.has(url)) continue;
       this.#heard.set(url, !["empty", "waiting"].includes(answer.phase) || hasMemberData(answer));
     }
     const own = this.#presence();
@@ -78,7 +87,7 @@ export class JoinEndpoint {
   async apply(url: string): Promise<string | undefined> {
     this.#appliesSince = Math.min(this.#appliesSince, this.#deps.env.now());
     const reply = await this.channel.ask(url, { applies: true }, requestTimeoutMs(this.#deps.config));
-    if (typeof reply === "string") return `${url} ${reply}`;
+    if (reply instanceof NoReply) return `${url} ${reply.text}`;
     const { view } = reply.from;
     if (reply.recordId === undefined || view === undefined) return reply.refusal ?? `${url} is starting`;
     const ids = { nodeID: idOf(reply.recordId), clusterID: idOf(view.clusterId) };
@@ -126,7 +135,7 @@ export class JoinEndpoint {
     const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#deps.config;
     const { founders, size } = this.#join;
     const { finding, autopilot, archive, archived } = this.#progress();
-    const state = this.#deps.observer.state.name;
+    const state = this.#deps.state.name;
     const common = { processId: this.#processId, name, urls, founders };
     if (autopilot !== undefined) {
       const view = shortened(autopilot.view());

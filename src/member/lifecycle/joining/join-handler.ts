@@ -7,7 +7,7 @@ import type { Replica } from "../../../replica/replica.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
-import { idOf, type MemberRecord, type Presence, type Verdict, type View } from "./messages.ts";
+import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";
 import { hasUrls, isSameCluster, presencesIn } from "./presences.ts";
 
 const MAX_APPLICANTS = 16;
@@ -33,11 +33,13 @@ export async function handleJoin(context: JoinContext, serving: Set<string>, cla
   serving.add(claimed.name);
   try {
     const answers = [...(await context.channel.survey(claimed.urls))];
-    const reached = answers.filter(([, each]) => typeof each !== "string" && each.processId === claimed.processId);
+    const reached = answers.filter(([, each]) => isPresence(each) && each.processId === claimed.processId);
     const applicant = reached[0]?.[1];
     const reachedAt = reached.map(([url]) => url);
-    if (typeof applicant === "object") return await admit(context, applicant, reachedAt);
-    const failures = answers.map(([url, why]) => `${url} ${typeof why === "string" ? why : `leads to ${why.name}`}`);
+    if (isPresence(applicant)) return await admit(context, applicant, reachedAt);
+    const failures = answers.map(
+      ([url, why]) => `${url} ${why instanceof NoReply ? why.text : `leads to ${why.name}`}`,
+    );
     return { refusal: `${name} must reach it at its --initial-advertise-peer-urls, but ${failures.join("; ")}` };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

@@ -91,8 +91,26 @@ export interface Verdict {
 
 export type JoinReply = Verdict & { readonly from: Presence };
 
-/** The reply from each URL, or why there was none. */
-export type Answers = ReadonlyMap<string, Presence | string>;
+/** Why a URL has given no reply. It is a class, so that no JSON of a peer can pass for it. */
+export class NoReply {
+  /** `silent`: no process has responded. `withdrawn`: the member there has withdrawn. `unusable`: any other failure. */
+  readonly kind: "silent" | "withdrawn" | "unusable";
+  /** For the operator. It continues a sentence that begins with the URL. */
+  readonly text: string;
+
+  constructor(kind: NoReply["kind"], text: string) {
+    this.kind = kind;
+    this.text = text;
+  }
+}
+
+export type Answer = Presence | NoReply;
+/** By the URL that was asked. */
+export type Answers = ReadonlyMap<string, Answer>;
+
+export const isPresence = (answer: Answer | undefined): answer is Presence =>
+  answer !== undefined && !(answer instanceof NoReply);
+export const isSilent = (answer: Answer | undefined): boolean => answer instanceof NoReply && answer.kind === "silent";
 
 /** What one round of questions has shown. */
 export interface JoinSurvey {

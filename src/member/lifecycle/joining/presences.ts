@@ -1,12 +1,17 @@
 /** What follows from the answers of other processes with --join. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
-import type { Answers, MemberRecord, Presence, View } from "./messages.ts";
-
-/** Begins the answer of a URL at which no process has responded. */
-export const SILENT = "does not answer (";
+import {
+  type Answers,
+  isPresence,
+  isSilent,
+  type MemberRecord,
+  NoReply,
+  type Presence,
+  type View,
+} from "./messages.ts";
 
 export function presencesIn(answers: Answers = new Map()): Presence[] {
-  return [...answers.values()].filter((answer) => typeof answer !== "string");
+  return [...answers.values()].filter(isPresence);
 }
 
 export function isSameCluster(one: Pick<View, "clusterId" | "historyId">, other: typeof one): boolean {
@@ -30,7 +35,7 @@ type Running = Presence & { readonly url: string; readonly view: View };
 export function runningMembers(answers: Answers = new Map()): Running[] {
   return [...answers]
     .flatMap(([url, each]) =>
-      typeof each !== "string" && each.view && each.phase !== "empty" ? { ...each, view: each.view, url } : [],
+      isPresence(each) && each.view && each.phase !== "empty" ? { ...each, view: each.view, url } : [],
     )
     .sort((a, b) => byLatestLog(a.view, b.view) || (a.view.memberId < b.view.memberId ? -1 : 1));
 }
@@ -81,7 +86,7 @@ export function isNameInUse(own: Presence, answers: Answers): boolean {
   );
   const responses = records.flatMap(({ urls }) => urls).flatMap((url) => answers.get(url) ?? []);
   return responses.some((each) =>
-    typeof each === "string" ? !each.startsWith(SILENT) : each.name === own.name && each.processId !== own.processId,
+    each instanceof NoReply ? !isSilent(each) : each.name === own.name && each.processId !== own.processId,
   );
 }
 
@@ -95,7 +100,7 @@ export function twinRefusal({ name, urls }: Presence): string {
 /** A founding needs every founder, and every member of which this process has heard, to answer that it is empty. */
 export function objectionsToFounding(own: Presence, answers: Answers): string[] {
   return [...answers].flatMap(([url, answer]) => {
-    const objection = typeof answer === "string" ? answer : objectionOf(own, url, answer, answers);
+    const objection = answer instanceof NoReply ? answer.text : objectionOf(own, url, answer, answers);
     return objection === undefined ? [] : `${url} ${objection}`;
   });
 }
@@ -111,7 +116,7 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
   if (!hasUrls({ urls: other.founders }, own.founders)) return `has another --join, ${other.founders.join()}`;
   const isNamesake = (founder: string): boolean => {
     const answer = answers.get(founder);
-    return founder < url && typeof answer === "object" && answer.name === other.name;
+    return founder < url && isPresence(answer) && answer.name === other.name;
   };
   const namesake = own.founders.find(isNamesake);
   return namesake && `has the same --name as ${namesake}, ${other.name}`;
@@ -120,7 +125,9 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
 /** A member whose files were deleted has its data only as long as it runs. */
 export function withdrawnAdvice(answers: Answers): string[] {
   return [...answers].flatMap(([url, answer]) =>
-    answer === "has withdrawn" ? `${url} has withdrawn: save its data first, as its log says.` : [],
+    answer instanceof NoReply && answer.kind === "withdrawn"
+      ? `${url} has withdrawn: save its data first, as its log says.`
+      : [],
   );
 }
 

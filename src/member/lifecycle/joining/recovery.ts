@@ -11,10 +11,9 @@ import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
 import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import type { Channel } from "./channel.ts";
-import type { Answers, View } from "./messages.ts";
+import { type Answers, NoReply, type View } from "./messages.ts";
 import { attendanceOf, isSameCluster, labelOf, presencesIn, runningMembers, withdrawnAdvice } from "./presences.ts";
 
-/** Each question opens a connection, which costs a busy member time. */
 const POLL_MS = 500;
 /** An overloaded member takes many seconds to accept a connection and to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
@@ -86,17 +85,17 @@ async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<A
 async function restartAlone({ env, channel }: Recovery, survivor: Survivor, order: ForceOrder): Promise<View> {
   const { url, name, processId, view } = survivor;
   const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
-  if (typeof reply !== "string" && reply.refusal !== undefined) throw refusal(`${name} refuses: ${reply.refusal}`);
+  if (!(reply instanceof NoReply) && reply.refusal !== undefined) throw refusal(`${name} refuses: ${reply.refusal}`);
   for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
     const answer = await channel.ask(url, {}, ANSWER_MS);
-    const now = typeof answer === "string" ? undefined : answer.from.view;
+    const now = answer instanceof NoReply ? undefined : answer.from.view;
     if (now?.leaderId === undefined) continue;
     if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
     return now;
   }
   const advice =
-    typeof reply === "string"
-      ? `the request to restart failed, because ${url} ${reply}. Run this command again`
+    reply instanceof NoReply
+      ? `the request to restart failed, because ${url} ${reply.text}. Run this command again`
       : "see its log";
   throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
 }
@@ -139,7 +138,7 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
   const survivors = runningMembers(answers);
   const [chosen] = survivors;
   if (chosen === undefined) {
-    const all = [...answers].map(([url, each]) => `${url} ${typeof each === "string" ? each : `is ${each.phase}`}`);
+    const all = [...answers].map(([url, each]) => `${url} ${each instanceof NoReply ? each.text : `is ${each.phase}`}`);
     throw refusal(`no member with data answers (${all.join("; ")}): start one, or restore a backup`);
   }
   const led = survivors.find(({ view }) => view.leaderId !== undefined);

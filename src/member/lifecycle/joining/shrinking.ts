@@ -1,31 +1,34 @@
 import { type JoinContext, timely } from "./join-handler.ts";
 import { type Condition, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
-import { idOf, type MemberRecord, type Presence } from "./messages.ts";
-import { isAt, isSameCluster, presencesIn, SILENT } from "./presences.ts";
+import { idOf, isSilent, type MemberRecord, type Presence } from "./messages.ts";
+import { isAt, isSameCluster, presencesIn } from "./presences.ts";
 
 /** A member is down after this many election timeouts without an answer. */
 const DOWN_ELECTIONS = 3;
 
 /** Brings the cluster down to --cluster-size, and tells a stopping member whether the others need it. */
 export class Shrinking {
-  /** Chosen once. A member that joins later was wanted by a newer size. */
+  /**
+   * The ids of the members that must leave. The list is computed only at the start. During a rolling update, this member may still
+   * have the old --cluster-size, and it must not remove a member that joins later because of a larger size.
+   */
   surplus: readonly string[];
   /** When another member last answered that it runs and was not told to stop. */
   otherRanAt = 0;
   readonly #context: JoinContext;
   readonly #size: number;
   readonly #silentSince = new Map<string, number>();
-  /** By member id: its last call. */
+  /** The last call from each member, by the id of that member. */
   readonly #calls = new Map<string, { readonly at: number; readonly phase: Presence["phase"] }>();
 
-  /** The member must have caught up. */
+  /** This member must have caught up with the leader, so that its member list is current. */
   constructor(context: JoinContext, founders: readonly string[], size: number) {
     this.#context = context;
     this.#size = size;
     this.surplus = surplusOf(context.ownView().records, founders, size);
   }
 
-  /** A member keeps calling the others while it stops or they do not dial it. So they know its phase without reaching its URL. */
+  /** Notes the phase of a member that has called. That phase counts if this member cannot reach the caller at its URL. */
   heard({ phase, view }: Presence): void {
     const record = this.#context.ownView().records.find(({ id }) => id === view?.memberId);
     // A caller without a leader may be unable to receive, so the others cannot count on it.
@@ -33,14 +36,14 @@ export class Shrinking {
       this.#calls.set(record.id, { at: this.#context.replica.env.now(), phase });
   }
 
-  /** Forgets the surplus once the size is reached, and returns whether it is. */
+  /** Returns whether the shrinking is over: the cluster has the wanted size, or all surplus members have left. */
   finish(): boolean {
     const { records } = this.#context.ownView();
     if (records.length <= this.#size || !records.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
     return this.surplus.length === 0;
   }
 
-  /** Removes at most one member. Returns whether only members that run are left to remove. */
+  /** Removes at most one member. Returns true if all remaining surplus members are running, so that none can be removed now. */
   async step(): Promise<boolean> {
     const { replica, membership } = this.#context;
     const { conditionOf } = await this.#look();
@@ -56,6 +59,7 @@ export class Shrinking {
     return false;
   }
 
+  /** Whether this member should delay its stop, because the others need its vote or are about to remove it. */
   async isNeeded(): Promise<boolean> {
     const { conditionOf, presences } = await this.#look();
     const { records, memberId } = this.#context.ownView();
@@ -64,6 +68,7 @@ export class Shrinking {
     return own !== undefined && isNeeded(records, own, isSurplus, conditionOf);
   }
 
+  /** Asks the other members, and returns the condition of each. */
   async #look() {
     const { env, config, transport } = this.#context.replica;
     const view = this.#context.ownView();
@@ -80,10 +85,10 @@ export class Shrinking {
       const isConnected = transport.activeSince(idOf(record.id)) !== undefined;
       const call = this.#calls.get(record.id);
       const told = presence ?? (call && call.at > askedAt - config.electionMs ? call : undefined);
-      // A member without --join answers 404 at once.
+      // A connected member without --join tells no phase, but answers 404 at once. It counts as running.
       const replies = record.urls.map((url) => answers.get(url));
-      const isSilent = replies.every((each) => typeof each === "string" && each.startsWith(SILENT));
-      const phase = told?.phase ?? (isConnected ? (isSilent ? "slow" : "running") : undefined);
+      const isSlow = replies.every(isSilent);
+      const phase = told?.phase ?? (isConnected ? (isSlow ? "slow" : "running") : undefined);
       const since = this.#silentSince.get(record.id) ?? askedAt;
       if (phase === undefined) this.#silentSince.set(record.id, since);
       else this.#silentSince.delete(record.id);

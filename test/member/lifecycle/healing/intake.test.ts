@@ -20,6 +20,7 @@ test("a snapshot is read only if it is as recent as a donor has said during this
     disk,
     log: silent,
     observer: new Observer(),
+    state: { name: "healing" },
     openBackend: async () => createMemoryBackend(),
     prepare,
     repair: { receivingDir: "/incoming", misfitOf: async () => undefined, lossThrough: async () => undefined },

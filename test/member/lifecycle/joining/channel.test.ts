@@ -29,26 +29,27 @@ test("the token is not sent, and a recorded reply does not answer a later reques
     return recorded;
   });
   expect(await asker.ask(URL)).toEqual({ from });
-  expect(await asker.ask(URL)).toContain("does not answer like a member");
+  expect(await asker.ask(URL)).toHaveProperty("text", expect.stringContaining("does not answer like a member"));
 });
 
 test("another token, a changed request and an echo are refused", async () => {
   const changed = (request: Buffer) => deliver(Buffer.from(`${request}`.replace("m1", "m2")));
   for (const asker of [channel("", deliver), channel(TOKEN, changed), channel(TOKEN, () => deliver(Buffer.alloc(0)))]) {
-    expect(await asker.ask(URL)).toBe("has another --join-token-file");
+    expect(await asker.ask(URL)).toHaveProperty("text", "has another --join-token-file");
   }
   const echo = channel(TOKEN, async (body) => ({ status: 200, headers: {}, body }));
-  expect(await echo.ask(URL)).toContain("does not answer like a member");
+  expect(await echo.ask(URL)).toHaveProperty("text", expect.stringContaining("does not answer like a member"));
 });
 
 test("a request that is too large is not mistaken for one with another token", async () => {
   const asker = channel(TOKEN, deliver, { ...from, name: "m".repeat(70_000) });
-  expect(await asker.ask(URL)).toBe("accepts no request above 65536 bytes");
+  expect(await asker.ask(URL)).toHaveProperty("text", "accepts no request above 65536 bytes");
 });
 
 test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...from, application: { memberId: "x" } }])(
   "a signed request from %j is invalid",
-  async (own) => expect(await channel(TOKEN, deliver, own).ask(URL)).toContain("status 400"),
+  async (own) =>
+    expect(await channel(TOKEN, deliver, own).ask(URL)).toHaveProperty("text", expect.stringContaining("status 400")),
 );
 
 test("member records travel as `seats` and `seatId`, which version 0.3.0 sends and expects", async () => {
@@ -65,4 +66,13 @@ test("member records travel as `seats` and `seatId`, which version 0.3.0 sends a
     return { status: 200, headers: {}, body: Buffer.from(mac.digest("hex") + json) };
   };
   expect(await channel(TOKEN, asReleased, reply.from).ask(URL)).toEqual(reply);
+});
+
+test.for([
+  ["the member has withdrawn\n", "withdrawn"],
+  ["the member is starting\n", "unusable"],
+  ["the route was withdrawn", "unusable"],
+] as const)("the status 503 with the text %j counts as %s", async ([text, kind]) => {
+  const asker = channel(TOKEN, async () => ({ status: 503, headers: {}, body: Buffer.from(text) }));
+  expect(await asker.ask(URL)).toMatchObject({ kind });
 });

@@ -7,9 +7,11 @@ import {
   surplusOf,
 } from "../../../../src/member/lifecycle/joining/member-records.ts";
 import {
+  type Answer,
   type Application,
   isJoinReply,
   type MemberRecord,
+  NoReply,
   type Presence,
   shortened,
   type View,
@@ -49,8 +51,8 @@ const member = (n: number, more: Partial<View> = {}): Presence =>
       ...more,
     },
   });
-const answersOf = (...all: (Presence | string)[]) => new Map(all.map((answer, place) => [url(place + 1), answer]));
-const SILENT = "does not answer (refused)";
+const answersOf = (...all: Answer[]) => new Map(all.map((answer, place) => [url(place + 1), answer]));
+const SILENT = new NoReply("silent", "does not answer (refused)");
 
 test.for<[string, string, number, Partial<Application>, MemberRecord[]?]>([
   ["keep", "m1", 1, { limit: 3 }],
@@ -73,11 +75,11 @@ test.for<[string, string, number, Partial<Application>, MemberRecord[]?]>([
   );
 });
 
-test.for<[boolean, Presence | string]>([
-  [true, "is starting"],
-  [true, "does not answer like a member (status 500)"],
+test.for<[boolean, Answer]>([
+  [true, new NoReply("unusable", "is starting")],
+  [true, new NoReply("unusable", "does not answer like a member (status 500)")],
   [true, empty(1, { phase: "starting" })],
-  [false, "does not answer (timed out)"],
+  [false, SILENT],
   [false, empty(4)],
 ])("the name m1 is in use (%s) if its address answers %j", ([isInUse, answer]) => {
   expect(isNameInUse(empty(7, { name: "m1" }), answersOf(answer, member(2)))).toBe(isInUse);
@@ -139,7 +141,7 @@ test.for([
 
 test.for([
   [SILENT, true],
-  ["runs without --join, or is no peer URL", false],
+  [new NoReply("unusable", "runs without --join, or is no peer URL"), false],
 ] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
   const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
   const channel = { survey: async () => answersOf(answer, answer) };
@@ -194,7 +196,7 @@ test.for([member(1), empty(1)])(
   "force-new-cluster names a withdrawn member beside one that is $phase",
   async (first) => {
     const lines: string[] = [];
-    const channel = { surveyAll: async () => answersOf(first, "has withdrawn", empty(3)) };
+    const channel = { surveyAll: async () => answersOf(first, new NoReply("withdrawn", "has withdrawn"), empty(3)) };
     const env = { now: () => 0 };
     const recovery = { env, channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
     await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
