@@ -1,7 +1,6 @@
 /** A machine with a simulated disk, on which Quorate is started. */
 import { posix } from "node:path";
 import { type Config, parseConfig } from "../../src/config/config.ts";
-import type { BootDeps } from "../../src/datadir/start/bootstrap.ts";
 import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
 import type { DiskUsage } from "../../storage/disk/disk-usage.ts";
@@ -11,7 +10,7 @@ import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { chooser } from "../storage/wal-fixtures.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 import { silent } from "../support/silent-logger.ts";
-import { startData } from "./start-data.ts";
+import { type StartDeps, startData } from "./start-data.ts";
 
 /** Later flags replace earlier ones. */
 export function configWith(...flags: string[]): Config {
@@ -32,7 +31,7 @@ export const IDLE: DiskUsage = { lockedAmong: async () => undefined, freeBytes: 
 export class Machine {
   readonly disk: MemoryDisk;
   usage = IDLE;
-  askPeer: BootDeps["askPeer"] = () => Promise.reject(new PeerCallError("nobody there", false));
+  askPeer: StartDeps["askPeer"] = () => Promise.reject(new PeerCallError("nobody there", false));
 
   constructor(disk = new MemoryDisk()) {
     this.disk = disk;
@@ -44,9 +43,9 @@ export class Machine {
   }
 
   /** A state store counts as damaged if it contains a file named DAMAGED. */
-  get deps(): BootDeps {
+  get deps(): StartDeps {
     const { disk, askPeer, usage } = this;
-    const openBackend: BootDeps["openBackend"] = async (directory) => {
+    const openBackend: StartDeps["openBackend"] = async (directory) => {
       if (disk.paths().includes(`${directory}/DAMAGED`)) throw new Error("the state store is damaged");
       return await openMemoryStore({ disk, directory });
     };

@@ -5,8 +5,10 @@ import type { Host } from "../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 
+export type StartDeps = BootDeps & Pick<Host, "askPeer" | "resolveHost" | "adoption">;
+
 /** Runs the loop of a member until it would begin to take part in Raft, and returns its open data instead. */
-export function startData(config: Config, deps: BootDeps): Promise<MemberData> {
+export function startData(config: Config, deps: StartDeps): Promise<MemberData> {
   return new Promise((resolve, reject) => {
     const onOpened = (data: MemberData) => new Promise<never>(() => resolve(data));
     const host = { ...deps, observer: new Observer(), onOpened } as unknown as Host;

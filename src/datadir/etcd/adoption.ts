@@ -54,10 +54,7 @@ export async function adoptEtcd(config: Config, deps: AdoptionDeps): Promise<Mvc
   const { disk } = deps;
   const found = await findEtcdData(disk, config);
   const memberDir = memberDirOf(config);
-  if (found?.database === undefined) {
-    await keepOutEtcd(disk, memberDir);
-    return undefined;
-  }
+  if (found?.database === undefined) return undefined;
   const locks = [`${memberDir}/lock`];
   if ((await disk.list(config.walDir)).length > 0) locks.push(`${config.walDir}/lock`);
   return await withLocks(disk, locks, () => adopt(config, deps)).catch((error: unknown) => {
@@ -137,7 +134,7 @@ async function build(member: EtcdMember, path: string, deps: AdoptionDeps): Prom
  * Otherwise it would continue as this member without its keys, and a later adoption would mistake its database for the current data.
  * The start of the member replaces the file by the placeholder, which has the same effect (placeholder.ts).
  */
-async function keepOutEtcd(disk: Disk, memberDir: string): Promise<void> {
+export async function keepOutEtcd(disk: Disk, memberDir: string): Promise<void> {
   const names = await disk.list(memberDir);
   if (!names.includes(MARKS.adopted) || names.includes(SNAP)) return;
   await (await disk.create(`${memberDir}/${SNAP}`)).close();

@@ -10,8 +10,14 @@ const DEFAULT_TOKEN = "etcd-cluster";
 
 /** Throws ConfigError if the directories contain data of an etcd. Only reads. */
 export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> {
+  const refusal = await etcdDataRefusal(disk, config);
+  if (refusal !== undefined) throw new ConfigError(refusal);
+}
+
+/** Returns undefined unless the directories contain data of an etcd. Only reads. */
+export async function etcdDataRefusal(disk: Disk, config: Config): Promise<string | undefined> {
   const found = await findEtcdData(disk, config);
-  if (found === undefined) return;
+  if (found === undefined) return undefined;
   const { dataDir, walDir } = config;
   const newDir = await freeDirectory(disk, `${resolve(dataDir)}${found.database === undefined ? "" : ".quorate"}`);
   const target = ["--data-dir", newDir];
@@ -28,7 +34,7 @@ export async function refuseEtcdData(disk: Disk, config: Config): Promise<void> 
     ...preparations(found, config),
     `The command: ${importCommand(found, config, [...target, ...identityFlags(config)])}`,
   ];
-  throw new ConfigError(sentences.filter(Boolean).join(" "));
+  return sentences.filter(Boolean).join(" ");
 }
 
 /** What the user has to do before the command works. */

@@ -15,14 +15,12 @@
  * remains.
  */
 
-import { must } from "../../../raft/assert.ts";
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
 import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
-import { PeerCallError } from "../../peer/transport.ts";
 import { mib } from "../../platform/process/heap-limit.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
@@ -30,8 +28,11 @@ import { isUndecided, stage } from "../files/install.ts";
 import { hasLog, memberDirOf, move, stateFiles, withDataLocks } from "../files/state-files.ts";
 import { OutgoingStore } from "../files/store-file.ts";
 import { applyWhole } from "../recovery/apply-whole.ts";
+import { tornEntry } from "../recovery/force-new-cluster.ts";
+import { pendingRaise, raiseRevision } from "../recovery/forced-raise.ts";
 import { type BootDeps, bootstrap } from "../start/bootstrap.ts";
 import { type MemberData, release } from "../start/member-data.ts";
+import { errorOf, findObstacle } from "../start/obstacles.ts";
 import { findEtcdData, hasEtcdDatabase } from "./etcd-data.ts";
 import { refuseEtcdData } from "./etcd-refusal.ts";
 import { snapFileBytes, snapFileName } from "./etcd-snap-files.ts";
@@ -102,16 +103,29 @@ async function isReturned(config: Config, { disk, openBackend }: ReturnDeps): Pr
   return true;
 }
 
+/** Refuses the same data as the start of a member. etcd cannot finish an interrupted `quorate force-new-cluster`, so this does. */
+async function openData(config: Config, deps: ReturnDeps): Promise<MemberData> {
+  const obstacle = await findObstacle(deps.disk, config);
+  if (obstacle !== undefined) throw errorOf(config, obstacle);
+  const opening = await bootstrap(config, deps);
+  if (opening.kind === "blocked") throw errorOf(config, opening.obstacle);
+  if (opening.kind === "empty") throw new ReturnError(`the data in ${config.dataDir} has vanished`);
+  const { data } = opening;
+  try {
+    const torn = tornEntry(config, data);
+    if (torn !== undefined) throw errorOf(config, { kind: "tornForce", index: torn.index });
+    const raise = pendingRaise(data);
+    return raise ? await raiseRevision(config, deps, data, raise) : data;
+  } catch (error) {
+    await release(data);
+    throw error;
+  }
+}
+
 async function convert(config: Config, deps: ReturnDeps) {
   const { disk, signal } = deps;
   const memberDir = memberDirOf(config);
-  const found = await bootstrap(config, {
-    ...deps,
-    // Only a forced cluster asks others.
-    askPeer: (url) => Promise.reject(new PeerCallError(`${url} was not asked`, false)),
-    resolveHost: async (host) => host,
-  });
-  const data = must(found, `the data in ${config.dataDir} has vanished`);
+  const data = await openData(config, deps);
   const work = async () => {
     const isComplete = await applyCommitted(config, data, signal);
     if (!isComplete) refuseUnfinishedJoin(data);

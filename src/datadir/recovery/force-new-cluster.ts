@@ -163,28 +163,13 @@ async function removeOthers(
 }
 
 /**
- * Whether this start must call `forceNewCluster`. Without the flag, throws ConfigError if the log ends in a part of that write. A
- * member with --join completes the write instead, because its flags never change.
- */
-export function mustForce(config: Config, data: MemberData): boolean {
-  if (config.forceNewCluster || pendingRaise(data)) return true;
-  const torn = tornEntry(config, data);
-  if (torn === undefined) return false;
-  if (config.join) return true;
-  throw new ConfigError(
-    `the log in ${config.walDir} ends in an incomplete write of --force-new-cluster at entry ${torn.index}: start ` +
-      "this member with --force-new-cluster again to complete it; nothing was changed",
-  );
-}
-
-/**
  * Returns the first entry of an incomplete write of `forceNewCluster`, if the log ends in such a write.
  *
  * In a log that Raft has written, the first entry of a term is the empty entry of its leader. Here it is a membership
  * change. A member may also receive these entries from the forced member, because it joined later. It is not a member
  * yet according to the entries before them, and a torn write in its log is handled as usual.
  */
-function tornEntry(config: Config, { memberId, machine, restored }: MemberData): Entry | undefined {
+export function tornEntry(config: Config, { memberId, machine, restored }: MemberData): Entry | undefined {
   const { hardState, before, entries } = restored;
   const changes = confChangesIn(entries);
   for (const [place, entry] of changes.entries()) {

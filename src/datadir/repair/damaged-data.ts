@@ -14,7 +14,7 @@ import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { ensurePlaceholder, hasPlaceholder } from "../etcd/placeholder.ts";
 import { install, nameOf, restartAfter } from "../files/install.ts";
-import { hasMark, MARKS, removeMark, STAYING, setMark, UNTIL_HEALED } from "../files/markers.ts";
+import { MARKS, removeMark, STAYING, setMark, UNTIL_HEALED } from "../files/markers.ts";
 import { type DataDirs, logFilesIn, type Move, memberDirOf, move, withDataLocks } from "../files/state-files.ts";
 import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "../history/history-file.ts";
 import { forgetHistory, writeOwnHistory } from "../history/own-history.ts";
@@ -33,11 +33,6 @@ export class LostDataError extends ConfigError {}
 /** Whether the error is about the content of this member's data, as opposed to a disk that is full or cannot be accessed. */
 export function isDamage(error: unknown): error is Error {
   return error instanceof WalDamagedError || error instanceof LostDataError || isStoreDamage(error);
-}
-
-export async function refuseHalfHealed(disk: Disk, config: Config): Promise<void> {
-  if (!(await hasMark(disk, config, MARKS.healing))) return;
-  throw new LostDataError(`the healing of ${config.dataDir} was interrupted: ${HEAL_ADVICE}; nothing was changed`);
 }
 
 export function incomingDirOf({ dataDir }: RepairPlaces): string {

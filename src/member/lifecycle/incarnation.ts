@@ -1,13 +1,11 @@
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import { ConfigError } from "../../config/flag-values.ts";
 import { MARKS, setMark } from "../../datadir/files/markers.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
-import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
+import type { ForceOrder } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
-import { bootstrap } from "../../datadir/start/bootstrap.ts";
-import type { FirstStart } from "../../datadir/start/founding.ts";
+import { bootstrap, type Opening, type Source } from "../../datadir/start/bootstrap.ts";
 import { type MemberData, release } from "../../datadir/start/member-data.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
@@ -30,14 +28,14 @@ export interface RunOptions {
   /** The reason to leave Raft at once. */
   withdrawal?: string;
   hasNewStore?: boolean;
-  /** `quorate force-new-cluster` has chosen this member. */
-  continuesAlone?: ForceOrder | undefined;
 }
 
-interface Restart extends Pick<RunOptions, "continuesAlone"> {
+interface Restart {
   /** Continues the log line "restarting". */
   readonly why: string;
   readonly finding?: Finding;
+  /** `quorate force-new-cluster` has chosen this member. */
+  readonly forceOrder?: ForceOrder;
 }
 
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
@@ -65,7 +63,7 @@ export class Incarnation {
   }
 
   /** See `bootstrap`. */
-  async open(start?: FirstStart): Promise<MemberData | undefined> {
+  async open(source: Source): Promise<Opening> {
     const { config, env, log, observer, dataWatch } = this.#deps;
     const onWalSync = () => {
       const startedAt = env.now();
@@ -84,9 +82,9 @@ export class Incarnation {
     };
     const openBackend = (path: string) => this.#deps.openBackend(path, this.#fail);
     this.#isOpen = false;
-    const data = await bootstrap(config, { ...this.#deps, openBackend, onWalSync, onWalWrite }, start);
-    this.#isOpen = true;
-    return data;
+    const opening = await bootstrap(config, { ...this.#deps, openBackend, onWalSync, onWalWrite }, source);
+    this.#isOpen = opening.kind !== "blocked";
+    return opening;
   }
 
   /** Takes over the data, and runs until `end` is called or the member needs a restart. The caller must then call `end`. */
@@ -142,19 +140,13 @@ export class Incarnation {
     await this.#ending;
   }
 
-  async #prepare(opened: MemberData, { continuesAlone, isBehind = false }: RunOptions): Promise<MemberData> {
+  async #prepare(opened: MemberData, { isBehind = false }: RunOptions): Promise<MemberData> {
     const { config, disk, log, onOpened, openEntryDeaths, dataWatch } = this.#deps;
     let data: MemberData = { ...opened, isBehind };
     if (isBehind) {
       const advice =
         "if no leader appears, run `quorate doctor`. After you have chosen this history, restart this member";
       log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
-    }
-    try {
-      if (continuesAlone) data = await forceNewCluster(config, this.#deps, data, continuesAlone);
-    } catch (error) {
-      if (!(error instanceof ConfigError)) throw error;
-      log.error({ reason: error.message }, "this member does not continue alone");
     }
     if (this.heals && data.machine.cluster.members().length > 1 && configuredUrls(config).length === 0) {
       log.warn(
@@ -172,7 +164,7 @@ export class Incarnation {
 
   #depsOf(data: MemberData, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
-    const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", continuesAlone: order });
+    const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", forceOrder: order });
     return {
       ...this.#deps,
       entryDeaths: this.#entryDeaths,

@@ -1,15 +1,18 @@
-/** Reads the disk of a member, and says what it has. decide.ts says what follows from that. */
+/** Says what the disk of a member has. It only reads, and decide.ts says what follows from a finding. */
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
 import type { Config } from "../../config/config.ts";
 import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
+import { tornEntry } from "../../datadir/recovery/force-new-cluster.ts";
+import { pendingRaise } from "../../datadir/recovery/forced-raise.ts";
 import { isDamage } from "../../datadir/repair/damaged-data.ts";
-import { type MemberData, release } from "../../datadir/start/member-data.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter } from "../../datadir/start/members-ahead.ts";
-import type { LoopDeps } from "./host.ts";
+import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
 
 /** What the data says about its member, as far as it can be read. */
 export interface Identity {
@@ -28,6 +31,11 @@ export interface Intact extends Identity {
   /** The learners at the end of the log, and its voters together with all removed members. */
   readonly learnerIds: readonly bigint[];
   readonly voterIds: readonly bigint[];
+  /** The alarm CORRUPT names this member. */
+  readonly isNamedCorrupt: boolean;
+  /** A crash has interrupted the forcing of a cluster: during the write of its entries at this index, or before it raised the revision. */
+  readonly tornForceAt: number | undefined;
+  readonly isRaisePending: boolean;
 }
 
 export interface Damaged extends Identity {
@@ -40,6 +48,9 @@ export interface Damaged extends Identity {
 }
 
 export type Finding =
+  /** Nothing is in the way of opening the data. `isMarked`: the member has noted damage or a loss during an earlier run. */
+  | (Identity & { readonly kind: "unopened"; readonly isMarked: boolean })
+  | (Identity & { readonly kind: "blocked"; readonly obstacle: Obstacle })
   | Intact
   | Damaged
   | (Identity & { readonly kind: "empty" })
@@ -48,46 +59,45 @@ export type Finding =
   /** Only an incarnation finds this. `wasRunning` is false if the removal happened before its start. */
   | (Identity & { readonly kind: "removed"; readonly wasRunning: boolean });
 
+/** Whether the member must get data from its peers, or found a cluster. */
+export function needsData({ kind }: Finding): boolean {
+  return kind === "empty" || kind === "damaged" || kind === "removed";
+}
+
 /** Intact data stays open, so that it is read only once. */
 export interface Inspection {
   readonly finding: Finding;
   readonly data?: MemberData;
 }
 
-export interface InspectDeps extends LoopDeps {
-  /** Resolves with undefined if there is no data. */
-  readonly open: () => Promise<MemberData | undefined>;
-  /** The loop has decided that `open` creates or adopts the data. */
-  readonly creates: boolean;
-  /** Reads what is left of damaged data. Undefined if the member must not heal. */
-  readonly salvage: ((cause: string) => Promise<Inspection>) | undefined;
-}
-
-/** Rejects if the member can neither run with its data nor heal it. The error says what to do. */
-export async function inspect({ config, disk, open, creates, salvage }: InspectDeps): Promise<Inspection> {
-  if (!creates && config.adoptEtcd && (await findEtcdData(disk, config))?.database)
-    return { finding: { kind: "etcd" } };
-  for (const mark of [MARKS.lostEntries, MARKS.damagedLog]) {
-    if (salvage && (await hasMark(disk, config, mark))) {
-      return await salvage("it found its data damaged or incomplete while it ran");
-    }
-  }
-  let data: MemberData | undefined;
+/** Looks at the files without opening the store or the log. */
+export async function inspect(disk: Disk, config: Config): Promise<Finding> {
   try {
-    data = await open();
+    if (await isAdoptable(disk, config)) return { kind: "etcd" };
+    const obstacle = await findObstacle(disk, config);
+    if (obstacle !== undefined) return { kind: "blocked", obstacle };
+    const isMarked =
+      (await hasMark(disk, config, MARKS.lostEntries)) || (await hasMark(disk, config, MARKS.damagedLog));
+    return { kind: "unopened", isMarked };
   } catch (error) {
-    if (salvage && isDamage(error)) return await salvage(error.message);
-    throw error;
+    return blockedByDamage(error);
   }
-  if (!(salvage && data && isNamedCorrupt(data))) return inspectionOf(config, data);
-  await release(data);
-  return await salvage("the alarm CORRUPT names it");
 }
 
-function inspectionOf({ maxLearners }: Config, data: MemberData | undefined): Inspection {
-  if (data === undefined) return { finding: { kind: "empty" } };
+async function isAdoptable(disk: Disk, config: Config): Promise<boolean> {
+  if (!config.adoptEtcd || (await hasMark(disk, config, MARKS.healing))) return false;
+  return (await findEtcdData(disk, config))?.database !== undefined;
+}
+
+/** Throws the error again if it says nothing about the data, as when the disk is full. */
+export function blockedByDamage(error: unknown): Finding & { readonly kind: "blocked" } {
+  if (!isDamage(error)) throw error;
+  return { kind: "blocked", obstacle: { kind: "damage", error } };
+}
+
+export function inspectOpenData(config: Config, data: MemberData): Inspection {
   const members = data.ahead.cluster.members();
-  const latest = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
+  const latest = membersAfter(data.machine.cluster, data.restored.entries, config.maxLearners);
   const { voters, learners } = confStateOf(latest.members());
   const finding: Intact = {
     kind: "intact",
@@ -97,6 +107,9 @@ function inspectionOf({ maxLearners }: Config, data: MemberData | undefined): In
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
     learnerIds: learners,
     voterIds: [...voters, ...latest.removed()],
+    isNamedCorrupt: isNamedCorrupt(data),
+    tornForceAt: tornEntry(config, data)?.index,
+    isRaisePending: pendingRaise(data) !== undefined,
   };
   return { finding, data };
 }

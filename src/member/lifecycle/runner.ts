@@ -1,11 +1,15 @@
 /** The one loop of the life cycle: inspect the disk, survey the peers, decide, and execute the action. See README.md. */
-import { must } from "../../../raft/assert.ts";
+import { assert, must } from "../../../raft/assert.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
 import { refuseUnprotectedFounding } from "../../config/protection.ts";
+import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
 import { MARKS, setMark } from "../../datadir/files/markers.ts";
+import { memberDirOf } from "../../datadir/files/state-files.ts";
+import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
 import { setRemovedAside } from "../../datadir/repair/damaged-data.ts";
-import type { FirstStart } from "../../datadir/start/founding.ts";
+import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldFounders, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { release } from "../../datadir/start/member-data.ts";
 import { JOIN_PATH } from "../../peer/history-claim.ts";
@@ -13,11 +17,14 @@ import type { Logger } from "../../platform/logging/log.ts";
 import { CurrentState, type StateName, stateText } from "../../platform/member-state.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import type { Member } from "../member.ts";
-import { type Action, decide, type Fetch, type Situation } from "./decide.ts";
+import { decide, dependsOnPeers } from "./decide.ts";
+import type { Action, DiskSituation, Fetch, Situation } from "./decisions/actions.ts";
+import { decideFromDisk } from "./decisions/from-disk.ts";
+import { assertInvariants } from "./decisions/invariants.ts";
 import { Healing } from "./healing/healing.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
-import { type Finding, type Inspection, inspect } from "./inspect.ts";
+import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
@@ -48,6 +55,17 @@ export function logStart(config: Config, log: Logger): void {
   );
 }
 
+/** An incarnation, and what the loop remembers on the way to its start. */
+interface Attempt {
+  readonly incarnation: Incarnation;
+  readonly surveyor: Surveyor;
+  readonly waiting: Waiting;
+  readonly forceOrder: ForceOrder | undefined;
+  hasTriedForce: boolean;
+  repairs: number;
+  hasNewStore: boolean;
+}
+
 export class MemberRunner {
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
@@ -62,8 +80,7 @@ export class MemberRunner {
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
-  /** The incarnation that runs or comes next, and what lasts until its start. */
-  #current: { incarnation: Incarnation; surveyor: Surveyor; waiting: Waiting; repairs: number } & RunOptions;
+  #current: Attempt;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#state = host.state ?? new CurrentState();
@@ -139,15 +156,18 @@ export class MemberRunner {
 
   async #runUntil(isDone: () => boolean, openPorts?: Host["openPorts"]): Promise<void> {
     const { signal } = this.#stopping;
-    // The data directory often tells more, such as which process runs this member already.
+    // If a port is in use, the data directory often gives a better error, such as which process runs this member already.
     await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
       while (!signal.aborted && !isDone()) {
-        if (this.#inspection === undefined) await this.#inspect();
-        const { finding } = must(this.#inspection, "an inspection");
-        if (finding.kind !== "etcd" && !signal.aborted) await openPorts?.();
+        this.#inspection ??= { finding: await this.#inspect() };
+        const { finding } = this.#inspection;
+        if (dependsOnPeers(this.#diskSituation(finding)) && !signal.aborted) await openPorts?.();
         const situation = await this.#survey(finding);
-        if (!signal.aborted) await this.#execute(this.#healing?.unfinished ?? decide(situation), situation);
+        if (signal.aborted) break;
+        const action = decide(situation);
+        assertInvariants(action, situation);
+        await this.#execute(this.#healing?.unfinished ?? action, situation);
       }
     } catch (error) {
       if (!signal.aborted || error !== signal.reason) throw error;
@@ -156,14 +176,15 @@ export class MemberRunner {
     }
   }
 
-  /** With `creation`, the data is first created from that start, or else from the data of an etcd. */
-  async #inspect(creation?: { readonly start?: FirstStart }): Promise<void> {
+  async #inspect(): Promise<Finding> {
     if (this.#state.name !== "joining") this.#setState("opening");
     await this.#closeHealing();
-    const open = () => this.#current.incarnation.open(creation?.start);
-    const salvage = this.#mayHeal ? this.#salvage : undefined;
-    this.#inspection = await inspect({ ...this.#deps, open, salvage, creates: creation !== undefined });
-    this.#isOriginal ||= creation?.start !== undefined && this.#inspection.finding.historyId === undefined;
+    return await inspect(this.#deps.disk, this.#deps.config);
+  }
+
+  #diskSituation(finding: Finding): DiskSituation {
+    const { forceOrder, hasTriedForce } = this.#current;
+    return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, hasTriedForce };
   }
 
   readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
@@ -174,8 +195,8 @@ export class MemberRunner {
 
   async #survey(finding: Finding): Promise<Situation> {
     const { config } = this.#deps;
-    const known = { config, isHealing: this.#state.name === "healing", mayHeal: this.#mayHeal, finding };
-    if (finding.kind === "etcd" || (finding.kind === "intact" && this.#isOriginal)) {
+    const known = { ...this.#diskSituation(finding), isHealing: this.#state.name === "healing" };
+    if (!dependsOnPeers(known) || (finding.kind === "intact" && this.#isOriginal)) {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
     const [survey, join] = await Promise.all([
@@ -192,6 +213,16 @@ export class MemberRunner {
     if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
     if (action.kind !== "fetch") await this.#healing?.disconnect();
     switch (action.kind) {
+      case "open":
+        // A crash may have come just before the last step of an adoption.
+        if (config.adoptEtcd) await keepOutEtcd(disk, memberDirOf(config));
+        return await this.#open({});
+      case "salvage":
+        await this.#closeData();
+        this.#inspection = await this.#salvage(action.cause);
+        return;
+      case "force":
+        return await this.#force(action.order);
       case "run":
         warnOfOtherClusters(situation, log);
         return await this.#run(action);
@@ -199,13 +230,15 @@ export class MemberRunner {
         refuseUnprotectedFounding(config.protectionGaps);
         if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
         else await refuseOldFounders(situation.survey.lists, this.#deps);
-        return await this.#inspect(action);
+        return await this.#create({ start: action.start });
       case "enter":
         await refuseOtherVersions(config, action.start, this.#deps);
         this.#setState("joining");
-        return await this.#inspect(action);
-      case "adopt":
-        return await this.#inspect({});
+        return await this.#create({ start: action.start });
+      case "adopt": {
+        const adoption = must(this.#deps.adoption, "the host can adopt an etcd");
+        return await this.#create({ adopted: await adoptEtcd(config, { ...this.#deps, adoption }) });
+      }
       case "discover":
         // A member can register only once.
         if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
@@ -240,15 +273,48 @@ export class MemberRunner {
     }
   }
 
+  async #open(source: Source): Promise<void> {
+    assert(this.#inspection?.data === undefined && this.#healing === undefined, "the data is open already");
+    const opening = await this.#current.incarnation.open(source).catch(blockedByDamage);
+    this.#inspection =
+      opening.kind === "open" ? inspectOpenData(this.#deps.config, opening.data) : { finding: opening };
+  }
+
+  /** The member may have waited for days since its inspection, and an operator may have put data on the disk. So it looks again. */
+  async #create(source: Source): Promise<void> {
+    const finding = await this.#inspect();
+    if (decideFromDisk(this.#diskSituation(finding))?.kind !== "open") {
+      this.#inspection = { finding };
+      return;
+    }
+    await this.#open(source);
+    const data = this.#inspection?.data;
+    const isNew = source.start !== undefined && data !== undefined && data.history.history === undefined;
+    this.#isOriginal ||= isNew;
+  }
+
+  async #force(order: ForceOrder | undefined): Promise<void> {
+    const { config, log } = this.#deps;
+    const data = must(this.#inspection?.data, "open data");
+    this.#current.hasTriedForce = true;
+    try {
+      this.#inspection = inspectOpenData(config, await forceNewCluster(config, this.#deps, data, order));
+    } catch (error) {
+      // If the order of the command is refused, the member runs on as before. A start with the flag fails instead.
+      if (order === undefined || !(error instanceof ConfigError)) throw error;
+      log.error({ reason: error.message }, "this member does not continue alone");
+    }
+  }
+
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
   async #run(options: RunOptions): Promise<void> {
-    const { incarnation } = this.#current;
+    const { incarnation, hasNewStore } = this.#current;
     const data = must(this.#inspection?.data, "open data");
     this.#inspection = undefined;
     this.#isOriginal = true;
     this.#endpoint?.forget();
     if (this.#state.name !== "joining") this.#setState("starting");
-    const restart = await incarnation.run(data, { ...this.#current, ...options }, this.#endpoint?.channel);
+    const restart = await incarnation.run(data, { ...options, hasNewStore }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
@@ -256,7 +322,7 @@ export class MemberRunner {
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.
     this.#configure({ forceNewCluster: false });
-    this.#current = { ...this.#prepare(), continuesAlone: restart.continuesAlone };
+    this.#current = this.#prepare(restart.forceOrder);
     this.#inspection = restart.finding && { finding: restart.finding };
   }
 
@@ -310,9 +376,17 @@ export class MemberRunner {
     this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
   }
 
-  #prepare() {
+  #prepare(forceOrder?: ForceOrder): Attempt {
     const deps = this.#deps;
-    return { incarnation: new Incarnation(deps), surveyor: new Surveyor(deps), waiting: new Waiting(deps), repairs: 0 };
+    return {
+      incarnation: new Incarnation(deps),
+      surveyor: new Surveyor(deps),
+      waiting: new Waiting(deps),
+      forceOrder,
+      hasTriedForce: false,
+      repairs: 0,
+      hasNewStore: false,
+    };
   }
 
   readonly #setState = (name: StateName, reason?: string): void => {

@@ -40,6 +40,8 @@ export interface Survey {
 
 export const NO_SURVEY: Survey = { lists: [], failures: [], quietRounds: 0, isPeerOpening: false };
 
+export const knowsNoPeer = ({ lists, failures }: Survey): boolean => lists.length + failures.length === 0;
+
 /** Returns why the data of a peer must not mix with this member's. `isKnownThere`: the peer knows that this member has run. */
 export function historyConflict(own: Identity, claim: string | undefined, isKnownThere: boolean): string | undefined {
   if (!mayExchange(own.historyId, claim)) return `it has the history ${claim}, and this member ${own.historyId}`;

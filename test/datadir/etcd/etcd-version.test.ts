@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
-import { refuseLowerVersion, refuseNewerCluster } from "../../../src/datadir/etcd/etcd-version.ts";
+import { newerClusterRefusal, refuseLowerVersion } from "../../../src/datadir/etcd/etcd-version.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
 import { configWith } from "../machine.ts";
@@ -52,8 +52,6 @@ test("the log may raise the version, or cancel the downgrade that the state stor
 });
 
 test("the data of a newer cluster is refused", () => {
-  refuseNewerCluster({ version: "3.7.0", downgrade: NO_DOWNGRADE });
-  expect(() => refuseNewerCluster({ version: "3.8.0", downgrade: NO_DOWNGRADE })).toThrow(
-    "supports clusters up to 3.7",
-  );
+  expect(newerClusterRefusal({ version: "3.7.0", downgrade: NO_DOWNGRADE })).toBeUndefined();
+  expect(newerClusterRefusal({ version: "3.8.0", downgrade: NO_DOWNGRADE })).toMatch("supports clusters up to 3.7");
 });

@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { createRaft, step, takeReady } from "../../../raft/raft.ts";
 import { ENTRY_CONF_CHANGE, type Entry } from "../../../raft/types.ts";
 import { hexId } from "../../../src/api/ids.ts";
-import { type BootDeps, bootstrap } from "../../../src/datadir/start/bootstrap.ts";
 import { type MemberData, release } from "../../../src/datadir/start/member-data.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import { PeerInbox } from "../../../src/replica/peer-inbox.ts";
@@ -19,7 +18,7 @@ import { createRandom } from "../../support/random.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { addition, member, removal } from "../etcd-directory.ts";
 import { configWith, Machine } from "../machine.ts";
-import { startData } from "../start-data.ts";
+import { type StartDeps, startData } from "../start-data.ts";
 
 const URLS = [1, 2, 3].map((port) => `http://127.0.0.1:${port}`);
 const PEERS = URLS.map((url, i) => `${"abc"[i]}=${url}`).join();
@@ -39,7 +38,7 @@ beforeEach(() => {
 
 const note = (_fields: object, message: string): void => void logged.push(message);
 
-const deps: Partial<BootDeps> = {
+const deps: Partial<StartDeps> = {
   log: { ...silent, info: note, warn: note, error: note },
   openBackend: async () => {
     store = store.crash();
@@ -52,7 +51,7 @@ const deps: Partial<BootDeps> = {
   },
 };
 
-function start(flags: readonly string[] = [], others: Partial<BootDeps> = {}): Promise<MemberData> {
+function start(flags: readonly string[] = [], others: Partial<StartDeps> = {}): Promise<MemberData> {
   const urls = [`--initial-advertise-peer-urls=${URLS[0]}`, `--listen-peer-urls=${URLS[0]}`];
   const config = configWith(`--initial-cluster=${PEERS}`, ...urls, ...flags);
   return startData(config, { ...new Machine(disk).deps, ...deps, ...others });
@@ -63,7 +62,7 @@ function join(id: bigint, isLearner: boolean): Promise<MemberData> {
   disk = new MemoryDisk();
   store = createMemoryBackend();
   const members = `[${memberJson(memberAt(id, 0, isLearner))},${memberJson(memberAt(7n, 1))}]`;
-  const askPeer: BootDeps["askPeer"] = async (_url, path) => {
+  const askPeer: StartDeps["askPeer"] = async (_url, path) => {
     const body = Buffer.from(path === "/members" ? members : '{"etcdcluster":"3.6.0"}');
     return { status: 200, headers: { "x-etcd-cluster-id": "abc" }, body };
   };
@@ -283,8 +282,9 @@ describe("--force-new-cluster", () => {
     await append(batch(written.slice(0, 1)));
     await expect(start()).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
     const withJoin = configWith(`--join=${URLS}`, "--join-token-file=/token");
-    const completed = flag === "--join" ? bootstrap(withJoin, { ...new Machine(disk).deps, ...deps }) : force();
-    expect(membersOf((await completed) as MemberData)).toEqual([memberId]);
+    const completed =
+      flag === "--join" ? startData({ ...withJoin, electionMs: 0 }, { ...new Machine(disk).deps, ...deps }) : force();
+    expect(membersOf(await completed)).toEqual([memberId]);
   });
 
   test("members are refused before their removal is applied, and so are unknown senders", async () => {

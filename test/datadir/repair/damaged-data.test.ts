@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { nameOf } from "../../../src/datadir/files/install.ts";
-import { LostDataError, refuseHalfHealed, replaceData } from "../../../src/datadir/repair/damaged-data.ts";
+import { hasMark, MARKS } from "../../../src/datadir/files/markers.ts";
+import { replaceData } from "../../../src/datadir/repair/damaged-data.ts";
+import { findObstacle } from "../../../src/datadir/start/obstacles.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { readWalStart } from "../../../storage/wal/wal-look.ts";
 import { chooser, METADATA } from "../../storage/wal-fixtures.ts";
@@ -21,7 +23,7 @@ test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a"]], [["--wal-dir=/a/membe
     const segments = [0, 1].map((n) => `${config.walDir}/000000000000000${n}-0000000000000000.wal`);
     const old = [STATE_FILE, ...segments];
     const expectHealed = async (disk: MemoryDisk): Promise<void> => {
-      await refuseHalfHealed(disk, config);
+      expect(await findObstacle(disk, config)).toBeUndefined();
       expect(disk.peek(STATE_FILE).toString()).toBe("received");
       expect(await readWalStart(disk, config.walDir, { segmentBytes: 8192 })).toEqual(POINT);
     };
@@ -42,10 +44,9 @@ test.each([[[]], [["--wal-dir=/log"]], [["--wal-dir=/a"]], [["--wal-dir=/a/membe
         await expectHealed(disk.crash(() => 0));
       }
       for (const after of crashed) {
-        const refusal = await refuseHalfHealed(after, config).catch((error: unknown) => error);
-        if (refusal !== undefined) {
+        if (await hasMark(after, config, MARKS.healing)) {
           outcomes.add("refused");
-          expect(refusal).toBeInstanceOf(LostDataError);
+          expect(await findObstacle(after, config)).toEqual({ kind: "halfHealed" });
           await receive(after);
           await replaceData(after, config, { ids: METADATA, hardState: undefined }, POINT);
         } else if (after.peek(STATE_FILE).toString() !== "received") {

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { hexId } from "../../../src/api/ids.ts";
-import type { BootDeps } from "../../../src/datadir/start/bootstrap.ts";
 import { type MemberData, release } from "../../../src/datadir/start/member-data.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import type { Backend } from "../../../storage/backend.ts";
@@ -10,7 +9,7 @@ import { WalDamagedError } from "../../../storage/wal/wal.ts";
 import { batch, entries, state } from "../../storage/wal-fixtures.ts";
 import { createMemoryBackend } from "../../support/memory-backend.ts";
 import { configWith, Machine, writeFile } from "../machine.ts";
-import { startData } from "../start-data.ts";
+import { type StartDeps, startData } from "../start-data.ts";
 
 const PEERS = ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"].join();
 const SEGMENT = "/a/member/wal/0000000000000000-0000000000000000.wal";
@@ -47,7 +46,7 @@ function bodyOf(path: string): string {
   return path === "/version" ? '{"etcdcluster":"3.6.0"}' : path === "/members" ? members : "false";
 }
 
-function deps(): BootDeps {
+function deps(): StartDeps {
   return {
     ...new Machine(disk).deps,
     log: { debug: note, info: note, warn: note, error: note },

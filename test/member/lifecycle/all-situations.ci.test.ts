@@ -1,7 +1,10 @@
 /** Gives `decide` every combination of settings, disk, memory and two peers, for each of three founders. */
 import { expect, test } from "vitest";
 import type { Config } from "../../../src/config/config.ts";
-import { type Action, decide, type Situation } from "../../../src/member/lifecycle/decide.ts";
+import { decide } from "../../../src/member/lifecycle/decide.ts";
+import type { Action, Situation } from "../../../src/member/lifecycle/decisions/actions.ts";
+import { assertInvariants } from "../../../src/member/lifecycle/decisions/invariants.ts";
+import { isTransition, type StateName } from "../../../src/platform/member-state.ts";
 import { hasRun } from "../../../storage/stored-json.ts";
 import {
   CLUSTER,
@@ -24,6 +27,10 @@ interface Case extends Situation {
 const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
   config.archive !== undefined && (join?.own.archive !== "empty" || peers.some((peer) => peer.includes("archive")));
+
+/** The states in which the loop can make a decision. */
+const STATES_BEFORE_RUN: readonly StateName[] = ["opening", "waiting", "joining", "healing"];
+const STATES_AFTER_REMOVAL: readonly StateName[] = ["removed", "joining", "healing"];
 
 const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   "at most one cluster serves"(action, given) {
@@ -76,6 +83,13 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     }
   },
 
+  "no answer leads to a forbidden state"(action, { finding }) {
+    const next = action.kind === "restore" ? "restoring" : "state" in action ? action.state : undefined;
+    if (next === undefined) return true;
+    const possible = finding.kind === "removed" ? STATES_AFTER_REMOVAL : STATES_BEFORE_RUN;
+    return (next === "restoring" || possible.includes(next)) && possible.every((state) => isTransition(state, next));
+  },
+
   "every wait and every refusal names its reason"(action) {
     if (action.kind === "fetch") return action.witnesses.length + action.reasons.length === 2;
     const reason = "reason" in action ? action.reason : "error" in action ? action.error.message : undefined;
@@ -104,7 +118,7 @@ function* casesOf(own: number): Generator<[name: () => string, given: Case]> {
   const pairs = first.flatMap((one) => second.map((other) => [one, other] as const));
   for (const [settings, config] of Object.entries(settingsOf(own))) {
     for (const [disk, finding] of Object.entries(disksOf(own))) {
-      // `inspect` rejects damage without --heal, and a removed member without --join exits.
+      // Damage is not salvaged without --heal, and a removed member without --join exits.
       if ((finding.kind === "damaged" && !config.heal) || (finding.kind === "removed" && !config.join)) continue;
       for (const memory of memoriesOf(config, own).filter(({ isHealing }) => config.heal || !isHealing)) {
         for (const [[a, one], [b, other]] of pairs) {
@@ -121,6 +135,7 @@ test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeou
   let count = 0;
   for (const [name, given] of casesOf(own)) {
     const action = decide(given);
+    assertInvariants(action, given);
     kinds.add(action.kind);
     count++;
     for (const [invariant, holds] of Object.entries(INVARIANTS)) {

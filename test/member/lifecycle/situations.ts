@@ -1,7 +1,7 @@
 /** Builds the inputs of `decide` for one of three founders. */
 import { clusterIdOf, hexId, memberIdOf } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
-import type { Situation } from "../../../src/member/lifecycle/decide.ts";
+import type { Situation } from "../../../src/member/lifecycle/decisions/actions.ts";
 import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
 import { type Answer, isPresence, NoReply, type Presence } from "../../../src/member/lifecycle/joining/messages.ts";
 import { configWith } from "../../datadir/machine.ts";
@@ -100,7 +100,16 @@ export function peersAt(n: number, own: number) {
 
 export function disksOf(own: number) {
   const known = { ids: { nodeID: id(own), clusterID: CLUSTER }, historyId: HISTORY, members: FOUNDERS.map(record) };
-  const intact = { ...known, kind: "intact", isOnlyVoter: false, learnerIds: [], voterIds: FOUNDERS.map(id) } as const;
+  const intact = {
+    ...known,
+    kind: "intact",
+    isOnlyVoter: false,
+    learnerIds: [],
+    voterIds: FOUNDERS.map(id),
+    isNamedCorrupt: false,
+    tornForceAt: undefined,
+    isRaisePending: false,
+  } as const;
   const damaged = { kind: "damaged", cause: "a cause", formerCopies: 0, isTried: false } as const;
   return {
     empty: { kind: "empty" },

@@ -11,7 +11,7 @@ const archived = (episode: string): Partial<Setup> => ({ ...only(episode, 1), ar
 export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
     name: "a-majority-founds",
-    file: "src/member/lifecycle/decide.ts",
+    file: "src/member/lifecycle/decisions/which-cluster-to-join.ts",
     from: `if (objections.length > 0)`,
     to: `if (2 * objections.length >= answers.size)`,
     why: "Founders that have lost their disks found a second cluster while the member with the data does not answer.",
@@ -61,9 +61,9 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-lone-voter-serves-beside-its-cluster",
-    file: "src/member/lifecycle/decide.ts",
-    from: `(isOnlyVoter || hasMoved) &&`,
-    to: `hasMoved &&`,
+    file: "src/member/lifecycle/decisions/whether-data-runs.ts",
+    from: `data.isOnlyVoter || hasMoved;`,
+    to: `hasMoved;`,
     why: "A machine with the data of a cluster of one serves it at the address of a member of another cluster.",
     seenBy: ["second life"],
     scenario: ["simulator/schedules/members", "the data of a cluster of one is refused"],
@@ -91,7 +91,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "the-only-founder-gives-up-healing",
-    file: "src/member/lifecycle/decide.ts",
+    file: "src/member/lifecycle/decisions/whether-to-heal.ts",
     from: `config.join?.size === 1`,
     to: `config.join?.size !== 1`,
     why: "The only founder crashes while it heals. It then knows no other member, and exits at each start.",
@@ -131,7 +131,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "an-old-copy-leads-alone",
-    file: "src/member/lifecycle/decide.ts",
+    file: "src/member/lifecycle/decisions/whether-data-runs.ts",
     from: `members.some(isNew)`,
     to: `members.every(isNew)`,
     why: "A founder is set back to before its cluster grew. It leads a branch of its own, although the other members answer.",
@@ -161,7 +161,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "any-cluster-with-the-token-is-joined",
-    file: "src/member/lifecycle/decide.ts",
+    file: "src/member/lifecycle/decisions/which-cluster-to-join.ts",
     from: `isIntended(own, view, running)`,
     to: `isIntended(first, view, running)`,
     why: "A new cluster shares the token, and reuses the address of a dead member. The running cluster calls it and absorbs it.",
@@ -171,7 +171,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-new-member-heals",
-    file: "src/member/lifecycle/decide.ts",
+    file: "src/member/lifecycle/decisions/which-peer-heals.ts",
     from: `isNew ? "joining" : "healing"`,
     to: `isNew ? "healing" : "joining"`,
     why: "A member that only joins logs the line on which operators alert.",

@@ -17,7 +17,8 @@ import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";
 import { nextTurn } from "../../../replica/timers.ts";
 import { storedPoint } from "../../../state/open-machine.ts";
-import type { Fetch, Witness } from "../decide.ts";
+import type { Fetch, Witness } from "../decisions/actions.ts";
+import { donorsInOrder } from "../decisions/which-peer-heals.ts";
 import type { LoopDeps } from "../host.ts";
 import type { Damaged } from "../inspect.ts";
 import { historyConflict, reportAt, storedUrls } from "../survey.ts";
@@ -64,7 +65,7 @@ export class Healing {
   #witnessed: Fetch | undefined;
   #hasPatched = false;
   #isAnnounced = false;
-  #donors = 0;
+  #promisedTransfers = 0;
 
   constructor(deps: HealingDeps) {
     this.finding = { kind: "damaged", cause: deps.cause, formerCopies: 0, isTried: false };
@@ -282,9 +283,7 @@ export class Healing {
   /** Returns why no state is on its way, or undefined if a transfer has begun. */
   async #askDonors({ repair, ids, intake }: Session, witnesses: readonly Witness[]): Promise<string[] | undefined> {
     const refusals: string[] = [];
-    // A donor whose state does not arrive must not be the only one that is asked.
-    const first = this.#donors % Math.max(1, witnesses.length);
-    for (const witness of [...witnesses.slice(first), ...witnesses.slice(0, first)]) {
+    for (const witness of donorsInOrder(witnesses, this.#promisedTransfers)) {
       const { url } = witness;
       if (intake.hasNews) return undefined;
       if (!(await this.#followHistory(repair, intake, witness))) {
@@ -298,7 +297,7 @@ export class Healing {
         refusals.push(`${url}: ${donation.refusal}`);
         continue;
       }
-      const patience = Math.min(PATIENCE.first * 2 ** this.#donors++, PATIENCE.most);
+      const patience = Math.min(PATIENCE.first * 2 ** this.#promisedTransfers++, PATIENCE.most);
       if (!intake.hasNews) await this.#deps.waiting.sleep(patience * this.#deps.config.electionMs);
       return intake.hasNews ? undefined : [`${url}: its state has not arrived at the peer URL of this member`];
     }

@@ -6,7 +6,7 @@ import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import { earlyDenial } from "../../../platform/logging/audit-line.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { LoopDeps } from "../host.ts";
-import type { Finding } from "../inspect.ts";
+import { type Finding, needsData } from "../inspect.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import type { Autopilot } from "./autopilot.ts";
 import { Channel, drawId, memberUrlsOf } from "./channel.ts";
@@ -144,8 +144,7 @@ export class JoinEndpoint {
       const isFounding = view.clusterId === foundedId && view.lastTerm === 1;
       return { ...common, phase: isFounding ? "empty" : autopilot.phase, view, application: autopilot.application };
     }
-    if (finding === undefined || finding.kind === "intact" || finding.kind === "etcd")
-      return { ...common, phase: "starting" };
+    if (finding === undefined || !needsData(finding)) return { ...common, phase: "starting" };
     const memberId = finding.ids && hexId(finding.ids.nodeID);
     // Without a declared size, only a new start shows that a removed member is wanted again.
     const limit = size ?? (finding.ids && (finding.kind === "removed" && finding.wasRunning ? 0 : founders.length));
