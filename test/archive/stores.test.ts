@@ -248,16 +248,18 @@ describe("settings", () => {
     }
   });
 
-  test("HTTPS_PROXY gives a tunnel, in which the private CA counts", async () => {
+  test("HTTPS_PROXY gives one tunnel for many requests, in which the private CA counts", async () => {
     const authority = createAuthority();
     const { bucket, store } = await setUp(
       {},
       authority.issue("s3", "serverAuth", 1, { names: ["s3.invalid"], addresses: [] }),
     );
     const port = await freePort();
+    let tunnels = 0;
     const proxy = createServer().on("connect", ({ headers }, near) => {
       if (headers["proxy-authorization"] !== `Basic ${btoa("me:p@ss")}`)
         return void near.end("HTTP/1.1 407 No\r\n\r\n");
+      tunnels++;
       near.write("HTTP/1.1 200 OK\r\n\r\n");
       pipeline(near, connect(bucket.port, "127.0.0.1"), near, () => undefined);
     });
@@ -271,6 +273,14 @@ describe("settings", () => {
     vi.stubEnv("AWS_CA_BUNDLE", fileWith(authority.cert));
     await store.put("x", bytes(200_000));
     expect(await allNames(store, "")).toEqual(["log", "x"]);
+    const before = tunnels;
+    for (let round = 0; round < 5; round++) {
+      await store.put("x", bytes(10));
+      for await (const _ of store.get("x"));
+      await store.list("", "");
+    }
+    // A request can begin just before the tunnel of the previous one is free.
+    expect(tunnels - before).toBeLessThanOrEqual(1);
   });
 
   test.each([

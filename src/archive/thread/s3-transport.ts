@@ -81,6 +81,9 @@ function createHandler(proxySetting: string | undefined, ca: string | undefined)
   // The options of the constructor apply only to the connection to the proxy.
   Object.assign(httpsAgent.options, options);
   const httpAgent = new HttpProxyAgent(url, options);
+  // Without this option, the agent guesses the protocol from the call stack. It then stores a free tunnel under another name than
+  // the next request looks for, and never uses that tunnel again.
+  Object.assign(httpsAgent.options, { secureEndpoint: true });
   // Unlike Node's own agents, these give a new socket to its request only after it has connected.
   const agents: Pick<typeof httpsAgent, "connect">[] = [httpsAgent, httpAgent];
   for (const agent of agents) {
