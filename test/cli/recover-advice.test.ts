@@ -23,15 +23,18 @@ test.each([
 });
 
 test("the command is for the latest deletion of the keys in question", () => {
-  const lines = [
-    { deleted: ["a1"] },
-    { deleted: ["a2", "b"], revision: 9 },
-    { deleted: ["b"], put: ["a3"], revision: 10 },
-  ];
+  const lines = [{ deleted: ["a1"] }, { deleted: ["a2"], revision: 9 }, { deleted: ["b"], put: ["a3"], revision: 10 }];
   expect(commandOf("a", ...lines)).toContain("--prefix=a2 --to-revision=8 ");
   expect(commandOf("a3", ...lines)).toBeUndefined();
   const many = { deleted: ["k1"], moreDeleted: { count: 8, first: "k2", last: "k9" } };
   expect(commandOf("", many)).toContain("--prefix=k ");
-  expect(commandOf("k5", many)).toContain("--prefix=k5 ");
+  expect(commandOf("k5", many)).toContain("--prefix=k ");
   expect(commandOf("", { deleted: ["a"], operation: "LeaseExpire" })).toMatch(/ --without-lease$/);
+});
+
+test("a search for one key gives the command for its whole deletion, and says how far that reaches", () => {
+  const adviceFor = (...deleted: string[]) =>
+    recoverAdvice([{ ...LINE, deleted }], { key: "/config/db", isPrefix: false } as Question).join("\n");
+  expect(adviceFor("/config/db", "/config/theme", "/config/zone")).toMatch(/--prefix=\/config\/ .*deleted 3 keys/s);
+  expect(adviceFor("/config/db", "other")).toMatch(/--prefix='' .*every later deletion/s);
 });

@@ -1,24 +1,27 @@
 import { keyOfText, keyText } from "../../api/key-text.ts";
 import { isAskedKey, mayHaveAskedKey, type Question, type StoredLine } from "./search.ts";
 
-/** Returns lines with the command that undoes the latest deletion of the keys in question, if there is one. */
+/**
+ * Returns lines with the command that undoes the latest deletion of the keys in question, if there is one. The command covers all
+ * keys of that deletion, also those that the user has not asked for.
+ */
 export function recoverAdvice(lines: readonly StoredLine[], question: Question): string[] {
   for (const { deleted = [], moreDeleted, revision = 0, operation } of lines.toReversed()) {
-    const keys = deleted.filter((key) => isAskedKey(key, question));
-    if (moreDeleted && mayHaveAskedKey(moreDeleted, question)) keys.push(moreDeleted.first, moreDeleted.last);
-    if (keys.length === 0 || revision < 2) continue;
-    const common = keys.map(keyOfText).reduce(commonPrefix);
-    const prefix = prefixWord(common.startsWith(question.key) ? common : question.key);
-    const command = `  quorate recover ARCHIVE-URL --prefix=${prefix} --to-revision=${revision - 1} --only-deleted`;
-    return [
+    const isAsked = deleted.some((key) => isAskedKey(key, question)) || mayHaveAskedKey(moreDeleted, question);
+    if (!isAsked || revision < 2) continue;
+    const keys = moreDeleted ? [...deleted, moreDeleted.first, moreDeleted.last] : deleted;
+    const count = deleted.length + (moreDeleted?.count ?? 0);
+    const prefix = prefixWord(keys.map(keyOfText).reduce(commonPrefix));
+    const endsLease = operation.startsWith("Lease");
+    const flags = `--prefix=${prefix} --to-revision=${revision - 1} --only-deleted${endsLease ? " --without-lease" : ""}`;
+    const advice = [
       `To undo the deletion of revision ${revision}, and later deletions with the same prefix:`,
-      ...(operation.startsWith("Lease")
-        ? [
-            `${command} --without-lease`,
-            "The lease has ended, so these keys would never expire. Do not recover a lock.",
-          ]
-        : [command]),
+      `  quorate recover ARCHIVE-URL ${flags}`,
     ];
+    if (count > 1) advice.push(`That revision has deleted ${count} keys. A longer prefix brings back fewer.`);
+    if (prefix === "''") advice.push("The prefix is empty, so the command undoes every later deletion in the cluster.");
+    if (endsLease) advice.push("The lease has ended, so these keys would never expire. Do not recover a lock.");
+    return advice;
   }
   return [];
 }
