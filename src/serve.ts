@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../storage/is-error.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
+import { whyNotAsRoot } from "./cli/run-by-root.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
@@ -37,13 +38,20 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Runs a member until a signal or an error ends the process. `words` are its flags. */
-export function serve(words: readonly string[]): Promise<void> {
-  return runWithLog(words, (config, log, exit) => runMember(config, log, exit, words), "failed to start the member");
+export async function serve(words: readonly string[]): Promise<void> {
+  const config = configOf(words, readFileSync);
+  if (config === undefined) return;
+  await runWithLog(config, (log, exit) => runMember(config, log, exit, words), "failed to start the member");
 }
 
 /** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
 export async function healOnce(words: readonly string[]): Promise<void> {
-  const run: Run = async (config, { logger }, exit) => {
+  const config = configOf(words, readFileSync);
+  if (config === undefined) return;
+  // This check comes first, because opening the log can create a file.
+  const refusal = whyNotAsRoot(config);
+  if (refusal !== undefined) return failWith(`Error: ${refusal}`);
+  const run: Run = async ({ logger }, exit) => {
     const host = await createNodeHost(config, logger, createProcessMetrics());
     host.watchMemory();
     // A signal ends the process at once, which is as safe as a crash.
@@ -51,7 +59,7 @@ export async function healOnce(words: readonly string[]): Promise<void> {
     logger.info({}, "start the member as usual");
     await exit(0);
   };
-  await runWithLog(words, run, "failed to heal the member");
+  await runWithLog(config, run, "failed to heal the member");
 }
 
 /** `flags` are those of any member, and `options` are those of the command itself. */
@@ -88,15 +96,13 @@ function failWith(line: string): void {
   process.exitCode = 1;
 }
 
-type Run = (config: Config, log: PinoLog, exit: Exit) => Promise<void>;
+type Run = (log: PinoLog, exit: Exit) => Promise<void>;
 
-async function runWithLog(words: readonly string[], run: Run, failure: string): Promise<void> {
-  const config = configOf(words, readFileSync);
-  if (config === undefined) return;
+async function runWithLog(config: Config, run: Run, failure: string): Promise<void> {
   const log = await openLog(config.log).catch((error: unknown) => failWith(messageOf(error)));
   if (log === undefined) return;
   try {
-    await run(config, log, async (ending) => {
+    await run(log, async (ending) => {
       await log.flush(LOG_FLUSH_MS);
       endProcess(ending);
     });
@@ -113,6 +119,8 @@ type Exit = (ending: Ending) => Promise<void>;
 async function runMember(config: Config, pino: PinoLog, exit: Exit, words: readonly string[]): Promise<void> {
   const { logger: log, fatal } = pino;
   logStart(config, log);
+  const advice = whyNotAsRoot(config);
+  if (advice !== undefined) log.warn({ advice }, "this member runs as root on the data of another user");
   const serviceManager = new ServiceManager(process.env, log);
   let hasEnded = false;
   let isStopping = false;

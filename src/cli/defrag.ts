@@ -5,6 +5,7 @@ import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
 import { RestoreError } from "../datadir/recovery/new-member.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
+import { refuseRoot } from "./run-by-root.ts";
 import { sizeText } from "./size-text.ts";
 import { refuseRunningMember, type StoppedDeps, stateOf } from "./stopped-member.ts";
 
@@ -48,6 +49,7 @@ async function defragment(
   }
   await refuseRunningMember(place, readOnlyDisk);
   const path = await stateOf(place, readOnlyDisk);
+  refuseRoot(place);
   const lock = await disk.lock(`${dataDir}/member/lock`);
   try {
     // A store of an earlier version is converted first, which can take minutes.

@@ -11,6 +11,7 @@ import { createProgress } from "../platform/logging/progress.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { MEMBER_OPTIONS, type Option, SHARED_OPTIONS } from "./make-options.ts";
+import { createForOwner } from "./run-by-root.ts";
 import type { Run } from "./subcommand.ts";
 
 export interface Arguments {
@@ -59,7 +60,9 @@ export function makerCommand(maker: Maker): Run {
     const signal = deps.interruption();
     // Checked early, because reading the source can take long.
     await refuseNonEmpty(args.config, disk);
-    const made = await maker.make(args, { disk, sourceDisk, openBackend, progress, signal });
+    const made = await createForOwner(args.config, progress.say, () =>
+      maker.make(args, { disk, sourceDisk, openBackend, progress, signal }),
+    );
     const [result = "", ...warnings] = resultOf(made, args.config);
     for (const warning of warnings) deps.err(`${warning}\n`);
     deps.out(`${result}\n`);

@@ -10,6 +10,7 @@ import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
 import { whyUntimely } from "./own-certificate.ts";
+import { refuseRoot } from "./run-by-root.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 
@@ -40,6 +41,7 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
     sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);
+    refuseRoot(config);
     const rebuilt = await rebuildState(config, sources, {
       disk: deps.disk,
       openBackend: deps.openBackend,

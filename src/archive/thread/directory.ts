@@ -2,11 +2,14 @@
  * An archive in a directory. All calls are synchronous: asynchronous ones use the threads that also write the member's log, so a
  * network file system that hangs would stop all writes.
  */
+
 import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
+import { giveDirectory, giveFile, isRoot, type Owner, otherOwner } from "../../platform/process/file-owner.ts";
 import { BadObjectError } from "../archive.ts";
+import { HISTORY } from "../objects.ts";
 import { MISSING, type Storage } from "./storage.ts";
 
 const PAGE_NAMES = 20_000;
@@ -36,12 +39,13 @@ export function openDirectory(root: string): Storage {
     },
     async put(path, content) {
       const parts = inside(PARTS);
-      makeDirectory(parts);
+      const owner = otherWriter(root);
+      makeDirectory(parts, owner);
       removeAbandoned(parts);
       const [part, target] = [join(parts, randomUUID()), join(root, grouped(path))];
       try {
-        await write(part, content);
-        makeDirectory(dirname(inside(grouped(path))));
+        await write(part, content, owner);
+        makeDirectory(dirname(inside(grouped(path))), owner);
         fs.renameSync(part, target);
         syncDirectory(dirname(target));
       } finally {
@@ -73,6 +77,17 @@ export function openDirectory(root: string): Storage {
       removeEmptyGroups(dirname(join(root, grouped(path))));
     },
   };
+}
+
+/**
+ * Returns the user of the members if this process is root, as under sudo. The members must be able to read what it writes. The
+ * top directory does not tell their user, because it may be a mount that belongs to anybody.
+ */
+function otherWriter(root: string): Owner | undefined {
+  if (!isRoot()) return undefined;
+  // A copy of an archive may have only the folders of its histories.
+  const histories = namesIn(root).filter((name) => HISTORY.test(name));
+  return otherOwner(...[PARTS, ...histories].map((name) => join(root, name)));
 }
 
 function removeEmptyGroups(path: string): void {
@@ -108,9 +123,10 @@ function namesIn(path: string, after = "", names: string[] = []): string[] {
   return names;
 }
 
-async function write(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+async function write(path: string, content: AsyncIterable<Uint8Array>, owner: Owner | undefined): Promise<void> {
   const file = fs.openSync(path, "wx", 0o600);
   try {
+    if (owner !== undefined) giveFile(file, owner);
     for await (const chunk of content) fs.writeFileSync(file, chunk);
     fs.fsyncSync(file);
   } finally {
@@ -118,10 +134,11 @@ async function write(path: string, content: AsyncIterable<Uint8Array>): Promise<
   }
 }
 
-function makeDirectory(path: string): void {
+function makeDirectory(path: string, owner: Owner | undefined): void {
   if (fs.existsSync(path)) return;
-  makeDirectory(dirname(path));
+  makeDirectory(dirname(path), owner);
   fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+  if (owner !== undefined) giveDirectory(path, owner);
   syncDirectory(dirname(path));
 }
 

@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "n
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
+import { giveDirectory, giveFile, otherOwner } from "../../platform/process/file-owner.ts";
 import { messageOf } from "../etcdctl/failure.ts";
 
 export const SECRET = 0o600;
@@ -88,11 +89,21 @@ export class Folder {
 
 function write(path: string, content: string | Buffer, mode: number, move: (from: string, to: string) => void): void {
   const written = `${path}.${randomUUID()}`;
-  fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  const folder = dirname(path);
+  // Under sudo, the files must stay usable for their user.
+  const owner = otherOwner(path, folder, dirname(folder));
+  const isNewFolder = fs.mkdirSync(folder, { recursive: true, mode: 0o700 }) !== undefined;
+  if (isNewFolder && owner !== undefined) giveDirectory(folder, owner);
   try {
-    fs.writeFileSync(written, content, { mode, flag: "wx", flush: true });
-    // Whatever the umask, a member must be able to read a certificate that another user has renewed.
-    fs.chmodSync(written, mode);
+    const file = fs.openSync(written, "wx", mode);
+    try {
+      // Whatever the umask, a member must be able to read a certificate that another user has renewed.
+      fs.fchmodSync(file, mode);
+      if (owner !== undefined) giveFile(file, owner);
+      fs.writeFileSync(file, content, { flush: true });
+    } finally {
+      fs.closeSync(file);
+    }
     move(written, path);
   } finally {
     fs.rmSync(written, { force: true });
