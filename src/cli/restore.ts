@@ -24,6 +24,7 @@ export const restore = makerCommand({
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
     "  start all of them. Without --data-dir and --config-file, `snapshot restore` creates the directory NAME.etcd.",
+    "  If clients of the old cluster still run, their watches need --bump-revision=1000000000 --mark-compacted.",
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
@@ -34,12 +35,20 @@ export const restore = makerCommand({
   ],
   noSource: "snapshot restore requires exactly one argument",
   ownOptions: RESTORE_OPTIONS,
-  make(args, deps) {
-    if (args.given.has("before-entry")) return restoreBefore(args, deps);
-    if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");
-    return (isArchiveUrl(args.source) ? restoreUrl : restoreFile)(args, deps);
+  async make(args, deps) {
+    const isBeforeEntry = args.given.has("before-entry");
+    if (!isBeforeEntry && args.given.has("source-wal-dir"))
+      throw new UsageError("--source-wal-dir needs --before-entry");
+    if (!isBeforeEntry && isArchiveUrl(args.source)) return await restoreUrl(args, deps);
+    const made = await (isBeforeEntry ? restoreBefore : restoreFile)(args, deps);
+    if (!args.given.has("bump-revision")) deps.progress.say(reusedRevisionsNote(made.revision));
+    return made;
   },
 });
+
+const reusedRevisionsNote = (revision: number): string =>
+  `note: the new cluster continues after revision ${revision}. If clients have seen later revisions, their open watches can ` +
+  "miss writes, and fencing tokens repeat. To prevent both, restore all members with --bump-revision=1000000000 --mark-compacted";
 
 async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {
   const flag = (name: string): string => given.get(name) ?? "";

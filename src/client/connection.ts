@@ -38,6 +38,11 @@ export interface CallKind extends CallOptions {
   readonly onStart?: () => void;
 }
 
+interface MemberCall extends CallOptions, Pick<CallKind, "needsNoLeader"> {
+  /** False fails at once if the member has no leader, so that the caller can try another member. */
+  readonly waitsForLeader?: boolean;
+}
+
 /** A request that any member may answer. */
 interface Outgoing extends Queued {
   readonly rpc: Omit<UnaryRpc<unknown, unknown>, "request">;
@@ -79,6 +84,8 @@ export class Connection {
   readonly #login: Login;
   /** For requests that have no limit of their own. */
   readonly timeoutMs: number;
+  /** Set when a watch has found that the cluster has gone back or was replaced. */
+  hasSeenOtherHistory = false;
   readonly #closed = new AbortController();
   /**
    * Grants of leases and the reads that guard a lock must not wait for a long queue. Requests that need no leader must not wait
@@ -135,10 +142,11 @@ export class Connection {
     endpoint: Endpoint,
     rpc: UnaryRpc<Request, Response>,
     request: Partial<Request>,
-    { signal, timeoutMs = this.timeoutMs, needsNoLeader = true }: CallOptions & Pick<CallKind, "needsNoLeader"> = {},
+    { signal, timeoutMs = this.timeoutMs, needsNoLeader = true, waitsForLeader = true }: MemberCall = {},
   ): Promise<Response> {
     const bytes = encodeRequest(rpc, request);
-    return await this.#retryWithoutLeader(checkedTimeout(timeoutMs), signal, async (deadline) => {
+    const limitMs = checkedTimeout(timeoutMs);
+    const send = async (deadline: number): Promise<Response> => {
       for (let attempt = 0; ; attempt++) {
         signal?.throwIfAborted();
         if (this.#closed.signal.aborted) throw clientClosed();
@@ -154,7 +162,8 @@ export class Connection {
           throw withMemberAddress(error, endpoint.address, timeoutMs).with({ mayBeApplied });
         }
       }
-    });
+    };
+    return await (waitsForLeader ? this.#retryWithoutLeader(limitMs, signal, send) : send(wallNow() + limitMs));
   }
 
   /** Resolves when a member is connected and the user has logged in. Requests do this by themselves. */

@@ -25,7 +25,7 @@ export {
 } from "./operations.ts";
 export type { PageOptions, ReadOptions } from "./pages.ts";
 export { type Pair, ValueError } from "./pair.ts";
-export { type CodeName, CompactedError, type Reason, RequestError } from "./request-error.ts";
+export { type CodeName, CompactedError, HistoryChangedError, type Reason, RequestError } from "./request-error.ts";
 export type { Outcome, Transaction, WriteOptions } from "./transaction.ts";
 export type { Turn, TurnOptions } from "./turn.ts";
 export { bytes, json, text, type ValueCodec } from "./value-codec.ts";

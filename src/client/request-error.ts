@@ -47,6 +47,18 @@ export class CompactedError extends RequestError {
   }
 }
 
+/**
+ * A watch cannot continue, because the cluster has gone back or was replaced, as after a restore. Changes that the watch has
+ * returned may be undone. Read the keys again, and start a new watch.
+ */
+export class HistoryChangedError extends RequestError {
+  override readonly name = "HistoryChangedError";
+
+  constructor(message: string) {
+    super("FailedPrecondition", message);
+  }
+}
+
 export function clientClosed(): RequestError {
   return new RequestError("Canceled", "the client is closed");
 }
@@ -98,6 +110,13 @@ export function mayBeCarriedOut(error: unknown): boolean {
   if (reason !== undefined) return !REFUSED.has(reason);
   return !(message === PROPOSAL_DROPPED || TOO_LARGE.test(message) || NOT_DELIVERED.test(message));
 }
+
+/** gRPC has no code of its own for a message above its limit. */
+export const isAboveMessageLimit = ({ message }: RequestError): boolean => TOO_LARGE.test(message);
+
+/** etcd's maintenance calls return the error of its library, which has no `reason`. */
+export const isDenied = ({ reason, message }: RequestError): boolean =>
+  reason === "permissionDenied" || message === "auth: permission denied";
 
 /** The texts of grpc-js and Node for a connection that broke. */
 const BROKEN_CONNECTION = /^(Connection dropped|Call cancelled|Received RST_STREAM|Write error|(read|write) E[A-Z]+)/;

@@ -23,7 +23,10 @@ export const tlsFlags = (prefix = ""): TlsSettingNames => ({
   certificate: `--${prefix}cert and --${prefix}key`,
 });
 
+/** gRPC keeps only the message of a socket's error, so the cause has to be read from that message. */
 export const hasTlsCause = (message: string): boolean => EXPLAINED.test(message);
+
+export const isRefusedCertificate = (message: string): boolean => message.includes(CAUSES.badCertificate);
 
 /** Returns the error of the socket, without the cause and the advice. */
 export const withoutTlsCause = (message: string): string => message.replace(EXPLAINED, "$1");

@@ -6,6 +6,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
 import type { OpenStream } from "./connection.ts";
+import { Continuity } from "./continuity/continuity.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
@@ -45,13 +46,16 @@ const NO_DELETE = 1;
 /**
  * The changes of some keys, in the order of their revisions. After a lost connection, the watch continues at another
  * member where it stopped: no change is missing or comes twice. Its loop throws a CompactedError if that is impossible,
- * because the history was compacted in the meantime.
+ * because the history was compacted in the meantime. It throws a HistoryChangedError if the cluster has gone back or was
+ * replaced.
  */
 export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposable {
   readonly #scope: Scope<Value>;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
+  readonly #only: WatchOptions["only"];
+  readonly #continuity: Continuity;
   #stream: Opened | undefined;
   /** The first revision that is not returned completely, and how many of its changes are returned. */
   #next: number;
@@ -74,6 +78,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       // Without progress notifications, a watch of keys that never change would resume at a compacted revision.
       progressNotify: true,
     };
+    this.#only = only;
+    const reached = changes > 0 ? revision + 1 : Math.max(0, revision);
+    this.#continuity = new Continuity(scope.connection, this.#request, reached, this.#closed.signal);
     for (const reason of [signal, scope.connection.closed]) {
       const removeListener = onAbort(reason, () => this.close());
       onAbort(this.#closed.signal, removeListener);
@@ -160,7 +167,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   async #read(): Promise<WatchResponse | undefined> {
     const stream = this.#stream as Opened;
     try {
-      return await nextOf(stream);
+      return await this.#receive(stream);
     } catch (error) {
       stream.call.cancel();
       if (!this.#closed.signal.aborted) await this.#connect({ error, stream });
@@ -195,10 +202,19 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
 
   async #create(stream: Opened): Promise<void> {
     this.#stream = stream;
+    if (this.#continuity.hasSample) await this.#continuity.verify(stream.endpoint, this.#next);
+    else await this.#continuity.takeSample(stream.endpoint, this.#only);
     const request = WatchCreateRequest.create({ ...this.#request, startRevision: this.#next });
     stream.call.write({ requestUnion: { kind: "createRequest", value: request } });
-    const { header } = await nextOf(stream);
+    const { header } = await this.#receive(stream);
     if (this.#next === 0) this.#next = (header?.revision ?? 0) + 1;
+  }
+
+  async #receive({ responses }: Opened): Promise<WatchResponse> {
+    const { done, value } = await responses.next();
+    if (done === true) throw new RequestError("Unavailable", "the member ended the watch");
+    this.#continuity.accept(checkedResponse(value));
+    return value;
   }
 }
 
@@ -210,10 +226,4 @@ function positionOf(after: number | WatchPosition = -1): WatchPosition {
     throw new RangeError(`\`after\` must be a revision or the position of a watch, not ${inspect(after)}`);
   }
   return position;
-}
-
-async function nextOf({ responses }: Opened): Promise<WatchResponse> {
-  const { done, value } = await responses.next();
-  if (done === true) throw new RequestError("Unavailable", "the member ended the watch");
-  return checkedResponse(value);
 }

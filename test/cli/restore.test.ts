@@ -66,6 +66,11 @@ async function left(): Promise<string[]> {
 }
 
 describe("quorate restore", () => {
+  test("says what open watches need, unless the user has chosen the revision", async () => {
+    expect((await typed(restore(join(root, "a")))).err).toMatch(/revision 501\..*open watches.*--mark-compacted\n$/);
+    expect((await typed(restore(join(root, "b"), file, "--bump-revision=0"))).err).toBe("");
+  });
+
   test("--config-file makes the same member as its flags, and a flag has precedence", async () => {
     const [dir, other, path] = [join(root, "a"), join(root, "other"), join(root, "a.yaml")];
     await writeFile(path, JSON.stringify({ ...A, "data-dir": dir, "initial-cluster-token": "t", nmae: "b" }));

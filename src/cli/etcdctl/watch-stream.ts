@@ -3,9 +3,10 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { onAbort } from "../../client/abortable.ts";
 import { reachedRevision } from "../../client/change.ts";
 import type { Connection, OpenStream } from "../../client/connection.ts";
+import { Continuity } from "../../client/continuity/continuity.ts";
 import { RequestError } from "../../client/request-error.ts";
 
-/** A watch that continues at another member if its member fails. */
+/** A watch that continues at another member if its member fails. It fails if the cluster has gone back or was replaced. */
 export class WatchStream {
   readonly #connection: Connection;
   readonly #request: Partial<WatchCreateRequest>;
@@ -29,6 +30,8 @@ export class WatchStream {
 
   /** Ends when the signal is aborted, and after a response that says that the member has canceled the watch. */
   async *responses(): AsyncGenerator<WatchResponse> {
+    // The user may ask for a future revision, so the start says nothing about the cluster.
+    const continuity = new Continuity(this.#connection, this.#request, 0, this.#signal);
     for (let attempt = 0; ; attempt++) {
       let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
       let removeListener = (): void => undefined;
@@ -36,10 +39,12 @@ export class WatchStream {
         stream = await this.#connection.open(rpcs.WatchWatch, this.#signal);
         const { call } = stream;
         removeListener = onAbort(this.#signal, () => call.cancel());
+        await continuity.verify(stream.endpoint, this.#next);
         const request = { ...this.#request, startRevision: this.#next };
         call.write({ requestUnion: { kind: "createRequest", value: WatchCreateRequest.create(request) } });
         for await (const response of call as AsyncIterable<WatchResponse>) {
           attempt = 0;
+          continuity.accept(response);
           if (response.created && !response.canceled) {
             this.#next ||= (response.header?.revision ?? 0) + 1;
             this.#stream = stream;

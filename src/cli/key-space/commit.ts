@@ -1,10 +1,11 @@
 /** Writes keys exactly once, and only if no other client has changed them. */
+
 import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../proto/generated/etcdserverpb.ts";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { pause } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
-import { RequestError } from "../../client/request-error.ts";
+import { isAboveMessageLimit, RequestError } from "../../client/request-error.ts";
 import { isStillAt, readPair } from "../etcdctl/revisions.ts";
 import { latestRevision } from "./readable.ts";
 import { firstOf, isCompacted, replay } from "./replay.ts";
@@ -113,7 +114,7 @@ export async function* commitUnchanged(
 
 export function isTooLarge(error: unknown): boolean {
   if (!(error instanceof RequestError)) return false;
-  return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || /larger than max/.test(error.message);
+  return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || isAboveMessageLimit(error);
 }
 
 function operationOf({ key, seen, value, lease }: Write): RequestOp {

@@ -4,10 +4,10 @@ import { Event, EventEventType, KeyValue } from "../../../proto/generated/mvccpb
 import { rpcs } from "../../../proto/generated/services.ts";
 import { LONGEST_TIMER_MS, onAbort } from "../../client/abortable.ts";
 import type { Connection, OpenStream } from "../../client/connection.ts";
+import { Continuity } from "../../client/continuity/continuity.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { errorOfStatusText, RequestError, requestErrorOf } from "../../client/request-error.ts";
 import type { WatchPosition } from "../../client/watch.ts";
-import { latestRevision } from "./readable.ts";
 
 /** `position` is the one after the step. The value of `pair` is a view of the whole response. */
 export type Step = { readonly position: WatchPosition } & (
@@ -42,6 +42,7 @@ export async function* follow(
   { progressMs = PROGRESS_MS, silenceMs = LONGEST_TIMER_MS }: Timing = {},
 ): AsyncGenerator<Step, void, undefined> {
   let position = after;
+  const continuity = new Continuity(connection, range, after.revision, signal);
   let wasBroken = false;
   for (let attempt = 0; ; attempt++) {
     let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
@@ -50,17 +51,14 @@ export async function* follow(
     const silence = setTimeout(cancel, silenceMs);
     let progress: NodeJS.Timeout | undefined;
     try {
-      // After a restore, the watch would wait in silence until the cluster reaches the position again.
-      if (wasBroken && (await latestRevision(connection, [range], { signal })) < position.revision) {
-        throw new RequestError("FailedPrecondition", "the cluster has gone back to an earlier revision");
-      }
       stream = await connection.open(rpcs.WatchWatch, signal);
       signal.throwIfAborted();
+      if (wasBroken) await continuity.verify(stream.endpoint, position.revision + 1);
       const { call } = stream;
       const request = WatchCreateRequest.create({ fragment: true, ...range, startRevision: position.revision + 1 });
       call.write({ requestUnion: { kind: "createRequest", value: request } });
       progress = setInterval(() => call.write({ requestUnion: { kind: "progressRequest", value: {} } }), progressMs);
-      for await (const step of stepsOf(stream, position)) {
+      for await (const step of stepsOf(stream, position, continuity)) {
         if (step.kind === "response") {
           attempt = 0;
           silence.refresh();
@@ -86,11 +84,14 @@ export async function* follow(
 async function* stepsOf(
   { call, endpoint }: OpenStream<WatchRequest, WatchResponse>,
   after: WatchPosition,
+  continuity: Continuity,
 ): AsyncGenerator<Step, void, undefined> {
   let position = after;
   /** The member sends the first revision from its start. The caller already has this number of its changes. */
   let repeated = after.changes;
-  for await (const { header, events, created, canceled, cancelReason, compactRevision, fragment } of call) {
+  for await (const response of call) {
+    continuity.accept(response);
+    const { header, events, created, canceled, cancelReason, compactRevision, fragment } = response;
     if (compactRevision > 0) {
       yield { kind: "compacted", from: position.revision + 1, position: { revision: compactRevision - 1, changes: 0 } };
       return;
