@@ -7,8 +7,6 @@ import type { TlsContext } from "../platform/tls/tls-context.ts";
 
 const SUBJECT = "your certificate";
 
-export const isRefusedCertificate = (failure: string): boolean => failure.includes("refuses the client certificate");
-
 /** Whether the text names a mistake in the settings for TLS, so that no other advice is needed. */
 export const isExplained = (failure: string): boolean => hasTlsCause(failure) || failure.includes(SUBJECT);
 

@@ -138,7 +138,7 @@ function serversOf(
   const serveJson = config.isGatewayEnabled
     ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
     : undefined;
-  const plain = withState(routes, state);
+  const plain = withState(routes, state, server);
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
   const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
   if (serveJson !== undefined) {

@@ -46,7 +46,7 @@ export function metricsServers(
     const isPremature = answer.status === 200 && meansReady(request.target) && !isReady();
     return isPremature ? await absentRoutes(state)(request, gone) : answer;
   };
-  return serversOf(config, plain, options);
+  return serversOf(config, plain, options, server);
 }
 
 /** Answers on the same addresses between the incarnations of the member. */
@@ -62,8 +62,9 @@ function serversOf(
   config: Config,
   routes: PlainHandler,
   { env, logger, state, observer }: ClientPortOptions,
+  server?: Server,
 ): ClientAddresses[] {
-  const plain = withState(routes, state);
+  const plain = withState(routes, state, server);
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,

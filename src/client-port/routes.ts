@@ -1,6 +1,7 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { type CallLimits, limitsOf } from "../api/call-limits.ts";
+import { CONDITION_PATH } from "../api/condition.ts";
 import { versionsJson } from "../member/cluster/versions.ts";
 import type { Server } from "../member/server.ts";
 import type { Env } from "../platform/env.ts";
@@ -10,6 +11,7 @@ import type { MemberState } from "../platform/member-state.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { QUORATE_BUILD } from "../platform/version.ts";
 import { type Check, createHealthChecks, textOf } from "./checks.ts";
+import { conditionOf } from "./condition.ts";
 import { debugRoutes } from "./debug/debug-routes.ts";
 import { corsHeaders } from "./http-access.ts";
 import { MetricPage } from "./metrics/metric-page.ts";
@@ -70,14 +72,18 @@ export function createRoutes(server: Server, options: RouteOptions): PlainHandle
   };
 }
 
-/** Adds the state of the member to the answers of probes, and serves it at /metrics/state, which succeeds in every state. */
-export function withState(routes: PlainHandler, state: MemberState): PlainHandler {
+/** Adds the state of the member to the answers of probes, and serves the two pages that succeed in every state. */
+export function withState(routes: PlainHandler, state: MemberState, server: Server | undefined): PlainHandler {
   const page = new MetricPage();
   addStateMetrics(page, state);
   return async (request, gone) => {
     const [path] = splitTarget(request.target);
     if (path === `${METRICS}/state`)
       return { status: 200, headers: { "content-type": METRICS_TYPE }, body: await page.registry.metrics() };
+    if (path === CONDITION_PATH) {
+      const body = JSON.stringify(conditionOf(state, server));
+      return { status: 200, headers: { "content-type": "application/json" }, body };
+    }
     const answer = await routes(request, gone);
     if (!/^\/(livez|readyz|health)(\/|$)/.test(path)) return answer;
     return { ...answer, headers: { ...answer.headers, "quorate-state": state.name } };

@@ -120,27 +120,35 @@ const STATES: Readonly<Record<string, string>> = {
   "memory-nearly-full": "nearly full",
 };
 
-function healthOf({ answering, survey }: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
+function stateOf({ survey }: Evidence, member: Patient, problems: readonly Problem[]): readonly [string, Severity] {
+  const { name, vitals, isAlive } = member;
+  if (isMoved(member)) return ["has no peer address", "warning"];
+  const stateName = wordsFor(member.state) && member.state?.name;
+  const named = stateName && ([stateName, stateName === "joining" ? "notice" : "warning"] as const);
+  if (!isAlive) return named ?? [member.isStarted ? "unreachable" : "never started", "critical"];
+  if (vitals === undefined) return named ?? ["not reachable from here", "warning"];
+  const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
+  if (own !== undefined) return [own, "warning"];
+  if (!vitals.hasLeader) return ["has no leader", "warning"];
+  if (named !== undefined) return named;
+  const look = survey.looks.find(({ url }) => url === member.address);
+  const hasGaps = look !== undefined && (look.refusal !== undefined || lacksCertificates(look));
+  if (member.metrics === undefined || hasGaps) return [`partly checked, ${programOf(vitals)}`, "notice"];
+  return [`healthy, ${programOf(vitals)}`, "ok"];
+}
+
+function healthOf(evidence: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
   const { name, id, vitals, isAlive } = member;
-  const leads = vitals?.isLeader ?? (isAlive && answering.some((other) => other.vitals.leaderId === id));
-  const state = (): string => {
-    if (isMoved(member)) return "has no peer address";
-    const named = wordsFor(member.state) && member.state?.name;
-    if (!isAlive) return named ?? (member.isStarted ? "unreachable" : "never started");
-    if (vitals === undefined) return named ?? "not reachable from here";
-    const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
-    const look = survey.looks.find(({ url }) => url === member.address);
-    const hasGaps = look !== undefined && (look.refusal !== undefined || lacksCertificates(look));
-    const verdict = member.metrics === undefined || hasGaps ? "partly checked" : "healthy";
-    return own ?? (vitals.hasLeader ? (named ?? `${verdict}, ${programOf(vitals)}`) : "has no leader");
-  };
+  const leads = vitals?.isLeader ?? (isAlive && evidence.answering.some((other) => other.vitals.leaderId === id));
+  const [state, stateSeverity] = stateOf(evidence, member, problems);
   return {
     name,
     id,
     address: member.address ?? member.clientUrls[0] ?? "",
     role: member.isLearner ? "learner" : leads ? "leader" : vitals === undefined ? "unknown" : "follower",
     isReachable: isAlive || member.state !== undefined,
-    state: state(),
+    state,
+    stateSeverity,
     lifecycleState: member.state?.name,
   };
 }

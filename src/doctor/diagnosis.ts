@@ -58,6 +58,8 @@ export interface MemberHealth {
   readonly isReachable: boolean;
   /** A few words. */
   readonly state: string;
+  /** How serious `state` is. A problem that names the member can be more serious. */
+  readonly stateSeverity: Severity;
   /** Missing if the member does not tell it. */
   readonly lifecycleState?: StateName | undefined;
 }

@@ -3,8 +3,9 @@
 import type { Member, StatusResponse } from "../../proto/generated/etcdserverpb.ts";
 import type { UsageResponse } from "../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { CONDITION_PATH, type Condition, isCondition } from "../api/condition.ts";
 import { messageOf } from "../cli/etcdctl/failure.ts";
-import { Metrics, metricsOf, pageOf } from "../cli/etcdctl/metrics.ts";
+import { Metrics, metricsOf, NoMetricsError, pageOf } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
 import { whyNoUsage } from "../cli/usage/reader.ts";
 import type { Metadata, UnaryRpc } from "../client/channel.ts";
@@ -12,10 +13,12 @@ import { encodeRequest } from "../client/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../client/request-error.ts";
 import { wallNow } from "../client/timers.ts";
 import { withoutTlsCause } from "../client/tls-causes.ts";
-import { type MemberState, stateInText, stateText } from "../platform/member-state.ts";
+import { parseAs } from "../platform/json-shape.ts";
+import { type MemberState, STATE_NAMES, stateText } from "../platform/member-state.ts";
 import { parseAddress } from "../platform/network/address.ts";
 import { type Handshake, shakeHands } from "./handshake.ts";
-import { stateNameIn } from "./states.ts";
+import { stateInRefusal } from "./released-texts.ts";
+import { isWaiting, stateNameIn } from "./states.ts";
 
 export type FailureKind =
   | "refused"
@@ -40,6 +43,8 @@ export interface Failure {
   readonly text: string;
   /** Set if a process answers that it cannot serve. */
   readonly state?: MemberState;
+  /** A member answers, but not the expected one. */
+  readonly isStranger?: boolean;
 }
 
 export interface Look {
@@ -53,6 +58,8 @@ export interface Look {
   readonly list?: readonly Member[] | undefined;
   readonly hasUsers?: boolean | undefined;
   readonly metrics?: Metrics | undefined;
+  /** Only read if the metrics or the status show a problem. */
+  readonly condition?: Condition | undefined;
   /** The report on clients, or why there is none. */
   readonly usage?: UsageResponse | string | undefined;
   readonly whyNoMetrics?: string | undefined;
@@ -97,24 +104,22 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
       url,
       isGiven,
       strangerId: idIn(metrics.metrics),
-      failure: { kind: "no-member", text: "another cluster answers there" },
+      failure: { kind: "no-member", text: "another cluster answers there", isStranger: true },
     };
   const look = { url, isGiven, ...answers, ...metrics, handshake };
   if (error === undefined) {
-    if (answers.status !== undefined) return look;
+    if (answers.status !== undefined) {
+      const needsKinds = answers.status.errors.length > 0 && look.metrics !== undefined && look.condition === undefined;
+      return needsKinds ? { ...look, condition: await readCondition(session, url, timeoutMs) } : look;
+    }
     const health = await pageOf(session, url, "/health?serializable=true", timeoutMs).catch(() => undefined);
     return { ...look, health: health?.body };
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
-  const told = stateInText(metrics.whyNoMetrics ?? "") ?? stateInText(text);
-  if (told !== undefined) {
-    // Without this page, the text has to do.
-    const page = await pageOf(session, url, "/metrics/state", timeoutMs).catch(() => undefined);
-    const exact = { ...told, name: stateNameIn(page && new Metrics(page.body)) ?? told.name };
-    // The state may have changed between the requests.
-    const state = stateText(exact) === stateText(told) ? exact : told;
-    const kind = stateText(state).startsWith("the member waits") ? "waiting" : "starting";
+  const state = await absentState(session, look, text, timeoutMs);
+  if (state !== undefined) {
+    const kind = isWaiting(state) ? "waiting" : "starting";
     return { ...look, failure: { kind, text: stateText(state), state } };
   }
   // In the remaining cases, the server has closed the connection without a reason.
@@ -127,6 +132,24 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
   return { ...look, failure: { kind: known ?? guessed(), text } };
 }
 
+/** Returns the state of a process that answers, but cannot serve. `refusal` is its answer to a gRPC call. */
+async function absentState(
+  session: Session,
+  look: Look,
+  refusal: string,
+  timeoutMs: number,
+): Promise<MemberState | undefined> {
+  const told = look.metrics === undefined ? look.condition?.state : undefined;
+  const name = STATE_NAMES.find((each) => each === told?.name);
+  // The member may have begun to serve between the requests.
+  if (name !== undefined && name !== "serving") return { name, reason: told?.reason };
+  const text = [look.whyNoMetrics ?? "", refusal].find((each) => stateInRefusal(each) !== undefined);
+  if (text === undefined) return undefined;
+  const page = await pageOf(session, look.url, "/metrics/state", timeoutMs).catch(() => undefined);
+  return stateInRefusal(text, stateNameIn(page && new Metrics(page.body)));
+}
+
+/** gRPC passes on the errors of sockets and of OpenSSL only as text. */
 const FAILURES: readonly (readonly [FailureKind, RegExp])[] = [
   ["bad-address", /^Failed to parse/],
   ["unknown-host", /^Name resolution failed/],
@@ -148,14 +171,29 @@ export async function readMetrics(
   session: Session,
   url: string,
   timeoutMs: number,
-): Promise<Pick<Look, "metrics" | "whyNoMetrics">> {
+): Promise<Pick<Look, "metrics" | "whyNoMetrics" | "condition">> {
   try {
     const metrics = await metricsOf(session, url, timeoutMs);
-    if (metrics.get("etcd_server_id") !== undefined) return { metrics };
-    return { whyNoMetrics: `${url} serves metrics, but not those of a member` };
+    if (metrics.get("etcd_server_id") === undefined)
+      return { whyNoMetrics: `${url} serves metrics, but not those of a member` };
+    if (!metrics.get("quorate_archive_problem")) return { metrics };
+    return { metrics, condition: await readCondition(session, url, timeoutMs) };
   } catch (error) {
-    return { whyNoMetrics: messageOf(error) };
+    const isAbsent = error instanceof NoMetricsError && error.status === 503;
+    return {
+      whyNoMetrics: messageOf(error),
+      condition: isAbsent ? await readCondition(session, url, timeoutMs) : undefined,
+    };
   }
+}
+
+const MAX_CONDITION_LENGTH = 64 << 10;
+
+/** Returns undefined for etcd and earlier releases, and after a failure. The doctor then uses released-texts.ts. */
+async function readCondition(session: Session, url: string, timeoutMs: number): Promise<Condition | undefined> {
+  const page = await pageOf(session, url, CONDITION_PATH, timeoutMs).catch(() => undefined);
+  if (page?.status !== 200 || page.body.length > MAX_CONDITION_LENGTH) return undefined;
+  return parseAs(isCondition, Buffer.from(page.body));
 }
 
 type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage"> & { readonly error?: RequestError };

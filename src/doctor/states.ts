@@ -9,6 +9,11 @@ export function stateNameIn(metrics: Metrics | undefined): StateName | undefined
   return STATE_NAMES.find((name) => name === current?.labels["state"]);
 }
 
+/** Whether the member depends on others to leave this state. A healing member gives a reason only while it waits. */
+export function isWaiting({ name, reason }: MemberState): boolean {
+  return name === "waiting" || name === "removed" || (name === "healing" && reason !== undefined);
+}
+
 const START = "run.md#what-a-member-does-at-its-start";
 const WAIT = "Wait. Its log shows the progress, or what it waits for.";
 

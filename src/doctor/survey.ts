@@ -1,6 +1,7 @@
 /** Finds the members of a cluster and reads their state. Needs neither a majority nor a login. */
 
 import type { Member } from "../../proto/generated/etcdserverpb.ts";
+import type { Condition } from "../api/condition.ts";
 import { hexId } from "../api/ids.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
@@ -117,23 +118,38 @@ export class Surveyor {
     const own = looks.filter(({ status }) => status === undefined || status.header?.clusterId === clusterId);
     const [newest] = own.filter(({ list }) => list !== undefined).sort((a, b) => appliedAt(b) - appliedAt(a));
     this.#list = newest?.list ?? this.#list;
-    const pages = [...own, ...(await further)].flatMap(({ metrics }) => metrics ?? []);
-    const members = (this.#list ?? mentioned(own, pages)).map((member) => this.#member(member, looks, own, pages));
+    const readings = [...own, ...(await further)];
+    const conditions = readings.flatMap(({ condition }) => condition ?? []);
+    const pages = readings.flatMap(({ metrics }) => metrics ?? []);
+    const members = (this.#list ?? mentioned(own, pages)).map((member) =>
+      this.#member(member, looks, own, pages, conditions),
+    );
     members.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     return { at, clusterId, members, isListed: this.#list !== undefined, looks };
   }
 
   /** Answers belong to the member whose id they have. Behind a load balancer, it differs from request to request. */
-  #member(member: Member, looks: readonly Look[], own: readonly Look[], pages: readonly Metrics[]): SurveyedMember {
+  #member(
+    member: Member,
+    looks: readonly Look[],
+    own: readonly Look[],
+    pages: readonly Metrics[],
+    conditions: readonly Condition[],
+  ): SurveyedMember {
     const id = hexId(member.ID);
     const isAdvertised = ({ url }: Look): boolean => member.clientURLs.some((client) => isSamePlace(client, url));
     const answers = own.filter((look) => look.failure === undefined && idAt(look) === id);
     const answer = answers.find(isAdvertised) ?? answers[0];
     const metrics = pages.find((page) => idIn(page) === id);
+    const condition = conditions.find(({ memberId }) => memberId === id);
     const status = answer?.status;
     const tried = looks.find(isAdvertised);
     const stranger = tried?.status === undefined ? undefined : own.includes(tried) ? "member" : "cluster";
-    const other: Failure | undefined = stranger && { kind: "no-member", text: `another ${stranger} answers there` };
+    const other: Failure | undefined = stranger && {
+      kind: "no-member",
+      text: `another ${stranger} answers there`,
+      isStranger: true,
+    };
     return {
       id,
       name: member.name || id,
@@ -144,7 +160,7 @@ export class Surveyor {
       address: answer?.url,
       failure: answer === undefined ? (tried?.failure ?? other) : undefined,
       metrics,
-      vitals: (status ?? metrics) && vitalsOf(status, metrics, answer?.health),
+      vitals: (status ?? metrics) && vitalsOf(status, metrics, answer?.health, condition),
     };
   }
 

@@ -1,17 +1,17 @@
 import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
-import { DATA_LOST, isWithdrawal } from "../api/data-lost.ts";
+import { type Condition, ERROR_KINDS, type ErrorKind, type Trouble } from "../api/condition.ts";
 import { hexId } from "../api/ids.ts";
 import type { ArchiveStatus } from "../archive/status.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { StateName } from "../platform/member-state.ts";
-import { stateInText } from "../platform/member-state.ts";
+import {
+  type Alarm,
+  alarmsInHealth,
+  archiveProblemInComments,
+  errorKindInText,
+  readStatusErrors,
+} from "./released-texts.ts";
 import { stateNameIn } from "./states.ts";
-
-export interface Alarm {
-  readonly type: string;
-  /** Undefined if the alarm names no member, or if the member is unknown. */
-  readonly memberId: string | undefined;
-}
 
 /** What the rules use of a member's status and metrics. Either of them can be missing. Times are in ms since 1970. */
 export interface Vitals {
@@ -29,7 +29,7 @@ export interface Vitals {
   readonly version: string;
   readonly alarms: readonly Alarm[];
   /** Those of the status, apart from alarms, the state and a missing leader. */
-  readonly errors: readonly string[];
+  readonly errors: readonly Trouble<ErrorKind | "other">[];
   /** The data directory is gone, and the member has withdrawn from the cluster. */
   readonly hasLostData?: boolean;
   /** etcd tells none, and earlier releases only some. */
@@ -53,18 +53,25 @@ export interface ToldArchive extends Omit<ArchiveStatus, "problems"> {
   readonly problems: ReadonlyMap<string, string>;
 }
 
-const ALARM = /^(?:memberID:(\d+)\s+)?alarm:(\w+)/;
-
-export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | undefined, health = ""): Vitals {
+export function vitalsOf(
+  status: StatusResponse | undefined,
+  metrics: Metrics | undefined,
+  health = "",
+  condition?: Condition,
+): Vitals {
   const value = (name: string): number => metrics?.get(name) ?? 0;
   const quota = status?.dbSizeQuota || value("etcd_server_quota_backend_bytes");
-  const told = status?.errors ?? [];
-  const hasLostData = told.includes(DATA_LOST.message) || value("quorate_data_directory_lost") === 1;
-  const starting = told.some(stateInText) ? "starting" : undefined;
-  const state = hasLostData || told.some(isWithdrawal) ? "withdrawn" : (stateNameIn(metrics) ?? starting);
-  const common = { state, hasLostData, quota: quota > 0 ? quota : undefined, measured: metrics && measuredOf(metrics) };
+  const told = readStatusErrors(status?.errors ?? []);
+  const hasLostData = told.hasLostData || value("quorate_data_directory_lost") === 1;
+  const starting = told.isStarting ? "starting" : undefined;
+  const state = hasLostData || told.isWithdrawn ? "withdrawn" : (stateNameIn(metrics) ?? starting);
+  const common = {
+    state,
+    hasLostData,
+    quota: quota > 0 ? quota : undefined,
+    measured: metrics && measuredOf(metrics, condition),
+  };
   if (status !== undefined) {
-    const alarms = status.errors.map((error) => ALARM.exec(error)).filter((match) => match !== null);
     return {
       ...common,
       hasLeader: status.leader !== 0n,
@@ -77,17 +84,13 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
       size: status.dbSize,
       sizeInUse: status.dbSizeInUse,
       version: status.version,
-      alarms: alarms.map(([, id, type = ""]) => ({ type, memberId: id && hexId(BigInt(id)) })),
-      errors: status.errors.filter(
-        (error) =>
-          !ALARM.test(error) && error !== "etcdserver: no leader" && !isWithdrawal(error) && !stateInText(error),
-      ),
+      alarms: told.alarms,
+      errors: told.others.map((text) => ({ kind: kindOfError(text, condition) ?? "other", text })),
     };
   }
   const raised = (metrics?.series("etcd_debugging_server_alarms") ?? [])
     .filter(({ value }) => value > 0)
     .map(({ labels }) => ({ type: labels["alarm_type"] ?? "", memberId: labels["server_id"] }));
-  const [, type] = /"ALARM (\w+)"/.exec(health) ?? [];
   return {
     ...common,
     hasLeader: value("etcd_server_has_leader") === 1,
@@ -100,13 +103,18 @@ export function vitalsOf(status: StatusResponse | undefined, metrics: Metrics | 
     size: value("etcd_mvcc_db_total_size_in_bytes"),
     sizeInUse: value("etcd_mvcc_db_total_size_in_use_in_bytes"),
     version: metrics?.series("etcd_server_version")[0]?.labels["server_version"] ?? "",
-    alarms: type === undefined ? raised : [...raised, { type, memberId: undefined }],
+    alarms: [...raised, ...alarmsInHealth(health)],
     errors: [],
   };
 }
 
+function kindOfError(text: string, condition: Condition | undefined): ErrorKind | undefined {
+  const told = condition?.errors?.find((error) => error.text === text);
+  return told === undefined ? errorKindInText(text) : ERROR_KINDS.find((kind) => kind === told.kind);
+}
+
 /** Returns undefined if the member writes to no archive. */
-function archiveIn(metrics: Metrics): ToldArchive | undefined {
+function archiveIn(metrics: Metrics, condition: Condition | undefined): ToldArchive | undefined {
   const [lagMs, intervalMs = 0, restoresFrom, agoMs] = [
     metrics.get("quorate_archive_lag_seconds"),
     metrics.get("quorate_archive_interval_seconds"),
@@ -118,18 +126,21 @@ function archiveIn(metrics: Metrics): ToldArchive | undefined {
   const isReplayed = metrics.get("quorate_archive_verification_replayed") === 1;
   const kinds = metrics.series("quorate_archive_problem");
   const active = kinds.filter(({ value }) => value > 0).map(({ labels }) => labels["kind"] ?? "");
+  const textOf = (kind: string): string =>
+    condition?.archiveProblems?.find((problem) => problem.kind === kind)?.text ??
+    archiveProblemInComments(metrics, kind) ??
+    "the log has the cause";
   return {
     lagMs,
     intervalMs,
     isDetailed: kinds.length > 0,
     content: restoresFrom === undefined ? undefined : { isEncrypted, restoresFrom },
     verified: agoMs === undefined ? undefined : { agoMs, isReplayed },
-    // A proxy for metrics may drop comments.
-    problems: new Map(active.map((kind) => [kind, metrics.notes.get(`archive-${kind}`) ?? "the log has the cause"])),
+    problems: new Map(active.map((kind) => [kind, textOf(kind)])),
   };
 }
 
-function measuredOf(metrics: Metrics) {
+function measuredOf(metrics: Metrics, condition: Condition | undefined) {
   const value = (name: string): number => metrics.get(name) ?? 0;
   const time = (seconds: number | undefined): number | undefined => seconds && seconds * 1_000;
   const ofPeer = (name: string, label: string, id: string): number | undefined =>
@@ -162,7 +173,7 @@ function measuredOf(metrics: Metrics) {
       heapQuota: value("quorate_state_heap_quota_bytes"),
       /** 0 if there was no backup since the start. */
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
-      archive: archiveIn(metrics),
+      archive: archiveIn(metrics, condition),
       missingProtections: metrics.series("quorate_missing_protection_info").map(({ labels }) => labels["reason"] ?? ""),
       certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
         what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,

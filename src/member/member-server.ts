@@ -17,7 +17,7 @@ import type { Scrubber } from "./lifecycle/healing/scrubber.ts";
 import { measure } from "./measurements.ts";
 import type { RestartCheck } from "./restart-check.ts";
 import type { Server } from "./server.ts";
-import { statusOf } from "./status.ts";
+import { statusOf, troublesOf } from "./status.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
@@ -98,6 +98,7 @@ export function createServer(parts: MemberParts): Server {
     settings: parts.settings,
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
+    troubles: () => troublesOf(upkeep, cluster.resignation),
     measure: () => measure(replica, watches, upkeep, cluster.history, parts.archiver),
     onLeaderChange: (callback) => roles.add(callback),
   };

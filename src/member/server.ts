@@ -3,6 +3,7 @@ import type { SoftState } from "../../raft/types.ts";
 import type { KeyVersion } from "../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../api/call-limits.ts";
 import type { Credentials, Origin } from "../api/caller.ts";
+import type { ErrorKind, Trouble } from "../api/condition.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Obstacle } from "../datadir/start/next-start.ts";
 import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
@@ -121,6 +122,8 @@ export interface Server {
   readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals"> | undefined;
 
   status(): MemberStatus;
+  /** Why this member runs, but cannot do all of its work. */
+  troubles(): readonly Trouble<ErrorKind>[];
   /** The current values of the gauges among the metrics. */
   measure(): Measurements;
   /**

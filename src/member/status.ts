@@ -1,3 +1,4 @@
+import type { ErrorKind, Trouble } from "../api/condition.ts";
 import { errors } from "../api/errors.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Resignation } from "./cluster/resignation.ts";
@@ -16,7 +17,7 @@ export interface MemberStatus {
   readonly errors: readonly string[];
 }
 
-export function statusOf(replica: Replica, { quota }: Upkeep, { reason }: Resignation): MemberStatus {
+export function statusOf(replica: Replica, upkeep: Upkeep, resignation: Resignation): MemberStatus {
   const { leader, term, commit } = replica.status();
   const { config, machine, memberId, backend } = replica;
   const size = backend.size();
@@ -32,7 +33,14 @@ export function statusOf(replica: Replica, { quota }: Upkeep, { reason }: Resign
     errors: [
       ...(replica.withdrawn.aborted ? [replica.withdrawn.reason.message] : []),
       ...(leader === 0n ? [errors.noLeader.message] : []),
-      ...[quota.memoryShortage, reason].flatMap((text) => (text === undefined ? [] : [`etcdserver: ${text}`])),
+      ...troublesOf(upkeep, resignation).map(({ text }) => `etcdserver: ${text}`),
     ],
   };
+}
+
+export function troublesOf({ quota: { memoryShortage } }: Upkeep, { reason }: Resignation): Trouble<ErrorKind>[] {
+  const troubles: Trouble<ErrorKind>[] = [];
+  if (memoryShortage !== undefined) troubles.push({ kind: "out-of-memory", text: memoryShortage });
+  if (reason !== undefined) troubles.push({ kind: "resigned", text: reason });
+  return troubles;
 }

@@ -71,6 +71,7 @@ test("both ports report the state, and readiness only while new clients are serv
     expect(await probes(port)).toEqual(["200 waiting ok", `503 waiting ${text}`]);
     expect(await ask(`${port}/health`)).toBe(`503 waiting {"health":"false","reason":"${text}"}`);
     expect(await ask(`${port}/metrics`)).toBe(`503 null ${text}`);
+    expect(await ask(`${port}/metrics/condition`)).toBe('200 null {"state":{"name":"waiting","reason":"b is down"}}');
     expect(await states(`${port}/metrics/state`, 1)).toEqual(["waiting"]);
     expect(await states(`${port}/metrics/state`, 0)).toEqual(STATE_NAMES.filter((name) => name !== "waiting"));
   }

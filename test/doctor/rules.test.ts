@@ -128,7 +128,7 @@ test("unused space counts for the quota of etcd, and not for that of Quorate", (
 
 test("NOSPACE for a lack of memory points to the memory, and is one problem", () => {
   const measured = { quorate: { ...QUORATE, heap: 1e9 } };
-  const errors = ["etcdserver: out of memory, not of disk space"];
+  const errors = [{ kind: "out-of-memory", text: "out of memory, not of disk space" }] as const;
   const { problems } = diagnose({ all: { alarms: [{ type: "NOSPACE", memberId: "b" }], errors, measured } });
   expect(problems).toMatchObject([{ kind: "alarm-nospace", manual: "capacity.md#memory", members: ["m2"] }]);
   expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);

@@ -80,6 +80,8 @@ test.each([
   await until("another member leads", async () => ![0n, slowId].includes((await client.status()).leader));
   const errors = [`etcdserver: gave up the leadership because ${cause}`];
   expect(await conditionOf(slow)).toEqual({ fit: 0, resignations: 1, errors });
+  const told = await (await fetch(`http://${slow.endpoint}/metrics/condition`)).json();
+  expect(told).toMatchObject({ memberId: slowId.toString(16), errors: [{ kind: "resigned" }] });
   await outlasted;
   await expectLease();
 

@@ -115,6 +115,7 @@ export class FakeServer {
       restartObstacles: () => [],
       withdrawn: new AbortController().signal,
       status: () => this.status,
+      troubles: notAsked,
       measure: notAsked,
       onLeaderChange: (callback) => {
         this.leaderCallbacks.add(callback);

@@ -22,11 +22,11 @@ export interface Series {
 export class Metrics {
   /** Labels are parsed on demand, because callers use few of the thousands of lines. */
   readonly #lines = new Map<string, (readonly [labels: string, value: number])[]>();
-  /** The texts of the comments `# NOTE NAME TEXT`, by name. */
-  readonly notes = new Map<string, string>();
+  /** The comments other than HELP and TYPE, without their "# ". */
+  readonly comments: readonly string[];
 
   constructor(page: string) {
-    for (const [, name = "", text = ""] of page.matchAll(/^# NOTE (\S+) (.{1,4000})/gm)) this.notes.set(name, text);
+    this.comments = Array.from(page.matchAll(/^# (?!HELP |TYPE )(.{1,4000})/gm), ([, text = ""]) => text);
     for (const [, name = "", labels = "", value] of page.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
       const lines = this.#lines.get(name) ?? [];
       lines.push([labels, Number(value)]);
@@ -53,9 +53,21 @@ function labelsOf(text: string): Record<string, string> {
 
 export async function metricsOf(session: Session, address: string, timeoutMs = TIMEOUT_MS): Promise<Metrics> {
   const { status, body } = await pageOf(session, address, "/metrics", timeoutMs);
-  if (status === 503 && /^the member .*\n$/s.test(body)) throw new Error(`${address}: ${body.trim()}`);
-  if (status !== 200) throw new Error(`${address} answers the request for /metrics with the status ${status}`);
+  if (status !== 200) throw new NoMetricsError(address, status, body);
   return new Metrics(body);
+}
+
+export class NoMetricsError extends Error {
+  readonly status: number | undefined;
+
+  constructor(address: string, status: number | undefined, body: string) {
+    // The message quotes the refusal of a member, but not the error page of a proxy.
+    const isQuoted = status === 503 && /^the member .*\n$/s.test(body);
+    super(
+      isQuoted ? `${address}: ${body.trim()}` : `${address} answers the request for /metrics with the status ${status}`,
+    );
+    this.status = status;
+  }
 }
 
 /** Requests a page of a member over HTTP. The time limit includes the body. */

@@ -1,8 +1,7 @@
 import { type ArchiveStatus, PROBLEM_KINDS } from "../../archive/status.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
+import { archiveProblemsOf } from "../condition.ts";
 import type { MetricPage } from "./metric-page.ts";
-
-const MAX_TEXT_LENGTH = 2_000;
 
 /** The gauges have a value only on a member that writes to an archive, and only if it knows the value. */
 export function addArchiveMetrics(page: MetricPage, status: () => ArchiveStatus | undefined, observer: Observer): void {
@@ -44,16 +43,9 @@ export function addArchiveMetrics(page: MetricPage, status: () => ArchiveStatus 
   });
 }
 
-/**
- * Returns the texts of the problems as comments, which the doctor reads and Prometheus ignores. A text may quote the store, and
- * differ in each attempt. As a label, it would begin a new series each time.
- */
+/** The doctor of earlier releases reads the texts of the problems from these comments. */
 export function archiveNotes(status: ArchiveStatus | undefined): string {
-  return Array.from(status?.problems ?? [], ([kind, text]) => {
-    // The page needs no login, and a whole recipient is enough to encrypt a forged archive.
-    const line = text.replace(/\bage1[0-9a-z]{50,}/g, (key) => `age1...${key.slice(-8)}`).replace(/[\s\p{Cc}]+/gu, " ");
-    // The remedy is at the end.
-    const half = MAX_TEXT_LENGTH / 2;
-    return `# NOTE archive-${kind} ${line.length > MAX_TEXT_LENGTH ? `${line.slice(0, half)} ... ${line.slice(-half)}` : line}\n`;
-  }).join("");
+  return archiveProblemsOf(status)
+    .map(({ kind, text }) => `# NOTE archive-${kind} ${text}\n`)
+    .join("");
 }

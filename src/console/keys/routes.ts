@@ -6,6 +6,7 @@ import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cl
 import { measureSpace } from "../../cli/key-space/space.ts";
 import { pause } from "../../client/abortable.ts";
 import { keyText } from "../../client/key-range.ts";
+import { isDenied } from "../../client/request-error.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
 import { csvExport, jsonExport } from "./export-file.ts";
 import { checkPuts, writePuts } from "./import-batch.ts";
@@ -96,7 +97,7 @@ export const keyRoutes = {
     try {
       return (await connection.call(rpcs.MaintenanceStatus, {}, { signal, isRepeatable: true })).dbSize <= SMALL_BYTES;
     } catch (error) {
-      if (isRequestError(error) && /permission denied/.test(error.message)) return false;
+      if (isRequestError(error) && isDenied(error)) return false;
       throw error;
     }
   }),

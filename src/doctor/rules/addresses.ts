@@ -62,8 +62,8 @@ function adviceFor({ kind, state }: Failure): (typeof CAUSES)[FailureKind] {
   return words === undefined ? CAUSES[kind] : [`the member ${words.does}`, words.nextStep, words.manual];
 }
 
-export const causeOf = ({ kind, text, state }: Failure): string =>
-  state !== undefined || text.startsWith("another ") ? text : CAUSES[kind][0];
+export const causeOf = ({ kind, text, state, isStranger }: Failure): string =>
+  state !== undefined || isStranger ? text : CAUSES[kind][0];
 
 /** The user's addresses at which no member answers. */
 export const failedLooks = ({ survey }: Evidence): Look[] =>

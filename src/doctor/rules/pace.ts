@@ -79,13 +79,13 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
 
 /** A lack of memory belongs to the alarm that it has raised. */
 function halfAlive({ name, vitals }: Answering): Finding | undefined {
-  const error = vitals.errors.find((text) => !text.includes("out of memory"))?.replace(/^etcdserver: /, "");
+  const error = vitals.errors.find(({ kind }) => kind !== "out-of-memory");
   if (error === undefined) return undefined;
-  const hasResigned = error.startsWith("gave up the leadership");
+  const hasResigned = error.kind === "resigned";
   return {
     kind: hasResigned ? "half-alive" : "member-error",
     severity: "warning",
-    title: hasResigned ? `${name} ${error}` : `${name} reports an error: ${error}`,
+    title: hasResigned ? `${name} ${error.text}` : `${name} reports an error: ${error.text}`,
     meaning: "The member runs, but cannot do its work as it should.",
     ifIgnored: "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
     nextStep: `Read the log of ${name}, and check the disk, the processor and the swap of its machine.`,

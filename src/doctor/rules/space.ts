@@ -84,7 +84,7 @@ function forecast(evidence: Evidence, member: Answering, share: (vitals: Vitals)
 function noSpace(evidence: Evidence): Finding | undefined {
   const members = raisedBy(evidence, "NOSPACE");
   const lacksMemory = ({ vitals }: Answering): boolean =>
-    vitals.errors.some((error) => error.includes("out of memory")) || heapShareOf(vitals) >= 0.9;
+    vitals.errors.some(({ kind }) => kind === "out-of-memory") || heapShareOf(vitals) >= 0.9;
   const short = evidence.answering.find(lacksMemory);
   const fullest = short ?? above(evidence, shareOf, 0)[0];
   if (members === undefined || fullest === undefined) return undefined;

@@ -26,7 +26,7 @@ export const versions: Rule = ({ answering }) => {
   };
   const texts = [...new Set(compared.map(textOf))];
   if (texts.length < 2) return [];
-  const isMixed = texts.some((text) => text.startsWith("etcd")) && texts.some((text) => text.startsWith("Quorate"));
+  const isMixed = played.size > 0 && measured.some(({ vitals }) => vitals.measured?.quorate === undefined);
   const common = {
     meaning: texts
       .map((text) => `${text}: ${listed(namesOf(compared.filter((each) => textOf(each) === text)))}.`)

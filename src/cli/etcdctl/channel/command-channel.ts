@@ -12,9 +12,9 @@ import type {
   UnaryRpc,
 } from "../../../client/channel.ts";
 import { limitOpening } from "../../../client/opening-limit.ts";
-import { explainFailure } from "../../../client/tls-causes.ts";
+import { explainFailure, isRefusedCertificate } from "../../../client/tls-causes.ts";
 import { parseAddress, type SocketPlace } from "../../../platform/network/address.ts";
-import { isRefusedCertificate, whyUntimely } from "../../own-certificate.ts";
+import { whyUntimely } from "../../own-certificate.ts";
 import { messageOf } from "../failure.ts";
 import { Exchange, type MessageLimits } from "./exchange.ts";
 import { Route } from "./route.ts";

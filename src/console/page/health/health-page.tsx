@@ -82,8 +82,7 @@ interface MemberProps {
 function Member({ member, problems, isCurrent }: MemberProps) {
   const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
-  const usual = state.startsWith("healthy") ? "ok" : /^(joining$|partly checked)/.test(state) ? "notice" : "warning";
-  const tone = !isReachable ? "critical" : (own?.severity ?? usual);
+  const tone = !isReachable ? "critical" : (own?.severity ?? member.stateSeverity);
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
       <div class="row">
