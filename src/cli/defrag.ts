@@ -3,9 +3,9 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
+import { refuseRoot } from "../datadir/files/run-by-root.ts";
 import { RestoreError } from "../datadir/recovery/new-member.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
-import { refuseRoot } from "./run-by-root.ts";
 import { sizeText } from "./size-text.ts";
 import { refuseRunningMember, type StoppedDeps, stateOf } from "./stopped-member.ts";
 

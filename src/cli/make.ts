@@ -5,13 +5,13 @@ import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
+import { createForOwner } from "../datadir/files/run-by-root.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../datadir/recovery/new-member.ts";
 import { asFounder } from "../datadir/start/founding.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { MEMBER_OPTIONS, type Option, SHARED_OPTIONS } from "./make-options.ts";
-import { createForOwner } from "./run-by-root.ts";
 import type { Run } from "./subcommand.ts";
 
 export interface Arguments {

@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
+import { refuseRoot } from "../datadir/files/run-by-root.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/repair/rebuild.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -10,7 +11,6 @@ import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
 import { whyUntimely } from "./own-certificate.ts";
-import { refuseRoot } from "./run-by-root.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 

@@ -203,7 +203,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   async #create(stream: Opened): Promise<void> {
     this.#stream = stream;
     if (this.#continuity.hasSample) await this.#continuity.verify(stream.endpoint, this.#next);
-    else await this.#continuity.takeSample(stream.endpoint, this.#only);
+    else await this.#continuity.sampleKeys(stream.endpoint, this.#only);
     const request = WatchCreateRequest.create({ ...this.#request, startRevision: this.#next });
     stream.call.write({ requestUnion: { kind: "createRequest", value: request } });
     const { header } = await this.#receive(stream);

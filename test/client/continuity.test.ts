@@ -55,7 +55,7 @@ async function resume(before: string, during: string, next: Partial<Member>, onl
       : { header: headerOf(member), leader: member.leads ? 1n : 2n, raftTerm: member.raftTerm };
   const connection = { callAt, endpoints: [ENDPOINT] } as unknown as Connection;
   const continuity = new Continuity(connection, { key: "a", rangeEnd: "x" }, 0, undefined);
-  await continuity.takeSample(ENDPOINT, only);
+  await continuity.sampleKeys(ENDPOINT, only);
   const start = headerOf(member);
   continuity.accept(WatchResponse.create({ header: start, created: true }));
   member = { ...member, writes: `${before} ${during}` };

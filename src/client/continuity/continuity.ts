@@ -47,8 +47,8 @@ export class Continuity {
   }
 
   /** Gives `verify` more to compare. Call it before the watch is created. Rejects if the cluster is below `reached`. */
-  async takeSample(endpoint: Endpoint, only: "put" | "delete" | undefined): Promise<void> {
-    const sample = await KeySample.take(readsAt(this.#connection, endpoint, this.#signal), this.#range, only);
+  async sampleKeys(endpoint: Endpoint, only: "put" | "delete" | undefined): Promise<void> {
+    const sample = await KeySample.read(readsAt(this.#connection, endpoint, this.#signal), this.#range, only);
     if (sample.revision < this.#revision) this.#fail(EARLIER_REVISION);
     this.#revision = sample.revision;
     this.#sample = sample;

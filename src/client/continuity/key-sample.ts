@@ -20,7 +20,7 @@ export class KeySample {
   }
 
   /** `only` is the filter of the watch. */
-  static async take(read: Read, watched: WireRange, only: "put" | "delete" | undefined): Promise<KeySample> {
+  static async read(read: Read, watched: WireRange, only: "put" | "delete" | undefined): Promise<KeySample> {
     for (;;) {
       // A compaction can come between the two reads.
       const found = await unlessCompacted(readSample(read, watched, 0));

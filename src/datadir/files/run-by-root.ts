@@ -1,8 +1,8 @@
 /** What commands do when root runs them on the data of a member that has its own user. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, relative, resolve, sep } from "node:path";
-import type { DataDirs } from "../datadir/files/state-files.ts";
-import { giveEntries, otherOwner } from "../platform/process/file-owner.ts";
+import { giveEntries, otherOwner } from "../../platform/process/file-owner.ts";
+import type { DataDirs } from "./state-files.ts";
 
 const WRITABLE_BY_ALL = 0o002;
 
