@@ -24,7 +24,7 @@ import {
   timeText,
 } from "./catalog.ts";
 import { areOtherLogs, digestAt, type Header, LogReader } from "./log-object.ts";
-import { EffectHasher, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
+import { CLOCK_TOLERANCE_MS, EffectHasher, MAX_MARK_ENTRIES, type Mark } from "./marks.ts";
 import type { Base, LogObject } from "./objects.ts";
 
 const EXACT_MS = 1_000;
@@ -237,7 +237,10 @@ class Replayer implements Replayed {
     let before = { revision: this.machine.mvcc.currentRevision, time: this.time };
     for (const [at, { index, revision, earliest, latest }] of marks.entries()) {
       const changesKeys = revision !== before.revision;
-      if (index <= this.#certainIndex || latest <= time || (!changesKeys && earliest <= time)) {
+      const seemsBefore = latest <= time || (!changesKeys && earliest <= time);
+      // After a clock was set back, every later entry seems to be before the moment.
+      const isSetBack = latest < before.time - 2 * CLOCK_TOLERANCE_MS;
+      if (index <= this.#certainIndex || (seemsBefore && !isSetBack)) {
         before = { revision, time: latest };
         continue;
       }

@@ -2,9 +2,10 @@ import { memberDirOf, stateFiles } from "../datadir/files/state-files.ts";
 import { descentText } from "../datadir/history/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
 import { LEAST_RAISE, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
-import { type Catalog, chooseHistory, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
+import { type Catalog, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
 import { endOfHistory, isLost } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
+import { chooseHistory } from "./which-history-to-restore.ts";
 
 export interface RestoreRequest {
   readonly moment: Moment;

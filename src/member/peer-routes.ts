@@ -14,6 +14,7 @@ import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, type Report } from "../archive/member/report.ts";
+import { SETTINGS_PATH } from "../config/shared-settings.ts";
 import { HISTORY_PATH } from "../peer/history-claim.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { withAnnounced } from "../replica/lost-disk-check.ts";
@@ -21,7 +22,7 @@ import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapsho
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
 import { STALLS_PATH } from "./cluster/resignation.ts";
-import { SETTINGS_PATH, type SettingsCheck } from "./cluster/settings-check.ts";
+import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch, RENEWALS_PATH } from "./leases/renewal-batch.ts";

@@ -1,14 +1,15 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { BadObjectError } from "../../src/archive/archive.ts";
-import { chooseHistory, type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
+import { type Moment, NEWEST, readCatalogs } from "../../src/archive/catalog.ts";
 import { addRecord, readRegister, withId } from "../../src/archive/lineage.ts";
 import { Marks } from "../../src/archive/marks.ts";
 import { basePath, logPath, newBranch, type Seal, type Sealed, sealPath } from "../../src/archive/objects.ts";
 import { probe } from "../../src/archive/probe.ts";
-import { oldestNeededBase, prune } from "../../src/archive/prune.ts";
 import type { Replayed } from "../../src/archive/replay.ts";
 import { replayedText } from "../../src/archive/restore.ts";
+import { oldestNeededBase, prune } from "../../src/archive/what-to-prune.ts";
+import { chooseHistory } from "../../src/archive/which-history-to-restore.ts";
 import { momentOf } from "../../src/cli/archive/moment.ts";
 import { parseArchiveUrl } from "../../src/config/archive.ts";
 import { parseConfig } from "../../src/config/config.ts";

@@ -101,6 +101,10 @@ export class SimArchive {
   /** The probability of a fault for each call. */
   faultShare = 0;
   calls = 0;
+  /** After this many more calls, the store is away. */
+  callsLeft = Infinity;
+  /** After this many more puts, the store is so full that not even an empty object fits. */
+  putsLeft = Infinity;
   readonly #world: World;
   readonly #random: Random;
   readonly #counts: Counter;
@@ -121,9 +125,13 @@ export class SimArchive {
       encrypts,
       checksum: (path) => call().then(() => stored.checksum(path)),
       list: (folder, after) => call().then(() => stored.list(folder, after)),
-      async put(name, content) {
+      put: async (name, content) => {
         const path = encrypts && isObject(name) ? name + ENCRYPTED : name;
         const bytes = await bytesOf(content);
+        if (this.putsLeft-- <= 0) {
+          await call();
+          throw new Error("the store is full");
+        }
         await onPut?.(path, bytes);
         const kept = stored.lie ? stored.lie.kept(bytes) : bytes;
         await call(() => kept && stored.objects.set(path, kept));
@@ -146,6 +154,7 @@ export class SimArchive {
     let fault = random.chance(this.faultShare) ? random.pick(FAULTS) : undefined;
     if (fault === "outage") this.#awayUntil = world.now + random.logReal(500, 20_000);
     if (world.now < this.#awayUntil && this.faultShare > 0) fault ??= "call failed";
+    if (this.callsLeft-- <= 0) fault = "call failed";
     if (fault !== undefined) this.#counts.add(`archive: ${fault}`);
     const delayMs = fault === "slow call" ? random.logReal(200, 5_000) : random.logReal(1, 40);
     // It arrives even if its process has ended meanwhile.

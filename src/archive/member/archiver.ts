@@ -1,260 +1,171 @@
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
-import { hexId } from "../../api/ids.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { Timers } from "../../replica/timers.ts";
 import type { Applied } from "../../state/machine.ts";
-import { ENCRYPTED, untilAborted } from "../archive.ts";
-import { EffectHasher, Marks } from "../marks.ts";
-import { type Base, firstOfSpan, randomHex } from "../objects.ts";
-import { probe } from "../probe.ts";
+import { EffectHasher } from "../marks.ts";
 import type { ArchiveStatus } from "../status.ts";
-import { ClusterClock } from "./cluster-clock.ts";
 import { CommitTimes } from "./commit-times.ts";
-import { Confirmation } from "./confirmation.ts";
-import type { ArchiverDeps, Context } from "./context.ts";
-import { OwnLog } from "./own-log.ts";
-import { Problems } from "./problems.ts";
-import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, ask, type Report, reportIn, reportsOfPeers } from "./report.ts";
-import { Shipper } from "./shipper.ts";
-import { NO_RECIPIENT, Surveyor } from "./survey.ts";
-import { Verifications } from "./verifications.ts";
-import { replayDirOf } from "./verify.ts";
+import type { ArchiverDeps } from "./context.ts";
+import { Driver } from "./driver.ts";
+import type { Report } from "./report.ts";
+import { isFailing, isShippingStuck, type Position } from "./state.ts";
+import { attempt } from "./steps/attempt.ts";
+import { createTools, type Tools } from "./steps/tools.ts";
+import { shipLog } from "./steps/upload.ts";
 
-const LONGEST_ROUND_MS = 5_000;
 /** An archive that does not answer delays a start by this long. */
 const FIRST_CHECK_MS = 3_000;
+/** After this long, that silence is reported as a problem. */
 const SILENCE_MS = 6_000;
+/** The last upload delays a stop by at most this long. */
 const LAST_UPLOAD_MS = 2_000;
+/** The log may have this many files beyond --max-wals while they are not in the archive. */
+const BACKLOG_FILES = 8;
 
-/** The part of a member that runs its archive, in rounds. The leader ships, and followers confirm and verify. */
+/** Connects a member to its archive: records the applied entries, starts and stops the driver, and reports the state. */
 export class Archiver implements Part {
   /** Resolves when this member has looked for other writers, or has given up waiting for the archive. */
   readonly checked: Promise<void>;
-  readonly #context: Context;
-  readonly #timers: Timers;
+  readonly #tools: Tools;
+  readonly #driver: Driver;
   readonly #stopping = new AbortController();
   readonly #hasher = new EffectHasher();
-  readonly #marks: Marks;
   readonly #times: CommitTimes;
-  readonly #clock: ClusterClock;
-  readonly #ownLog: OwnLog;
-  readonly #surveyor: Surveyor;
-  readonly #shipper: Shipper;
-  readonly #confirmation: Confirmation;
-  readonly #verifications: Verifications;
   #onChecked = (): void => undefined;
-  #running: Promise<void> | undefined;
-  #content: ArchiveStatus["content"];
-  /** Set from the first call to the archive until the probe has passed. */
-  #probingSince: number | undefined;
-  #hasProbed = false;
-  #hasSurveyed = false;
-  #isElected = false;
-  #uploadAt = 0;
+  #run: { readonly startedAt: number; readonly shipping: Promise<void>; readonly upkeep: Promise<void> } | undefined;
 
   constructor(replica: Replica, deps: ArchiverDeps) {
-    const { env, machine, memberId } = replica;
-    const { signal } = this.#stopping;
-    const problems = new Problems(replica, deps.archive.url, signal);
-    const writer = `${hexId(memberId)}-${randomHex(env)}`;
-    const context = { ...deps, archive: untilAborted(deps.archive, signal), replica, signal, problems, writer };
-    this.#context = context;
-    this.#timers = new Timers(env);
+    this.#tools = createTools(replica, deps, this.#stopping.signal);
+    this.#driver = new Driver(this.#tools);
     this.#times = new CommitTimes(replica);
-    this.#clock = new ClusterClock(context);
-    this.#marks = new Marks(machine.appliedIndex, machine.mvcc.currentRevision, this.#clock.time(), env.now());
-    this.#ownLog = new OwnLog(context);
-    this.#surveyor = new Surveyor(context, this.#ownLog);
-    this.#shipper = new Shipper(context, {
-      ownLog: this.#ownLog,
-      surveyor: this.#surveyor,
-      marks: this.#marks,
-      clock: this.#clock,
-    });
-    this.#confirmation = new Confirmation(context, this.#surveyor);
-    this.#verifications = new Verifications(context, this.#shipper, this.#clock);
     this.checked = new Promise((resolve) => {
       this.#onChecked = resolve;
     });
   }
 
+  /** For operators. */
   get status(): ArchiveStatus {
-    const { archive, replica, settings } = this.#context;
+    const { archive, marks, replica, settings, state } = this.#tools;
     const now = replica.env.now();
-    const problems = this.#context.problems.byKind;
-    if (now - (this.#probingSince ?? now) > SILENCE_MS && !problems.has("access")) {
+    const problems = this.#tools.problems.byKind;
+    const isSilent = !state.hasProbed && now - (this.#run?.startedAt ?? now) > SILENCE_MS;
+    if (isSilent && !problems.has("access")) {
       problems.set("access", `${archive.url} has not answered since the start: check the mount, or AWS_ENDPOINT_URL`);
     }
-    const lagMs = now - (this.#marks.appliedAt(this.#shipper.shipped?.index ?? 0) ?? now);
-    const { verified } = this.#verifications.report;
-    return { lagMs, intervalMs: settings.intervalMs, content: this.#content, verified, problems };
+    const lagMs = now - (marks.appliedAt(state.shipped?.index ?? 0) ?? now);
+    return { lagMs, intervalMs: settings.intervalMs, content: state.content, verified: this.#verified, problems };
   }
 
+  /** For peers. */
   get report(): Report {
-    const { problems, replica, settings } = this.#context;
-    const { shipped, position, lastAge } = this.#shipper;
+    const { confirmation, notes, ownLog, problems, replica, settings, state, verifier } = this.#tools;
+    const { position, upkeep } = state.leadership ?? {};
     return {
-      ...this.#verifications.report,
       time: Math.floor(replica.env.wallClock()),
-      archiveId: this.#surveyor.archiveId,
-      shipped,
-      sealed: position?.end?.seal && { history: position.history, index: position.end.index },
-      ageMs: lastAge.ms,
-      writers: this.#ownLog.writers,
-      content: this.#content,
+      retentionMs: Math.ceil(settings.retentionMs),
+      archiveId: state.archiveId,
+      shipped: state.shipped,
+      sealed: position?.end?.seal && { history: position.place.history, index: position.end.index },
+      ageMs: state.sealedAge.ms,
+      writers: ownLog.writers,
+      entries: notes.entries,
+      content: state.content,
+      verified: this.#verified,
       rival: problems.get("rival"),
       verification: problems.get("verification"),
-      isFit: (problems.get("round") ?? problems.get("unseen")) === undefined,
+      task: upkeep?.assignment?.task,
+      job: verifier.job,
+      isFit: !isFailing(state, "probe", "listing", "following", "confirming") && !confirmation.seesOtherArchive,
       hasKeys: settings.identityFile !== undefined,
     };
   }
 
+  get #verified(): Report["verified"] {
+    const { replica, state } = this.#tools;
+    if (state.verified === undefined) return undefined;
+    const { passedAt, isReplayed, through } = state.verified;
+    return { agoMs: Math.floor(replica.env.now() - passedAt), isReplayed, through };
+  }
+
+  /** Every member keeps its log until it is in the archive, because it may lead next. */
   get logNeededAfter(): number {
-    return this.#shipper.logNeededAfter;
+    const { replica, state, wal } = this.#tools;
+    const index = state.baseInFlight?.restartsLog ? state.baseInFlight.index : (state.shipped?.index ?? 0);
+    const isCutAlready = index > 0 && index + 1 < wal.firstIndex;
+    if (isCutAlready || wal.segmentCount > replica.config.keepSegments + BACKLOG_FILES) return Infinity;
+    // A survey reads the last shipped entry, and that needs the term of the entry before it.
+    return Math.max(0, index - 2);
   }
 
   start(): void {
-    const { archive, problems, ready } = this.#context;
+    const { archive, problems, ready } = this.#tools;
     problems.set("identity", archive.keyProblem);
     ready.then(
-      () => {
-        this.#running = this.#run();
-      },
+      () => this.#startDriver(),
       // The member stops, and reports the reason itself.
       () => undefined,
     );
   }
 
+  #startDriver(): void {
+    const { env } = this.#tools.replica;
+    const patience = env.setTimer(this.#onChecked, FIRST_CHECK_MS);
+    const started = this.#driver.runStart().then(() => {
+      patience.cancel();
+      this.#onChecked();
+    });
+    this.#run = {
+      startedAt: env.now(),
+      shipping: started.then(() => this.#driver.runShipping()),
+      upkeep: started.then(() => this.#driver.runUpkeep()),
+    };
+  }
+
   appliedInPart(events: readonly KeyEvent[]): void {
-    this.#hasher.add(events, this.#context.replica.machine.auth.revision);
+    this.#hasher.add(events, this.#tools.replica.machine.auth.revision);
   }
 
   applied(outcome: Applied, entry: Entry): void {
-    const { env, machine } = this.#context.replica;
-    const now = env.now();
-    const time = this.#clock.time(now);
-    const hash = this.#hasher.finish(outcome, machine.auth.revision);
-    this.#marks.add(outcome, hash, entry.data.length, this.#times.earliest(time, now), time, now);
+    const { clock, marks, replica } = this.#tools;
+    const now = replica.env.now();
+    const time = clock.time(now);
+    const hash = this.#hasher.finish(outcome, replica.machine.auth.revision);
+    marks.add(outcome, hash, entry.data.length, this.#times.earliest(time, now), time, now);
   }
 
+  /** This work is not part of the rounds, because it must go on while a call to the archive hangs. */
   ticked(): void {
+    const { notes, retentions } = this.#tools;
     this.#times.tick();
-    this.#shipper.tick();
+    if (!notes.isOpen) return;
+    retentions.tick();
+    notes.tick();
   }
 
   roleChanged({ role }: SoftState): void {
-    if (role !== "leader") return;
-    this.#isElected = true;
-    this.#timers.cancel();
+    if (role === "leader") this.#driver.wake();
   }
 
   /** A member that has led until now ships once more, because the whole cluster may be stopping. */
   async stop(): Promise<void> {
-    const { problems, replica } = this.#context;
-    const shipper = this.#shipper;
-    this.#timers.stop();
+    const tools = this.#tools;
     const abort = (): void => this.#stopping.abort(errors.stopped);
-    const { position } = shipper;
-    if (position === undefined || problems.get("round") !== undefined) abort();
-    const limit = replica.env.setTimer(abort, LAST_UPLOAD_MS);
-    await this.#running;
-    if (position !== undefined && problems.get("round") === undefined) {
-      await problems.attempt("round", () => shipper.ship(shipper.position ?? position, this.#marks.close()));
-    }
+    this.#driver.stop();
+    if (tools.state.leadership?.position === undefined || isShippingStuck(tools.state)) abort();
+    const limit = tools.replica.env.setTimer(abort, LAST_UPLOAD_MS);
+    await this.#run?.shipping;
+    const position = this.#writablePosition;
+    if (position !== undefined) await attempt(tools, "log", () => shipLog(tools, position));
     limit.cancel();
     abort();
-    await Promise.all([shipper.background, this.#ownLog.saved, this.#verifications.stop()]);
+    await Promise.all([this.#run?.upkeep, tools.background.base, tools.verifier.stop(), tools.notes.close()]);
   }
 
-  async #run(): Promise<void> {
-    const { problems, replica, settings } = this.#context;
-    const { env } = replica;
-    // A whole number of rounds makes an interval.
-    const roundMs = settings.intervalMs / Math.ceil(settings.intervalMs / LONGEST_ROUND_MS);
-    const patience = env.setTimer(this.#onChecked, FIRST_CHECK_MS);
-    await problems.attempt("round", () => this.#check());
-    patience.cancel();
-    this.#onChecked();
-    while (!this.#timers.isStopped) {
-      const [startedAt, isElected, hasFailed] = [env.now(), this.#isElected, problems.get("round") !== undefined];
-      const isDue = isElected || hasFailed || startedAt >= this.#uploadAt;
-      if (isDue) this.#uploadAt = startedAt + settings.intervalMs - roundMs / 2;
-      this.#isElected = false;
-      await problems.attempt("round", async () => {
-        await this.#clock.compare(isElected, (since, ms) => this.#marks.shift(since, ms));
-        await (replica.isLeader ? this.#lead(isDue) : this.#follow());
-      });
-      if (hasFailed && problems.get("round") === undefined && replica.isLeader)
-        replica.log.info({}, "the archive works again");
-      if (!this.#isElected) await this.#timers.sleep(Math.max(0, startedAt + roundMs - env.now()));
-    }
+  get #writablePosition(): Position | undefined {
+    const { state } = this.#tools;
+    const position = state.leadership?.position;
+    return position?.isClaimed && position.end !== undefined && !isShippingStuck(state) ? position : undefined;
   }
-
-  /** Each member proves once that it can use the archive, because it may lead next. */
-  async #check(): Promise<void> {
-    const { archive, disk, replica, history } = this.#context;
-    if (!this.#hasProbed) {
-      this.#probingSince ??= replica.env.now();
-      await disk.removeTree(replayDirOf(replica.config));
-      await probe(archive, replica.env, replica.log);
-      [this.#hasProbed, this.#probingSince] = [true, undefined];
-    }
-    if (this.#hasSurveyed || history() === undefined) return;
-    const { tip } = await this.#surveyor.survey();
-    this.#hasSurveyed = true;
-    if (tip?.end === undefined || this.#shipper.shipped !== undefined) return;
-    this.#shipper.learn({ history: tip.history, index: tip.end.index }, tip.ageMs);
-    this.#content = contentOf(tip.bases);
-  }
-
-  async #lead(isDue: boolean): Promise<void> {
-    const shipper = this.#shipper;
-    // The members that know the last writer may all restart before the archive answers again.
-    if (this.#context.problems.get("round") !== undefined)
-      for (const report of await reportsOfPeers(this.#context)) this.#ownLog.learn(report);
-    await this.#check();
-    await shipper.lead(isDue);
-    if (shipper.position === undefined) return;
-    // The followers now confirm this member's archive.
-    this.#context.problems.set("unseen", undefined);
-    this.#content = contentOf(shipper.position.bases);
-    await this.#verifications.lead(shipper.position);
-  }
-
-  async #follow(): Promise<void> {
-    const { archive, problems, replica } = this.#context;
-    const { leader } = replica.role;
-    const shipper = this.#shipper;
-    [shipper.position, shipper.neededBase] = [undefined, undefined];
-    for (const cause of ["base", "pruning"] as const) problems.set(cause, undefined);
-    const response = leader === 0n ? undefined : await ask(this.#context, leader, ARCHIVE_REPORT_PATH);
-    const report = reportIn(response);
-    if (report !== undefined) this.#ownLog.learn(report);
-    if (report?.shipped !== undefined) shipper.learn(report.shipped, report.ageMs);
-    if (response?.status === 404) await this.#followEarlierRelease(leader);
-    await this.#check();
-    if (report === undefined) return;
-    this.#content = report.content;
-    if (report.sealed !== undefined) problems.set("rival", report.rival);
-    if (report.content)
-      problems.set("recipient", report.content.isEncrypted && !archive.encrypts ? NO_RECIPIENT : undefined);
-    this.#verifications.follow(report);
-    await this.#confirmation.confirm(report);
-  }
-
-  async #followEarlierRelease(leader: bigint): Promise<void> {
-    const response = await ask(this.#context, leader, ARCHIVE_PATH);
-    if (response?.status === 404) throw new Error("the leader does not archive: give --archive to all members");
-    const index = response?.status === 200 ? Number(response.body.toString()) : 0;
-    const history = this.#context.history()?.id;
-    if (history !== undefined && Number.isSafeInteger(index) && index > 0) this.#shipper.learn({ history, index });
-  }
-}
-
-function contentOf(bases: readonly Base[]): ArchiveStatus["content"] {
-  const first = firstOfSpan(bases);
-  return first && { isEncrypted: (bases.at(-1) as Base).path.endsWith(ENCRYPTED), restoresFrom: first.time };
 }

@@ -4,7 +4,6 @@ import { idsIn, REGISTER } from "../lineage.ts";
 import { sealsOf } from "../objects.ts";
 import type { Context } from "./context.ts";
 import type { Report } from "./report.ts";
-import type { Surveyor } from "./survey.ts";
 
 /** How often a follower looks: while the archive grows, and while it does not. */
 const BUSY_MS = 300_000;
@@ -15,14 +14,23 @@ const CACHE_MS = 70_000;
 /** A follower confirms that it sees what the leader has shipped. The same URL can lead to a different place on each machine. */
 export class Confirmation {
   readonly #context: Context;
-  readonly #surveyor: Surveyor;
+  #seesOtherArchive = false;
   #confirmed = { term: 0, index: 0, at: 0 };
   #lookedAt = 0;
+  /** A seal of the leader that this member has not found. It keeps looking for the same seal, less and less often. */
   #missing: { readonly point: HistoryPoint; readonly since: number } | undefined;
 
-  constructor(context: Context, surveyor: Surveyor) {
+  constructor(context: Context) {
     this.#context = context;
-    this.#surveyor = surveyor;
+  }
+
+  get seesOtherArchive(): boolean {
+    return this.#seesOtherArchive;
+  }
+
+  withdrawDoubt(): void {
+    this.#seesOtherArchive = false;
+    this.#context.problems.set("unseen", undefined);
   }
 
   async confirm({ archiveId, sealed }: Report): Promise<void> {
@@ -35,19 +43,30 @@ export class Confirmation {
     if (this.#missing?.point.history !== sealed.history) this.#missing = undefined;
     const point = this.#missing?.point ?? sealed;
     const ids = idsIn(await listAll(archive, REGISTER));
-    this.#surveyor.checkId(ids);
+    checkArchiveId(this.#context, ids);
     if (!(await sealsOf(archive, point.history, point.index - 1).next()).done) {
       this.#confirmed = { term, index: point.index, at: now };
       this.#missing = undefined;
-      return problems.set("unseen", undefined);
+      return this.withdrawDoubt();
     }
     this.#missing ??= { point, since: now };
     if (ids.includes(archiveId) && now - this.#missing.since < CACHE_MS) return;
     const found = ids.includes(archiveId) ? "an older copy of it" : ids[0] ? `the archive ${ids[0]}` : "none";
+    this.#seesOtherArchive = true;
     problems.set(
       "unseen",
       `the leader writes to the archive ${archiveId}, and this member finds ${found} at ${archive.url}: all members must ` +
         "share one directory or bucket",
     );
   }
+}
+
+/** Reports if the URL no longer leads to the archive that this member has first seen there. `ids` are those in the register. */
+export function checkArchiveId({ problems, state }: Context, ids: readonly string[]): void {
+  state.archiveId ??= ids[0];
+  const isReplaced = state.archiveId !== undefined && !ids.includes(state.archiveId);
+  const text =
+    `the archive ${state.archiveId} with the earlier moments is no longer at this URL: mount it again, or restart the ` +
+    "members if it was emptied on purpose";
+  problems.set("replaced", isReplaced ? text : undefined);
 }

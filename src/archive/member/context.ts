@@ -7,6 +7,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Databases } from "../../replica/snapshots/databases.ts";
 import type { Archive } from "../archive.ts";
 import type { Problems } from "./problems.ts";
+import type { State } from "./state.ts";
 
 /** What a member needs to replay its archive beside its own state. */
 export interface ReplayRoom {
@@ -35,7 +36,9 @@ export interface Context extends ArchiverDeps {
   readonly replica: Replica;
   /** Aborted when the member stops. That also ends all calls of `archive`. */
   readonly signal: AbortSignal;
+  readonly state: State;
   readonly problems: Problems;
-  /** See `Seal.writer`. */
+  /** See `Seal.writer` and `Seal.keys`. */
   readonly writer: string;
+  readonly keys: string;
 }

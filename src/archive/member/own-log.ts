@@ -1,23 +1,17 @@
 import type { Entry } from "../../../raft/types.ts";
 import { crc32c } from "../../../storage/crc32c.ts";
-import { closing } from "../../../storage/disk/files.ts";
 import { WalDamagedError } from "../../../storage/wal/wal.ts";
 import { PATIENT } from "../../api/call-limits.ts";
-import { memberDirOf, replaceFile } from "../../datadir/files/state-files.ts";
 import type { HistoryPoint } from "../../datadir/history/descent.ts";
-import { count, parseAs, shape } from "../../platform/json-shape.ts";
 import { areOtherLogs, digestAt } from "../log-object.ts";
 import type { ArchiveObject } from "../objects.ts";
 import type { Context } from "./context.ts";
-import type { Report } from "./report.ts";
+import type { Notes } from "./notes.ts";
+import type { EntryId, Report } from "./report.ts";
 
 /** Reading and encoding a block takes about a millisecond. */
 const BLOCK_BYTES = 256 << 10;
 const KNOWN_WRITERS = 16;
-const NOTE_BYTES = 128;
-
-type Note = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
-const isNote = shape<Note>({ index: count, fingerprint: count, digest: count });
 
 export type Ownership = "own" | "other" | "unknown";
 
@@ -26,20 +20,28 @@ export type Ownership = "own" | "other" | "unknown";
  * of the cluster has the same one, and so does a cluster that was set back to copies of its disks.
  */
 export class OwnLog {
-  /** What running members know beyond their logs. It is not stored, because a copy of the disk must not inherit it. */
-  writers: readonly string[] = [];
-  readonly #shipped = new Map<string, number>();
   readonly #context: Context;
-  /** Resolves when `remember` has ended. */
-  saved = Promise.resolve();
-  #notedIndex = 0;
+  readonly #notes: Notes;
+  // These two are not saved. A copy of the disk would inherit them, and take the later uploads of the original for its own.
+  #writers: readonly string[] = [];
+  readonly #shipped = new Map<string, number>();
 
-  constructor(context: Context) {
+  constructor(context: Context, notes: Notes) {
     this.#context = context;
+    this.#notes = notes;
   }
 
-  learn({ writers = [], shipped }: Partial<Pick<Report, "writers" | "shipped">>): void {
-    this.writers = [...new Set([...writers, ...this.writers])].slice(0, KNOWN_WRITERS);
+  /** The processes of this cluster that have uploaded recently (`Seal.writer`). */
+  get writers(): readonly string[] {
+    return this.#writers;
+  }
+
+  /** Accepts what this member or a peer knows about the uploads of the cluster. */
+  learn({ writers = [], entries = [], shipped }: Partial<Pick<Report, "writers" | "entries" | "shipped">>): void {
+    const { appliedIndex } = this.#context.replica.machine;
+    this.#writers = [...new Set([...writers, ...this.#writers])].slice(0, KNOWN_WRITERS);
+    // A copy of this disk could continue with other entries after the applied index.
+    this.#notes.addEntries(entries.filter(({ index }) => index <= appliedIndex));
     if (shipped === undefined || this.#isShipped(shipped)) return;
     if (this.#shipped.size >= KNOWN_WRITERS) this.#shipped.clear();
     this.#shipped.set(shipped.history, shipped.index);
@@ -71,39 +73,33 @@ export class OwnLog {
     return { fingerprint, digest: entry === undefined ? 0 : digestAt(entry) };
   }
 
-  /** Stores what identifies an entry, before a long outage of the archive cuts it from the log. */
-  remember(index: number): void {
-    if (index === this.#notedIndex || index > this.#context.replica.machine.appliedIndex) return;
-    this.#notedIndex = index;
-    const { disk, replica, signal } = this.#context;
-    const write = async (): Promise<void> => {
-      const note = { index, ...(await this.identify(index)) };
-      if (note.fingerprint !== 0) await replaceFile(disk, this.#notePath, Buffer.from(JSON.stringify(note)));
-    };
-    this.saved = this.saved.then(write).catch((error: unknown) => {
-      if (!signal.aborted) replica.log.warn({ error: String(error) }, "could not note the end of the archive");
-    });
+  /** Called before an upload that ends with this entry. A long outage of the archive may cut the entry from the log. */
+  async noteUpload(entry: EntryId): Promise<void> {
+    this.learn({ writers: [this.#context.writer], entries: [entry] });
+    await this.#notes.save();
   }
 
-  get #notePath(): string {
-    return `${memberDirOf(this.#context.replica.config)}/archive-end`;
+  /** Called when the archive is known to end at this point. */
+  async noteEnd(shipped: HistoryPoint): Promise<void> {
+    const { index } = shipped;
+    this.learn({ shipped });
+    if (index <= 0 || index > this.#context.replica.machine.appliedIndex) return;
+    const end = this.#noted(index) ?? { index, ...(await this.identify(index)) };
+    if (end.fingerprint !== 0) this.#notes.setEnd(end);
   }
 
-  async #remembered(index: number): Promise<Note | undefined> {
-    const file = await this.#context.disk.open(this.#notePath);
-    const bytes = Buffer.alloc(NOTE_BYTES, " ");
-    if (file !== undefined) await closing(file, () => file.read(bytes, 0));
-    const note = parseAs(isNote, bytes);
-    return note?.index === index ? note : undefined;
+  #noted(index: number): EntryId | undefined {
+    return this.#notes.entries.find((entry) => entry.index === index);
   }
 
+  /** Compares the object's last entry with the log, or else with the notes. If both lack it, the object's writer may be known. */
   async ownership(history: string, { index, fingerprint, seal }: ArchiveObject): Promise<Ownership> {
     const { machine, reads } = this.#context.replica;
     // Only committed entries are shipped, so this member has all of its cluster's after the barrier.
     if (index > machine.appliedIndex) await reads.barrier(PATIENT);
     if (index > machine.appliedIndex) return "other";
     const logged = await this.identify(index);
-    const own = logged.fingerprint === 0 ? ((await this.#remembered(index)) ?? logged) : logged;
+    const own = logged.fingerprint === 0 ? (this.#noted(index) ?? logged) : logged;
     if (areOtherLogs(own.fingerprint, fingerprint) || areOtherLogs(own.digest, seal?.digest)) return "other";
     if (own.fingerprint !== 0 && fingerprint !== 0) return "own";
     return this.#isShipped({ history, index }) || this.writers.includes(seal?.writer ?? "") ? "own" : "unknown";

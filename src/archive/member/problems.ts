@@ -1,18 +1,15 @@
-import { messageOf } from "../../../storage/is-error.ts";
-import { errors } from "../../api/errors.ts";
-import { abortable } from "../../client/abortable.ts";
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ProblemKind } from "../status.ts";
+import type { Activity } from "./state.ts";
 
 const MAX_TEXT_LENGTH = 1_000;
-const FAILED = "could not archive; trying again";
+
+export const NO_RECIPIENT =
+  "the archive is encrypted, so this member uploads nothing without --archive-recipient: add that, or choose another --archive";
 
 /** Each cause has its kind and its log message. */
 const CAUSES = {
-  round: ["access", FAILED],
-  base: ["access", FAILED],
-  pruning: ["access", FAILED],
   unseen: ["unshared", "this member does not see what the leader has archived"],
   replaced: ["unshared", "the archive was replaced"],
   identity: ["keys", "this member could not decrypt its archive"],
@@ -24,23 +21,25 @@ const CAUSES = {
 
 type Cause = keyof typeof CAUSES;
 
-/** What is wrong with the archive at the moment. No problem of the archive stops the member. */
+/** What is wrong with the archive at the moment, in words for operators. No decision depends on these texts. */
 export class Problems {
-  readonly #replica: Replica;
   readonly #url: string;
-  readonly #signal: AbortSignal;
   readonly #log: QuietLog;
   readonly #texts = new Map<Cause, string>();
+  readonly #failures = new Map<Activity, string>();
 
-  constructor(replica: Replica, url: string, signal: AbortSignal) {
-    this.#replica = replica;
+  constructor(replica: Replica, url: string) {
     this.#url = url;
-    this.#signal = signal;
     this.#log = new QuietLog(replica.env, replica.log);
   }
 
   get byKind(): Map<ProblemKind, string> {
-    return new Map([...this.#texts].map(([cause, text]) => [CAUSES[cause][0], text]));
+    const problems = new Map<ProblemKind, string>();
+    // One failure may explain another: a store stays full because it cannot be pruned.
+    const failures = [...new Set(this.#failures.values())].join("; ");
+    if (this.#failures.size > 0) problems.set("access", failures.slice(0, MAX_TEXT_LENGTH));
+    for (const [cause, text] of this.#texts) problems.set(CAUSES[cause][0], text);
+    return problems;
   }
 
   get(cause: Cause): string | undefined {
@@ -51,20 +50,18 @@ export class Problems {
   set(cause: Cause, text: string | undefined): void {
     const [error, message] = [text?.slice(0, MAX_TEXT_LENGTH), CAUSES[cause][1]];
     if (error === undefined) return void this.#texts.delete(cause);
-    if (message === FAILED || error !== this.get(cause)) this.#log.warn({ archive: this.#url, error }, message);
+    if (error !== this.get(cause)) this.#log.warn({ archive: this.#url, error }, message);
     this.#texts.set(cause, error);
   }
 
-  /** A failure of the work is a problem until the next attempt succeeds. Never rejects. */
-  async attempt(cause: "round" | "base" | "pruning", work: () => Promise<void>): Promise<void> {
-    try {
-      this.#signal.throwIfAborted();
-      await abortable(work(), this.#signal);
-      this.set(cause, undefined);
-    } catch (error) {
-      if (this.#signal.aborted || error === errors.stopped) return;
-      this.#replica.observer.archiveFailures++;
-      this.set(cause, messageOf(error));
-    }
+  /** Unlike other problems, a failure is logged again while it lasts. */
+  setFailure(activity: Activity, text: string): void {
+    const error = text.slice(0, MAX_TEXT_LENGTH);
+    this.#log.warn({ archive: this.#url, error }, "could not archive; trying again");
+    this.#failures.set(activity, error);
+  }
+
+  endFailure(activity: Activity): void {
+    this.#failures.delete(activity);
   }
 }

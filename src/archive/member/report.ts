@@ -2,13 +2,17 @@
 import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { isHistoryPoint } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
-import type { Context } from "./context.ts";
 
 /** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
 export const ARCHIVE_PATH = "/quorate/archive";
 export const ARCHIVE_REPORT_PATH = "/quorate/archive/report";
+
+/** Identifies a committed entry, with `Point.fingerprint` and `Seal.digest`. */
+export type EntryId = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
+export const isEntryId = shape<EntryId>({ index: count, fingerprint: count, digest: count });
 
 /** A verification that the leader has asked for. */
 export interface Task {
@@ -28,11 +32,15 @@ export interface Outcome {
   readonly neededBase?: "plain" | "after damage" | undefined;
   /** Why the base `Task.kept` is useless. */
   readonly keptFailure?: string | undefined;
+  /** The base `Task.kept` can be restored, although the verification has not passed. 0.4.0 never says so. */
+  readonly isKeptIntact?: boolean | undefined;
 }
 
 export interface Report {
   /** The wall clock of the member, without a correction. */
   readonly time: number;
+  /** Its --archive-retention. 0.4.0 does not report it. */
+  readonly retentionMs?: number | undefined;
   readonly archiveId?: string | undefined;
   readonly shipped?: HistoryPoint | undefined;
   /** Only from the leader: the end of the archive, if it has a seal. */
@@ -40,6 +48,8 @@ export interface Report {
   readonly ageMs: number;
   /** The recent writers of this cluster. */
   readonly writers: readonly string[];
+  /** The entries of this cluster with which the archive may end. 0.4.0 does not report them. */
+  readonly entries?: readonly EntryId[] | undefined;
   readonly content: ArchiveStatus["content"];
   readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: HistoryPoint }) | undefined;
   /** The problems that concern the whole cluster. */
@@ -58,11 +68,13 @@ const time: Check = (value) => count(value) && !Number.isNaN(new Date(2 * Number
 
 const isReport = shape<Report>({
   time,
+  retentionMs: optional((value) => count(value) && Number(value) > 0),
   archiveId: optional(text),
   shipped: optional(isHistoryPoint),
   sealed: optional(isHistoryPoint),
   ageMs: count,
   writers: list(text),
+  entries: optional(list(isEntryId)),
   content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
   verified: optional(
     shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isHistoryPoint }),
@@ -83,14 +95,20 @@ const isReport = shape<Report>({
           failure: optional(text),
           neededBase: optional((value) => value === "plain" || value === "after damage"),
           keptFailure: optional(text),
+          isKeptIntact: optional(flag),
         }),
       ),
     }),
   ),
 });
 
+interface Asker {
+  readonly replica: Replica;
+  readonly signal: AbortSignal;
+}
+
 /** Resolves with undefined if the peer does not answer. The lag and the age of the verification show a lasting silence. */
-export function ask({ replica, signal }: Context, peer: bigint, path: string) {
+export function ask({ replica, signal }: Asker, peer: bigint, path: string) {
   const request = { method: "GET", path, timeoutMs: replica.config.electionMs, signal };
   return replica.transport.request(peer, request).catch(() => undefined);
 }
@@ -98,10 +116,10 @@ export function ask({ replica, signal }: Context, peer: bigint, path: string) {
 export const reportIn = (response: PeerResponse | undefined): Report | undefined =>
   response?.status === 200 ? parseAs(isReport, response.body) : undefined;
 
-export const reportOf = (context: Context, peer: bigint) => ask(context, peer, ARCHIVE_REPORT_PATH).then(reportIn);
+export const reportOf = (context: Asker, peer: bigint) => ask(context, peer, ARCHIVE_REPORT_PATH).then(reportIn);
 
 /** Returns the reports of all peers that answer. `aheadMs` compares their clock with this one, give or take `errorMs`. */
-export async function reportsOfPeers(context: Context) {
+export async function reportsOfPeers(context: Asker) {
   const { env, machine, memberId } = context.replica;
   const askedAt = env.now();
   const one = async ({ id }: { readonly id: bigint }) => {

@@ -14,6 +14,7 @@ import {
   basesOf,
   continues,
   firstOfSpan,
+  type LogObject,
   logsOf,
   type Point,
   sealsOf,
@@ -31,12 +32,48 @@ const COPIES = 4;
 /** A replay leaves the member room for a rewrite of its own store, and this much for its log. */
 const SPARE_BYTES = 256 << 20;
 
+const NO_KEPT_BASE = "the base or its seal is missing";
+
 class NoRoomError extends Error {}
 
 export const replayDirOf = (config: Config): string => `${memberDirOf(config)}/archive-replay`;
 
-/** Proves that the newest state can be restored, and reads each object that is new since the last time. Never rejects. */
-export async function verify(context: Context, { after, through, kept }: Task): Promise<Outcome> {
+/** Judges the newest state, and the base before which the leader wants to prune. Never rejects. */
+export async function verify(context: Context, task: Task): Promise<Outcome> {
+  const outcome = await verifyNewest(context, task);
+  if (task.kept === undefined || outcome.neededBase === undefined) return outcome;
+  // The base that repairs the archive may fit only after pruning. Until then, the kept base may be the only usable one.
+  try {
+    await restoreKept(context, task.through.history, task.kept);
+    return { ...outcome, isKeptIntact: true };
+  } catch (error) {
+    return { ...outcome, keptFailure: failureText(error) };
+  }
+}
+
+const failureText = (error: unknown): string => messageOf(error).slice(0, 800);
+
+/** Rejects unless the base restores everything after it that an earlier base could restore. */
+async function restoreKept(context: Context, history: string, path: string): Promise<void> {
+  const { archive } = context;
+  const [base, next] = (await basesOf(archive, history)).filter((each) => each.path >= path);
+  if (base?.path !== path || !(await compareChecksum(archive, history, base))) throw new Error(NO_KEPT_BASE);
+  const logs: LogObject[] = [];
+  for await (const log of logsOf(archive, history, base.index)) {
+    if (next !== undefined && log.first > next.index) break;
+    if (continues(log, (logs.at(-1) ?? base).index)) logs.push(log);
+  }
+  try {
+    await tryReplay(context, { base, logs });
+  } catch (error) {
+    // A replay from an earlier base would end at the same object.
+    const isDamagedLog = error instanceof BadObjectError && error.path !== path;
+    if (!isDamagedLog) throw error;
+  }
+}
+
+/** Proves that the newest state can be restored, and reads the kept base and each object that is new since the last time. */
+async function verifyNewest(context: Context, { after, through, kept }: Task): Promise<Outcome> {
   const { archive } = context;
   const { history } = through;
   try {
@@ -54,14 +91,17 @@ export async function verify(context: Context, { after, through, kept }: Task): 
     }
     const isReplayed = await tryReplay(context, route);
     for (const object of isReplayed ? [] : [route.base, ...route.logs]) {
-      if (!(await compareChecksum(archive, history, object))) return { isReplayed, neededBase: "plain" };
+      const isSealed = await compareChecksum(archive, history, object);
+      // The seal of a later log object may still be on its way.
+      if (!isSealed && (object === route.base || object.index <= through.index))
+        return { isReplayed, neededBase: "plain" };
     }
     const isKeptRead = kept === undefined || kept === oldest.path;
     return { isReplayed, keptFailure: isKeptRead ? undefined : await damageOf(archive, history, keptBase) };
   } catch (error) {
     const isDamage = [BadObjectError, NoMomentError, OtherEffectError].some((kind) => error instanceof kind);
     const neededBase = isDamage ? "after damage" : error instanceof WrongKeyError ? "plain" : undefined;
-    return { isReplayed: false, failure: messageOf(error).slice(0, 800), neededBase };
+    return { isReplayed: false, failure: failureText(error), neededBase };
   }
 }
 
@@ -99,7 +139,7 @@ async function compareChecksum(
 
 async function damageOf(archive: Archive, history: string, base: Base | undefined): Promise<string | undefined> {
   try {
-    return base && (await compareChecksum(archive, history, base)) ? undefined : "the base or its seal is missing";
+    return base && (await compareChecksum(archive, history, base)) ? undefined : NO_KEPT_BASE;
   } catch (error) {
     if (error instanceof BadObjectError) return error.message;
     throw error;

@@ -7,7 +7,6 @@ import type { Archive } from "../../archive/archive.ts";
 import {
   type Catalog,
   choicesText,
-  chooseHistory,
   holeText,
   type Moment,
   NEWEST,
@@ -19,6 +18,7 @@ import { addRecord, endOfHistory, readRegister, withId } from "../../archive/lin
 import type { Point } from "../../archive/objects.ts";
 import { replay } from "../../archive/replay.ts";
 import { replayedText } from "../../archive/restore.ts";
+import { chooseHistory } from "../../archive/which-history-to-restore.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
 import { configOf, HELP, ownCommand, TEXT } from "../command-line.ts";
 import { examplesOf } from "../etcdctl/catalog.ts";

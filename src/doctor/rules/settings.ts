@@ -11,7 +11,7 @@ const EFFECTS = new Map([
   ["archive", "Only the leader archives. After the loss of all disks, the writes under another leader may be gone."],
   ["archive-recipient", "Each leader encrypts for its own recipients, so your key may not open the whole archive."],
   ["archive-read-only", "The cluster writes to the archive under some leaders, and has no backup under the others."],
-  ["archive-retention", "A leader with the shortest retention deletes what the others would keep."],
+  ["archive-retention", "The longest retention counts, but a leader of 0.4.0 or earlier prunes by its own."],
   ["quota-backend-bytes", FULL],
   ["memory-limit", FULL],
   ["trusted-ca-file", "One member accepts client certificates that another one refuses."],

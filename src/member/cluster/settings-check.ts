@@ -1,9 +1,7 @@
 import { hexId } from "../../api/ids.ts";
-import { MAX_SETTING_LENGTH, type SharedSettings } from "../../config/shared-settings.ts";
+import { MAX_SETTING_LENGTH, SETTINGS_PATH, type SharedSettings } from "../../config/shared-settings.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
-
-export const SETTINGS_PATH = "/quorate/settings";
 
 const CHECK_MS = 1_000;
 /** Flags change only with a restart, which shows as a new connection. CA files and clocks change at any time. */

@@ -1,3 +1,4 @@
+import { BROKEN_INVARIANT } from "../../../src/archive/member/steps/attempt.ts";
 import { isAboutBranches } from "../checkers/branches.ts";
 import type { Machine } from "../machine.ts";
 import type { Ledger } from "./ledger.ts";
@@ -20,6 +21,7 @@ export class Alerts {
 
   logged({ name, machine, state }: Process, message: string, fields: object): void {
     const { checked, fail } = this.#scene;
+    if (message === BROKEN_INVARIANT) fail("archive", `${name} logs: ${JSON.stringify(fields)}`);
     if (isAboutBranches(message) && this.#ledger.branch === undefined) fail("branches", `${name} logs: ${message}`);
     if (message === "set the data of a removed member aside") this.#members.delete(machine);
     if (this.#members.has(machine)) return;

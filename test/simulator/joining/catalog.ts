@@ -37,6 +37,7 @@ export const EXPECTED_WITH_ARCHIVE: Readonly<Record<string, number>> = {
   "restores compared amid lies": 3,
   "restores refused amid lies": 1,
   "removals from the archive": 5,
+  "archives that have shrunk to their retention": 1,
   "rivals reported": 0.2,
   ...Object.fromEntries(ARCHIVE_EPISODES.map(({ name }) => [`whole after: ${name}`, 0.1])),
 };

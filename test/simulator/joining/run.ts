@@ -8,6 +8,7 @@ import { textOf } from "../supervisor.ts";
 import { World } from "../world.ts";
 import { Alerts } from "./alerts.ts";
 import { keepListening, keepRestoring, settleArchive } from "./archive/episodes.ts";
+import { expectUpkeep } from "./archive/upkeep.ts";
 import { Witness } from "./archive/witness.ts";
 import { ARCHIVE_EPISODES, EPISODES } from "./catalog.ts";
 import { FOUNDING, TWIN_HOST } from "./episodes.ts";
@@ -117,6 +118,7 @@ async function play(stage: Stage): Promise<void> {
     if (setup.archives) await settleArchive(stage, episode.name);
     checked.add(`whole after: ${episode.name}`);
   }
+  if (setup.archives) await expectUpkeep(stage);
   world.finish();
 }
 

@@ -8,10 +8,9 @@ const archive = (retentionMs: number): Plan["archive"] => ({ intervalMs: 300, re
 export const archiveMutants: readonly Mutant[] = [
   {
     name: "an-uncommitted-entry-is-shipped",
-    file: "src/archive/member/shipper.ts",
-    from: `const { index, revision, latest: time } = marks.at(-1) as Mark;`,
-    to: `const { revision, latest: time } = Object.assign(marks.at(-1) as Mark, { index: this.#context.replica.wal.lastIndex });
-      const { index } = marks.at(-1) as Mark;`,
+    file: "src/archive/member/steps/upload.ts",
+    from: `const { index, revision, latest: time } = must(marks.at(-1), "the last applied entry has a mark");`,
+    to: `const { index, revision, latest: time } = Object.assign(must(marks.at(-1), ""), { index: tools.replica.wal.lastIndex });`,
     why: "The leader ships the end of its log, which the next leader may replace.",
     seenBy: ["archive"],
     scenario: ["simulator/schedules/archive", "uploads no entry that it could not commit"],
@@ -19,10 +18,10 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "a-new-leader-ships-from-its-own-position",
-    file: "src/archive/member/shipper.ts",
-    from: `return { history, term, bases, end, objects, ...surveyed };`,
-    to: `const own = end && { ...end, seal: undefined, index: replica.machine.appliedIndex };
-    return { history, term, bases, end: own, objects, ...surveyed };`,
+    file: "src/archive/member/steps/position.ts",
+    from: `leadership.position = newPosition(place, now);`,
+    to: `const end = tip?.end && { ...tip.end, seal: undefined, index: replica.machine.appliedIndex };
+  leadership.position = { ...newPosition(place, now), end };`,
     why: "The entries between the last upload of the former leader and the election are missing.",
     seenBy: ["archive"],
     scenario: ["simulator/schedules/archive", "a new leader uploads the entries"],
@@ -30,7 +29,7 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "a-needed-base-is-pruned",
-    file: "src/archive/prune.ts",
+    file: "src/archive/what-to-prune.ts",
     from: `? undefined : base;`,
     to: `? undefined : bases[bases.indexOf(base) + 1];`,
     why: "The oldest moments of the retention need the last base before it.",
@@ -40,7 +39,7 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "the-archive-is-pruned-up-to-the-next-base",
-    file: "src/archive/prune.ts",
+    file: "src/archive/what-to-prune.ts",
     from: `if (index > kept.index) break;`,
     to: `if (index > (bases.at(-1) as Base).index) break;`,
     why: "The base that stays is useless without the log after it.",

@@ -1,12 +1,16 @@
 /** Schedules in which a mistake would lose or expose archived writes. */
 import { expect, test } from "vitest";
+import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ENCRYPTED } from "../../../src/archive/archive.ts";
+import { readCatalogs } from "../../../src/archive/catalog.ts";
 import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
+import { restored } from "../checkers/archive.ts";
 import { RECIPIENT } from "../joining/fleet.ts";
-import type { Stage } from "../joining/stage.ts";
+import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL, isObject, objectAt } from "../sim-archive.ts";
+import { wallClockOf } from "../sim-env.ts";
 import { joining, restartEmpty, startAll, tryPut } from "./steps.ts";
 
 const ARCHIVE = [`--archive=${ARCHIVE_URL}`, "--archive-interval=1s"];
@@ -97,4 +101,22 @@ test("a login is archived without its token", () =>
     await stage.sleep(UPLOADED_MS);
     const bytes = Buffer.concat([...stage.archive.stored.objects.values()]);
     expect([bytes.includes("later0"), bytes.includes(authenticate.simpleToken)]).toEqual([true, false]);
+  }));
+
+test("a restore to the time of a restart does not run on into writes under a clock that was set back", () =>
+  play([...joining(1), ...ARCHIVE], async ([host], stage) => {
+    await startAndWrite(host, stage);
+    host.kill();
+    const time = wallClockOf(stage.world, host.pod.clock);
+    host.start();
+    await host.serves();
+    // The entries of a start have no exact time, and change no key.
+    const { config } = must(host.pod.process, "a process");
+    await until(stage, "the start is archived", () => host.server.measure().archive?.lagMs === 0);
+    host.pod.clock.wallOffsetMs -= 3_600_000;
+    await host.put("later", 1);
+    await stage.sleep(UPLOADED_MS);
+    const { stored } = stage.archive;
+    const catalog = must((await readCatalogs(stored))[0], "a history");
+    await expect(restored(stored, catalog, { kind: "time", time }, config)).rejects.toThrow("its clock was set back");
   }));

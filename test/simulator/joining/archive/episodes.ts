@@ -9,6 +9,7 @@ import { historyAt } from "../../sim-archive.ts";
 import type { Episode } from "../episodes.ts";
 import { type Pod, RECIPIENT } from "../fleet.ts";
 import { converge, type Stage, until, writeAt } from "../stage.ts";
+import { OF_THE_UPKEEP } from "./upkeep.ts";
 import { LOGIN_TOKEN } from "./witness.ts";
 
 const YEAR_MS = 365 * 86_400_000;
@@ -22,6 +23,7 @@ export const OF_THE_ARCHIVE: readonly Episode[] = [
   { name: "wrong clocks", minMembers: 1, play: setClocks, sign: /the clocks of .* jump/ },
   { name: "other archive settings", minMembers: 1, play: changeSettings, sign: /restarts m\d with \{"archive/ },
   { name: "lying store", minMembers: 1, play: lie, sign: /has lied [1-9]/ },
+  ...OF_THE_UPKEEP,
 ];
 
 const configOf = ({ fleet }: Stage) => fleet.configOf(must(fleet.pods[0], "a pod"));
@@ -58,6 +60,7 @@ export async function settleArchive(stage: Stage, episode: string): Promise<void
   await awaitPromise(stage);
   await until(stage, `the archive can be restored after "${episode}"`, async () => {
     if (reportsRival(stage)) {
+      if (!witness.mayNeedChoice) stage.fail("archive", `the only cluster reports a rival after "${episode}"`);
       const history = historyAt(must(witness.promises.get(""), "an upload").path);
       const replaces = (await readCatalogs(archive.stored))
         .filter((each) => each.history !== history)
@@ -74,7 +77,8 @@ export async function settleArchive(stage: Stage, episode: string): Promise<void
   });
 }
 
-function beginLie({ archive, random, counts, setup, world }: Stage, drawn?: Lie): void {
+function beginLie({ archive, random, counts, setup, witness, world }: Stage, drawn?: Lie): void {
+  witness.mayNeedChoice = true;
   archive.stored.lie = setup.lie || !drawn ? new Lie(random, counts, setup.lie) : drawn;
   world.note("world", "fault", `${archive.stored.lie}`);
 }
@@ -135,6 +139,7 @@ async function startClone(stage: Stage): Promise<void> {
 
 /** Within a minute after the other cluster has written, both must say so, and nothing may restore without a choice. */
 async function expectDispute(stage: Stage, other: Stage): Promise<void> {
+  stage.witness.mayNeedChoice = true;
   await disturb(stage, other);
   await awaitPromise(other);
   await until(stage, "both clusters report a rival, and a restore asks for a choice", async () => {

@@ -3,7 +3,8 @@
  * the newest archived one if none was named, or it fails with the reason.
  */
 import { ENCRYPTED } from "../../../../src/archive/archive.ts";
-import { chooseHistory, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../../src/archive/catalog.ts";
+import { type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../../src/archive/catalog.ts";
+import { chooseHistory } from "../../../../src/archive/which-history-to-restore.ts";
 import type { Config } from "../../../../src/config/config.ts";
 import type { StateMachine } from "../../../../src/state/machine.ts";
 import { Lie } from "../../archive-lies.ts";
@@ -39,6 +40,8 @@ export class Witness {
   readonly writes = new Map<string, { readonly from: number; to?: number }>();
   /** For each cluster, the last upload after which its leader has reported no lag. */
   readonly promises = new Map<string, Upload>();
+  /** Set once a second cluster has written, or the store has lied, which can destroy records or invent a history. */
+  mayNeedChoice = false;
   readonly #scene: Omit<Scene, "witness" | "network">;
   readonly #random: Random;
   readonly #uploads: Upload[] = [];
@@ -138,9 +141,9 @@ export class Witness {
     this.#uploads.push({ ...object, at: world.now, bytes, sender, keys });
   }
 
-  /** An intact base must follow the object, and must be older than the retention in real time. */
+  /** An intact base must follow the object, and must be older than the longest retention in real time. */
   #remove(process: Process, path: string): void {
-    const { archive, world, hardware, checked } = this.#scene;
+    const { archive, world, hardware, checked, setup } = this.#scene;
     world.note(process.name, "removes", path);
     const removed = this.#uploads.findLast((upload) => upload.path === path);
     if (removed === undefined) return;
@@ -149,7 +152,13 @@ export class Witness {
     );
     // A leader that has met another writer withdraws its seal, and then its object.
     if (removed.sender === process && !isSealed) return;
-    const since = world.now - (process.config.archive?.retentionMs ?? 0) / (1 + hardware.drift);
+    // In a drawn run, at most one member has a shorter retention than the setup.
+    const hasPeers = setup.archives && (process.applied?.cluster.members().length ?? 0) > 1;
+    const retentionMs = Math.max(
+      process.config.archive?.retentionMs ?? 0,
+      hasPeers ? 1_000 * setup.retentionSeconds : 0,
+    );
+    const since = world.now - retentionMs / (1 + hardware.drift);
     const replaces = (base: Upload): boolean =>
       base.path.startsWith(`${historyAt(path)}/base/`) &&
       base.path !== path &&

@@ -1,3 +1,4 @@
+/** Chooses and removes the objects that no moment within the retention needs. */
 import type { Archive } from "./archive.ts";
 import { CLOCK_ERROR_MS } from "./catalog.ts";
 import { CLOCK_TOLERANCE_MS } from "./marks.ts";
@@ -11,11 +12,16 @@ export interface Horizon {
 
 /**
  * Returns the base before which no moment within the retention needs anything. Undefined if there is nothing to remove. It must be
- * old by both clocks, so a wall clock that is ahead removes nothing.
+ * old by both clocks, so a wall clock that is ahead removes nothing. The bases at the paths `useless` are passed over.
  */
-export async function oldestNeededBase(archive: Archive, history: string, horizon: Horizon): Promise<Base | undefined> {
+export async function oldestNeededBase(
+  archive: Archive,
+  history: string,
+  horizon: Horizon,
+  useless: readonly string[] = [],
+): Promise<Base | undefined> {
   const bases = await basesOf(archive, history);
-  for (const base of bases.filter(({ time }) => time <= horizon.time).reverse()) {
+  for (const base of bases.filter(({ path, time }) => time <= horizon.time && !useless.includes(path)).reverse()) {
     for await (const { path, index, seal } of sealsOf(archive, history, base.index - 1)) {
       if (index > base.index) break;
       if (path !== base.path || seal.ageMs > horizon.ageMs) continue;
@@ -28,7 +34,7 @@ export async function oldestNeededBase(archive: Archive, history: string, horizo
 }
 
 /** Only the objects before such a base show that its clock was slow. Without them, a restore would trust the times after it. */
-async function isSetBack(archive: Archive, history: string, base: Base, horizon: Horizon): Promise<boolean> {
+export async function isSetBack(archive: Archive, history: string, base: Base, horizon: Horizon): Promise<boolean> {
   for await (const { index, time } of sealsOf(archive, history)) {
     if (index > base.index) break;
     // A much later time is itself wrong, and must not stop the pruning.

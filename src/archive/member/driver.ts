@@ -1,0 +1,109 @@
+import { assert } from "../../../raft/assert.ts";
+import { Timers } from "../../replica/timers.ts";
+import type { Facts } from "./decisions/facts.ts";
+import {
+  type NextStep,
+  nextShippingStep,
+  nextStartStep,
+  nextUpkeepStep,
+  roundMsOf,
+  type Step,
+} from "./decisions/next-step.ts";
+import { type Activity, isShippingStuck, newLeadership } from "./state.ts";
+import { attempt, endFailure } from "./steps/attempt.ts";
+import { STEPS } from "./steps/table.ts";
+import type { Tools } from "./steps/tools.ts";
+
+const OF_FOLLOWERS: readonly Activity[] = ["following", "confirming"];
+const OF_LEADERS: readonly Activity[] = ["claim", "own log", "log", "base", "verifying", "expiry", "pruning"];
+
+/** Runs the steps that decisions/next-step.ts chooses. Shipping and upkeep have a loop each, so neither waits for the other. */
+export class Driver {
+  readonly #tools: Tools;
+  readonly #shippingTimers: Timers;
+  readonly #upkeepTimers: Timers;
+  readonly #roundMs: number;
+
+  constructor(tools: Tools) {
+    this.#tools = tools;
+    this.#shippingTimers = new Timers(tools.replica.env);
+    this.#upkeepTimers = new Timers(tools.replica.env);
+    this.#roundMs = roundMsOf(tools.settings.intervalMs);
+  }
+
+  runStart(): Promise<void> {
+    return this.#round(nextStartStep);
+  }
+
+  async runShipping(): Promise<void> {
+    const { replica, state } = this.#tools;
+    while (!this.#shippingTimers.isStopped) {
+      const endsAt = replica.env.now() + this.#roundMs;
+      const wasStuck = isShippingStuck(state);
+      this.#enterRole();
+      if (state.leadership !== undefined) state.leadership.roundAt = replica.env.now();
+      await this.#round(nextShippingStep);
+      if (wasStuck && !isShippingStuck(state) && replica.isLeader) replica.log.info({}, "the archive works again");
+      const isNewlyElected = replica.isLeader && state.leadership?.term !== replica.role.term;
+      if (!isNewlyElected) await this.#shippingTimers.sleep(Math.max(0, endsAt - replica.env.now()));
+    }
+  }
+
+  async runUpkeep(): Promise<void> {
+    // The first round of shipping finds the position, which the upkeep needs.
+    await this.#upkeepTimers.sleep(this.#roundMs / 2);
+    while (!this.#upkeepTimers.isStopped) {
+      await this.#round(nextUpkeepStep);
+      await this.#upkeepTimers.sleep(this.#roundMs);
+    }
+  }
+
+  /** Begins the next round of shipping at once. */
+  wake(): void {
+    this.#shippingTimers.cancel();
+  }
+
+  /** Both loops end after their current round. */
+  stop(): void {
+    this.#shippingTimers.stop();
+    this.#upkeepTimers.stop();
+  }
+
+  async #round(nextStep: NextStep): Promise<void> {
+    const tools = this.#tools;
+    const tried = new Set<Step>();
+    while (!tools.signal.aborted) {
+      const step = nextStep(tools.state, this.#facts(), tried);
+      if (step === undefined) return;
+      assert(!tried.has(step), "a step of the archive runs at most once in a round");
+      tried.add(step);
+      const { activity, run } = STEPS[step];
+      await attempt(tools, activity, () => run(tools));
+    }
+  }
+
+  /** Brings the state in line with Raft's role. The failures of the other role end, because no step would try them again. */
+  #enterRole(): void {
+    const { replica, state } = this.#tools;
+    if (!replica.isLeader) state.leadership = undefined;
+    else if (state.leadership?.term !== replica.role.term) state.leadership = newLeadership(replica.role.term);
+    for (const activity of replica.isLeader ? OF_FOLLOWERS : OF_LEADERS) endFailure(this.#tools, activity);
+    if (!replica.isLeader && state.hasSurveyed) endFailure(this.#tools, "listing");
+  }
+
+  #facts(): Facts {
+    const { clock, history, isCorrupt, keys, replica, retentions, settings } = this.#tools;
+    return {
+      now: replica.env.now(),
+      time: clock.time(),
+      leadingTerm: replica.isLeader ? replica.role.term : undefined,
+      hasHistoryId: history() !== undefined,
+      appliedIndex: replica.machine.appliedIndex,
+      storeBytes: replica.backend.inUseBytes,
+      isCorrupt: isCorrupt(),
+      keys,
+      intervalMs: settings.intervalMs,
+      retentionMs: retentions.longestKnownMs,
+    };
+  }
+}
