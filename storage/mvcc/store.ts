@@ -17,6 +17,7 @@ import {
   type KeyIndex,
   latest,
   put,
+  restorePut,
   tombstone,
   versionAt,
   visitRevisions,
@@ -408,9 +409,16 @@ export class Store implements Mvcc {
 
   skipTo(revision: number): void {
     assert(Number.isSafeInteger(revision) && revision > this.currentRevision, `a skip to revision ${revision}`);
-    // After a restart, the current revision is at least that of the stored compaction.
     this.currentRevision = revision;
     this.compact(revision);
+    // etcdutl takes the revision of a snapshot from its last row. For its own raise it adds such a row without a key, too.
+    this.#backend.put("key", revisionKey(revision, 0), Buffer.alloc(0));
+    this.#tree.update("", (before) => {
+      const after = restorePut(before, revision, 0, 0, 0);
+      this.heapBytes += addedHeapBytes("", before, after);
+      if (before === undefined) this.keyCount++;
+      return after;
+    });
   }
 
   compactSlice(maxKeys: number, target = this.pendingCompaction): boolean {

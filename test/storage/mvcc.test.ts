@@ -409,6 +409,21 @@ describe("restore", () => {
     expect(at("a", 6)).toMatchObject({ version: 2, createRevision: 5 });
   });
 
+  test("a skip leaves one row at its revision, and the same state as a restart", async () => {
+    put("a", "1");
+    const summary = () => [mvcc.currentRevision, mvcc.compactRevision, mvcc.keyCount, mvcc.heapBytes];
+    for (const revision of [100, 200]) {
+      mvcc.skipTo(revision);
+      while (mvcc.pendingCompaction !== undefined) mvcc.compactSlice(10);
+      const running = summary();
+      await restart();
+      expect(summary()).toEqual(running);
+      expect(storedRows()).toEqual(["2.0", `${revision}.0`]);
+      expect(mvcc.history(revision, revision, 100, 1_000).events).toEqual([]);
+      expect(keys("\0", "\0")).toEqual(["a"]);
+    }
+  });
+
   test("after etcdutl has raised the revision, the history skips the gap, and the row without a key causes no event", async () => {
     put("a", "1");
     const bumped = 1_000_000_000;
