@@ -1,7 +1,8 @@
 /** Recoveries after which clients must not see a revision again. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
-import { chooseHistory, NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
+import { NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
+import { chooseHistory } from "../../../src/archive/which-history-to-restore.ts";
 import { type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
 import { forceNewCluster } from "../joining/episodes.ts";
