@@ -200,7 +200,9 @@ function createParts(
     lostDiskCheck,
     log: new QuietLog(env, log),
     isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
-    enqueue: replica.enqueue,
+    enqueue: (input) => {
+      if (input.kind !== "message" || history.firstElection.admits(input.message)) replica.enqueue(input);
+    },
     routes: routesOf(parts, copies),
     receiveSnapshot: async (message, file) => {
       await history.branches.checkSnapshot(message);
@@ -220,6 +222,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     upkeep,
     cluster.history,
     cluster.history.branches,
+    cluster.history.firstElection,
     cluster,
     roles,
     parts.scrubber,

@@ -21,7 +21,7 @@ export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger
 }
 
 /** Peers wait 5 s for the answer to a stream's request. */
-const REFUSAL_DELAY_MS = 2_000;
+const REFUSAL_DELAY_MS = 4_000;
 /** Each peer dials two streams. */
 const MAX_DELAYED = 64;
 

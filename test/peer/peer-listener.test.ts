@@ -35,7 +35,7 @@ test("the peer port answers before, during and between transports, and holds non
   await expect(answer("/members")).rejects.toThrow("fetch failed");
 });
 
-test("a starting member refuses a stream only after 2 s or when it has a transport, so that peers dial rarely", async () => {
+test("a starting member refuses a stream only after 4 s or when it has a transport, so that peers dial rarely", async () => {
   const [url, env] = [`http://127.0.0.1:${await freePort()}`, new FakeEnv()];
   const listener = new PeerListener({ env, logger: silent, listenUrls: [url] });
   onTestFinished(() => listener.close());
@@ -46,7 +46,7 @@ test("a starting member refuses a stream only after 2 s or when it has a transpo
     handle.mockClear();
     const streams = Array.from({ length: 65 }, () => status("/raft/stream/message/1"));
     await until("the stream beyond the limit is refused", () => handle.mock.calls.length > 0);
-    await env.advance(1_999);
+    await env.advance(3_999);
     expect(handle).toHaveBeenCalledTimes(1);
     expect([await status("/raft/probing"), await status("/members")]).toEqual([200, 503]);
     await release();
@@ -64,6 +64,6 @@ test("a healing member delays its refusal of a stream too", async () => {
   const streams = Array.from({ length: 65 }, () => fetch(`${url}/raft/stream/message/1`));
   await Promise.race(streams);
   expect(route).toHaveBeenCalledTimes(1);
-  await env.advance(2_000);
+  await env.advance(4_000);
   await Promise.all(streams);
 });

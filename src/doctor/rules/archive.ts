@@ -38,7 +38,7 @@ const WORDS = new Map<string, Words>(
       title: "Another cluster has written to the archive",
       ifIgnored: "After the loss of all disks, the members wait until you choose a history.",
       nextStep:
-        "Give the other cluster --archive-read-only or its own --archive. Then run `quorate archive choose URL --history ID`.",
+        "If the other cluster still runs, give it --archive-read-only or its own --archive. Find out which history has the writes that you need, and run `quorate archive choose URL --history ID`.",
       manual: "backup.md#if-two-clusters-have-written-to-one-archive",
     },
     verification: {

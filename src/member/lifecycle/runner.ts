@@ -22,6 +22,7 @@ import type { Action, DiskSituation, Fetch, Situation } from "./decisions/action
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
 import { Healing } from "./healing/healing.ts";
+import { SuccessorCheck } from "./history/successor-check.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
@@ -69,6 +70,7 @@ interface Attempt {
 export class MemberRunner {
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
+  readonly #successorCheck: SuccessorCheck | undefined;
   readonly #state: CurrentState;
   #deps: LoopDeps;
   #endpoint: JoinEndpoint | undefined;
@@ -93,6 +95,8 @@ export class MemberRunner {
       setState: this.#setState,
     };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
+    if (host.archive && !config.archive?.isReadOnly)
+      this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
     this.#current = this.#prepare();
     host.answerPeers?.(async (_method, path, body, _headers, address) => {
       const name = this.#state.name;
@@ -203,7 +207,7 @@ export class MemberRunner {
       this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
       this.#endpoint?.survey(finding),
     ]);
-    return { ...known, survey, join };
+    return { ...known, survey, join, succession: this.#successorCheck?.finding };
   }
 
   async #execute(action: Action, situation: Situation): Promise<void> {
@@ -266,6 +270,9 @@ export class MemberRunner {
         return await this.#restore(must(archived, "an archive"), finding);
       case "readArchive":
         return await this.#wait(action.state, (await archived?.look()) ?? action.reason);
+      case "checkSuccessor":
+        if (action.reason !== undefined) await this.#wait("waiting", action.reason);
+        return await must(this.#successorCheck, "an archive").look(action.historyId);
       case "wait":
         return await this.#wait(action.state, action.reason);
       case "refuse":
@@ -354,7 +361,10 @@ export class MemberRunner {
       const own = join && ({ ...join.own, phase: "empty", archived: undefined } as const);
       const action = decide({ ...rest, join: own && { ...join, own } });
       if (action.kind !== "restore")
-        await this.#wait("restoring", "reason" in action ? action.reason : action.kind).then(confirm);
+        await this.#wait(
+          "restoring",
+          action.kind === "wait" || action.kind === "readArchive" ? action.reason : action.kind,
+        ).then(confirm);
     };
     await this.#closeHealing();
     const failure = await archived.restore(confirm);

@@ -119,3 +119,13 @@ test("the disk of another cluster does not serve at the address of a member", ()
   const message = expect.stringContaining(`is that of the member at ${url(5)}, but m2`);
   expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "refuse", error: { message } });
 });
+
+test("the archive does not hold back a member while a peer serves its history", () => {
+  const succession = { kind: "replaced", successor: "c", archiveUrl: "file:///archive" } as const;
+  const beside = (peer: Peer) => decide({ ...situationOf(1, settings.restore, disks.intact, [peer]), succession }).kind;
+  expect([m2.leads, m2.opens, m2["has another history"]].map(beside)).toEqual([
+    "run",
+    "checkSuccessor",
+    "checkSuccessor",
+  ]);
+});

@@ -3,12 +3,15 @@
 import { OF_THE_ARCHIVE } from "./archive/episodes.ts";
 import { type Episode, ORDINARY } from "./episodes.ts";
 import { MISTAKES } from "./mistakes.ts";
+import { NIGHTLY_SNAPSHOTS, RETURNING_VOLUMES, STAGING_DURING_OUTAGE } from "./returning-disks.ts";
 
-export const EPISODES: readonly Episode[] = [...ORDINARY, ...MISTAKES];
+export const EPISODES: readonly Episode[] = [...ORDINARY, ...MISTAKES, NIGHTLY_SNAPSHOTS];
 
 /** The episodes of members with --archive-restore. */
 export const ARCHIVE_EPISODES: readonly Episode[] = [
   ...OF_THE_ARCHIVE,
+  RETURNING_VOLUMES,
+  STAGING_DURING_OUTAGE,
   ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
 ];
 

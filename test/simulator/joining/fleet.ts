@@ -126,7 +126,8 @@ export class Fleet {
     const words = Object.entries(flags).flatMap(([flag, value]) => (value === "" ? [] : `--${flag}=${value}`));
     const parsed = parseConfig(words, {}, () => "");
     if (parsed.kind !== "run") throw new Error("a configuration that does not run");
-    return parsed.config;
+    // A second cluster has the same URLs in a network of its own. Its label gives it other member ids, as other URLs would.
+    return { ...parsed.config, initialClusterToken: parsed.config.initialClusterToken + this.#scene.label };
   }
 
   #startIn(pod: Pod, milliseconds: number): void {

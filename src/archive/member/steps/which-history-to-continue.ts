@@ -5,6 +5,7 @@ import { choicesText, pointText } from "../../catalog.ts";
 import { endOfHistory, impliedRecords, isLost, type LineageRecord, provesObjects } from "../../lineage.ts";
 import { historyIdOf, logsOf, newBranch } from "../../objects.ts";
 import { type Overview, openHistories, readOverview, type Tip } from "../../overview.ts";
+import { isSuccessor } from "../../successor.ts";
 import { checkArchiveId } from "../confirmation.ts";
 import type { Ownership } from "../own-log.ts";
 import { NO_RECIPIENT } from "../problems.ts";
@@ -37,7 +38,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   const waitsForPeers = choice.isUnsure && unsureMs < PATIENT_ELECTIONS * replica.config.electionMs;
   const open = openHistories(tips, record ? [...records, record] : records, history);
   const rivals = open.filter((each) => each.history !== history);
-  if (!waitsForPeers) problems.set("rival", rivalText(tools, choice, rivals));
+  if (!waitsForPeers) problems.set("rival", rivalText(tools, overview, choice, rivals));
 
   if (lacksRecipient) return { ...choice, overview, obstacle: "no recipient" };
   return { ...choice, overview, obstacle: waitsForPeers ? "waiting for peers" : undefined };
@@ -136,7 +137,12 @@ function firstRecord(tools: Tools, { id, origin, descent }: History, open: reado
   return { ...record, parent, replaces: [endOfHistory(former)] };
 }
 
-function rivalText(tools: Tools, { history, tip }: Choice, rivals: readonly Tip[]): string | undefined {
+function rivalText(
+  tools: Tools,
+  { records }: Overview,
+  { history, tip }: Choice,
+  rivals: readonly Tip[],
+): string | undefined {
   if (rivals.length === 0) return undefined;
   const isBranch = rivals.some((rival) => historyIdOf(rival.history) === historyIdOf(history));
   const cause = isBranch
@@ -144,6 +150,16 @@ function rivalText(tools: Tools, { history, tip }: Choice, rivals: readonly Tip[
     : "another cluster uses or has used the same URL";
   // Each member draws its own name for a branch, and only the leader's counts.
   const name = tip === undefined && history === tools.state.branchName && !tools.replica.isLeader ? "ID" : history;
+  const successor = rivals.findLast((rival) =>
+    isSuccessor(records, rival.history, historyIdOf(history), tools.replica.config),
+  );
+  if (successor !== undefined) {
+    return (
+      `this cluster runs on outdated data: it was restored at the same peer URLs, and has continued as ${choicesText([successor])}. ` +
+      `To return to that state, stop all members, move their data away, run \`quorate archive choose ${tools.archive.url} ` +
+      `--history ${successor.history}\`, and restore the archive. To give up the writes of that history instead, choose ${name}`
+    );
+  }
   return (
     `the archive also has ${choicesText(rivals.slice(-3))}, because ${cause}. Nothing restores it unattended. If this ` +
     `cluster is the right one, stop the other and run \`quorate archive choose ${tools.archive.url} --history ${name}\``

@@ -28,7 +28,14 @@ export interface Situation extends DiskSituation {
   readonly survey: Survey;
   /** Undefined without --join. */
   readonly join: JoinSurvey | undefined;
+  /** Undefined if the member writes to no archive, or if this process has created the data or has run with it. */
+  readonly succession?: Succession | undefined;
 }
+
+/** Whether the archive shows that a restore has replaced the history on this disk. `none` also stands for an archive that is away. */
+export type Succession =
+  | { readonly kind: "unchecked" | "none" }
+  | { readonly kind: "replaced"; readonly successor: string; readonly archiveUrl: string };
 
 /** A peer of this member's cluster that has this member in its list. */
 export type Witness = MemberList & { readonly own: MemberRecord };
@@ -59,6 +66,8 @@ export type Action =
   | Fetch
   /** Pauses until the next round. `readArchive` first looks whether the archive has data. */
   | { readonly kind: "wait" | "readArchive"; readonly state: StateName; readonly reason: string }
+  /** Looks in the archive for a successor of this history. With `reason`, one is known, and the member waits first. */
+  | { readonly kind: "checkSuccessor"; readonly historyId: string; readonly reason?: string }
   /** Ends the process. */
   | { readonly kind: "refuse"; readonly error: Error };
 

@@ -14,6 +14,7 @@ const ALLOWED_FINDINGS: Record<Action["kind"], readonly Finding["kind"][]> = {
   run: ["intact"],
   force: ["intact"],
   distrust: ["intact"],
+  checkSuccessor: ["intact"],
   discover: ["empty"],
   found: ["empty"],
   enter: ["empty"],

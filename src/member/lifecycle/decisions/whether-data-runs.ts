@@ -12,6 +12,7 @@ export function withData(situation: Situation, data: Intact): Action {
     refuseClone(situation, data) ??
     refuseDataOfOtherCluster(situation, data) ??
     stopOutdatedOnlyVoter(situation, data) ??
+    holdReplacedHistory(situation, data) ??
     listenBeforeLeadingAlone(situation, data);
   return objection ?? { kind: "run", isBehind: isLeftBehind(situation, data) };
 }
@@ -57,6 +58,23 @@ function stopOutdatedOnlyVoter({ config, mayHeal, survey }: Situation, data: Int
   if (peer.lacksLog) return { kind: "run", isBehind: true, withdrawal: reason };
   if (mayHeal) return { kind: "distrust", reason };
   return refuse(`${reason}. Give this member its newest data back, or ${HEAL_ADVICE}; nothing was changed`);
+}
+
+/** The cluster was restored while this disk was away. Its clients have seen later writes and higher revisions than this data has. */
+function holdReplacedHistory({ config, join, succession }: Situation, { historyId }: Intact): Action | undefined {
+  if (historyId === undefined || succession === undefined || succession.kind === "none") return undefined;
+  const isStillServed = presencesIn(join?.answers).some(
+    ({ phase, view }) => phase === "running" && view?.historyId === historyId,
+  );
+  if (isStillServed) return undefined;
+  if (succession.kind !== "replaced") return { kind: "checkSuccessor", historyId };
+  const { successor, archiveUrl } = succession;
+  const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
+  const reason =
+    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, and has continued as history ` +
+    `${successor}. Stop this member, and move that data away. Then put the newer data in its place, or ${restore}. To give up ` +
+    `all writes since the restore instead, run \`quorate archive choose ${archiveUrl} --history ${historyId}\``;
+  return { kind: "checkSuccessor", historyId, reason };
 }
 
 /** An only voter elects itself at once. So it first gives its peers the time to show that the cluster has grown. */

@@ -18,8 +18,9 @@ import type { Applied } from "../../../state/machine.ts";
 import { positionOf } from "../../upkeep/store-comparison.ts";
 import { BranchCheck } from "./branch-check.ts";
 import type { KnownHistory } from "./known-history.ts";
+import { NewestLogLeads } from "./newest-log-leads.ts";
 import { OtherHistories, type Summary } from "./other-histories.ts";
-import { askForReport, parseQuestion, pointOf, type Report, sampleLog, standingOf } from "./report.ts";
+import { askForReport, endOfLog, parseQuestion, pointOf, type Report, sampleLog, standingOf } from "./report.ts";
 import { isRemovedBy, isSameHistory } from "./same-history.ts";
 
 /** The leader of a cluster without an id asks this often whether all members can store one. */
@@ -32,6 +33,7 @@ const NAMING_POLL_MS = 2_000;
 export class HistoryKeeper implements Part {
   readonly others: OtherHistories;
   readonly branches: BranchCheck;
+  readonly firstElection: NewestLogLeads;
   readonly #onRemoved: () => void;
   readonly #replica: Replica;
   readonly #data: MemberData;
@@ -45,6 +47,7 @@ export class HistoryKeeper implements Part {
 
   constructor(replica: Replica, data: MemberData, known: KnownHistory, onRemoved: () => void) {
     this.branches = new BranchCheck(replica, data.wal, known);
+    this.firstElection = new NewestLogLeads(replica, data);
     this.#onRemoved = onRemoved;
     this.#replica = replica;
     this.#data = data;
@@ -112,7 +115,7 @@ export class HistoryKeeper implements Part {
     const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
     if (this.#timers.isStopped || !(await this.#known.save()))
       return { status: 503, body: "the history is not on disk\n" };
-    const report: Report = { ...summary, standing, entries, point, voter };
+    const report: Report = { ...summary, standing, entries, point, voter, end: endOfLog(this.#replica) };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 

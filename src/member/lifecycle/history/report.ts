@@ -1,10 +1,10 @@
 /** What a member tells another one about its history: `GET /quorate/history`. */
-import { digestAt, entriesBetween, isInstalling, lastIndex, termAt } from "../../../../raft/log.ts";
+import { digestAt, entriesBetween, isInstalling, lastIndex, lastTerm, termAt } from "../../../../raft/log.ts";
 import { unappliedMarked } from "../../../../raft/raft.ts";
 import type { Restored } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
-import type { Wal } from "../../../../storage/wal/wal.ts";
+import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
@@ -29,10 +29,12 @@ export interface Report extends Position {
   /** What the history says about the member that has asked. */
   readonly standing: Standing;
   readonly entries: readonly Fingerprint[];
-  /** The applied entry that is nearest to the index of the question. Earlier releases send neither of these fields. */
+  /** The applied entry that is nearest to the index of the question. Earlier releases may lack this field and the next two. */
   readonly point?: Restored["before"] | undefined;
   /** The id of the member, if it is a voter. */
   readonly voter?: string | undefined;
+  /** The last entry of the log. */
+  readonly end?: LogPoint | undefined;
 }
 
 export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
@@ -40,6 +42,10 @@ export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint):
   const member = withAnnounced(cluster.members(), () => unappliedMarked(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
   return hasRun(member) ? "has run" : "not started";
+}
+
+export function endOfLog({ raft: { log } }: Replica): LogPoint {
+  return { term: lastTerm(log), index: lastIndex(log) };
 }
 
 /** Returns the entries around an applied index, as far as the log still has them. */
@@ -85,7 +91,7 @@ export async function reportIn(response: Promise<PeerResponse>): Promise<Report 
 }
 
 function asReport(answer: Report): Report | undefined {
-  const { claim, standing, entries, index, revision, keys, point, voter } = answer;
+  const { claim, standing, entries, index, revision, keys, point, voter, end } = answer;
   const history = asHistory(answer.history);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
@@ -96,6 +102,7 @@ function asReport(answer: Report): Report | undefined {
     Array.isArray(entries) &&
     entries.length <= 2 * SPAN + 1 &&
     (point === undefined || isTriple([point?.index, point?.term, point?.digest ?? 0])) &&
+    (end === undefined || [end?.term, end?.index].every(Number.isSafeInteger)) &&
     [[index, revision, keys], ...entries].every(isTriple);
-  return isValid ? { claim, history, standing, entries, index, revision, keys, point, voter } : undefined;
+  return isValid ? { claim, history, standing, entries, index, revision, keys, point, voter, end } : undefined;
 }

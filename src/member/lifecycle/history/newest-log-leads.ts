@@ -1,0 +1,145 @@
+import { type Message, NONE, type NodeId, type SoftState } from "../../../../raft/types.ts";
+import type { LogPoint } from "../../../../storage/wal/wal.ts";
+import { hexId } from "../../../api/ids.ts";
+import { stateInResponse } from "../../../datadir/start/join.ts";
+import type { MemberData } from "../../../datadir/start/member-data.ts";
+import { HISTORY_PATH } from "../../../peer/history-claim.ts";
+import { PeerCallError } from "../../../peer/transport.ts";
+import type { Part } from "../../../replica/part.ts";
+import type { Replica } from "../../../replica/replica.ts";
+import { Timers } from "../../../replica/timers.ts";
+import { endOfLog, reportIn } from "./report.ts";
+
+/** The preferred peer may be unable to win, or its disk may hang. So an election is held up for at most this many election timeouts. */
+const PATIENT_ELECTIONS = 10;
+/** Only at first. A member may be without a leader for days, and then asks each voter once per election timeout. */
+const QUESTIONS_PER_ELECTION = 4;
+
+/**
+ * The end of a voter's log. `pending`: the voter has not been asked yet, or is still opening its data. `absent`: it is down, has no
+ * data of this history, or runs etcd or an earlier release.
+ */
+type PeerLog = LogPoint | "pending" | "absent";
+
+const isNewer = (a: LogPoint, b: LogPoint): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
+
+/**
+ * Lets the voter with the newest log win the first election after a start.
+ *
+ * Raft elects any member whose log is as new as those of a majority. That is not enough if all disks were restored from copies of
+ * different moments, because the older copies may be a majority. So until this member has seen a leader, it keeps asking the voters
+ * where their logs end, and supports no candidate that one of them surpasses. It only drops messages, which Raft always tolerates.
+ */
+export class NewestLogLeads implements Part {
+  readonly #replica: Replica;
+  readonly #historyId: string | undefined;
+  readonly #timers: Timers;
+  readonly #logs = new Map<NodeId, PeerLog>();
+  #holdsUpSince: number | undefined;
+
+  constructor(replica: Replica, { ahead, history }: MemberData) {
+    this.#replica = replica;
+    this.#historyId = history.history?.id;
+    this.#timers = new Timers(replica.env);
+    for (const { id, isLearner } of ahead.cluster.members()) {
+      if (!isLearner && id !== replica.memberId) this.#logs.set(id, "pending");
+    }
+    // Logs without a history id cannot be compared. Of two voters, neither can be outvoted.
+    if (this.#historyId === undefined || this.#logs.size < 2) this.stop();
+  }
+
+  start(): void {
+    for (const id of this.#logs.keys()) {
+      this.#keepAsking(id).catch((error: unknown) => {
+        this.#logs.set(id, "absent");
+        this.#replica.log.warn({ "remote-peer-id": hexId(id), error: String(error) }, "could not compare logs");
+      });
+    }
+  }
+
+  roleChanged({ leader }: SoftState): void {
+    if (leader !== NONE) this.stop();
+  }
+
+  stop(): void {
+    this.#timers.stop();
+  }
+
+  /** Whether Raft gets this message of a peer. */
+  admits(message: Message): boolean {
+    if (this.#timers.isStopped) return true;
+    switch (message.type) {
+      case "MsgPreVote":
+      case "MsgVote": {
+        const end = { term: message.logTerm, index: message.index };
+        if (!isNewer(this.#ownEnd, end)) return message.transfer || this.#supports(message.from, end);
+        // Raft rejects this candidate by itself.
+        if (message.type === "MsgPreVote") this.#campaignIfNewest();
+        return true;
+      }
+      case "MsgPreVoteResp":
+      case "MsgVoteResp":
+        return message.reject || this.#supports(this.#replica.memberId, this.#ownEnd);
+      default:
+        return true;
+    }
+  }
+
+  get #ownEnd(): LogPoint {
+    return endOfLog(this.#replica);
+  }
+
+  /** The other members wait for this one, whose own election timeout may be longer than their patience. */
+  #campaignIfNewest(): void {
+    const { memberId, role, config, enqueue } = this.#replica;
+    if (!config.preVote || role.role === "candidate") return;
+    if (this.#preferredTo(memberId, this.#ownEnd) === undefined) enqueue({ kind: "campaign" });
+  }
+
+  #supports(candidate: NodeId, end: LogPoint): boolean {
+    const { env, config, log } = this.#replica;
+    const preferred = this.#preferredTo(candidate, end);
+    if (preferred === undefined) return true;
+    const fields = { "remote-peer-id": hexId(preferred) };
+    if (this.#holdsUpSince === undefined) log.info(fields, "the election waits for a peer that may have a newer log");
+    this.#holdsUpSince ??= env.now();
+    if (env.now() - this.#holdsUpSince < PATIENT_ELECTIONS * config.electionMs) return false;
+    log.warn(fields, "the election no longer waits for a peer that may have a newer log");
+    this.stop();
+    return true;
+  }
+
+  /** Returns a voter whose log is newer than that of the candidate, or may be. */
+  #preferredTo(candidate: NodeId, end: LogPoint): NodeId | undefined {
+    for (const [id, log] of this.#logs) {
+      if (id === candidate || log === "absent") continue;
+      if (log === "pending" || isNewer(log, end)) return id;
+    }
+    return undefined;
+  }
+
+  async #keepAsking(id: NodeId): Promise<void> {
+    const { config, machine } = this.#replica;
+    for (let round = 0; !this.#timers.isStopped; round++) {
+      // The transport knows a peer only when this member has applied the entry that adds it.
+      if (machine.cluster.member(id) !== undefined) this.#logs.set(id, await this.#ask(id));
+      else if (machine.cluster.isRemoved(id)) this.#logs.set(id, "absent");
+      const hasJustStarted = round < PATIENT_ELECTIONS * QUESTIONS_PER_ELECTION;
+      await this.#timers.sleep(hasJustStarted ? config.electionMs / QUESTIONS_PER_ELECTION : config.electionMs);
+    }
+  }
+
+  async #ask(id: NodeId): Promise<PeerLog> {
+    const { transport, config } = this.#replica;
+    try {
+      const response = transport.request(id, { method: "GET", path: HISTORY_PATH, timeoutMs: config.electionMs });
+      if (stateInResponse(await response) === "opening") return "pending";
+      const report = await reportIn(response);
+      return report?.end !== undefined && report.claim === this.#historyId ? report.end : "absent";
+    } catch (error) {
+      if (!(error instanceof PeerCallError)) throw error;
+      // A peer whose Raft streams are open is only slow, so its former answer still counts.
+      return transport.activeSince(id) === undefined ? "absent" : (this.#logs.get(id) ?? "absent");
+    }
+  }
+}

@@ -1,0 +1,147 @@
+/** Schedules in which members start with disks of an earlier time. */
+import { describe, expect, test } from "vitest";
+import { addRecord, endOfHistory } from "../../../src/archive/lineage.ts";
+import { readOverview } from "../../../src/archive/overview.ts";
+import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { Lie } from "../archive-lies.ts";
+import { type Stage, until } from "../joining/stage.ts";
+import { ARCHIVE_URL } from "../sim-archive.ts";
+import { joining, restartEmpty, startAll } from "./steps.ts";
+
+describe("copies of three disks from different moments", () => {
+  const WAITS = "the election waits for a peer";
+
+  /** Only the copy of m3 has three keys. */
+  async function restoreCopies(hosts: Hosts, { sleep }: Stage): Promise<void> {
+    await startAll(hosts);
+    const setBacks = [];
+    for (const host of hosts) {
+      await host.put("key", host.number);
+      await sleep(1_000);
+      setBacks.push(host.copyDisk());
+    }
+    for (const setBack of setBacks) setBack();
+  }
+
+  async function expectKeys(hosts: readonly Host[], count: number): Promise<void> {
+    for (const host of hosts) {
+      await host.serves();
+      expect(host.count("key")).toBe(count);
+    }
+  }
+
+  /** The member opens its ports, and its disk hangs for this time. */
+  function startSlowly(host: Host, { sleep }: Stage, ms: number): void {
+    const { disk } = host.pod;
+    const lock = disk.lock.bind(disk);
+    const awake = sleep(ms);
+    disk.lock = (path) => awake.then(() => lock(path));
+    host.start();
+  }
+
+  test.for([[FOUNDERS], joining(1, 2, 3)])("the newest copy leads although it would campaign last, with %s", (flags) =>
+    play(flags, async (hosts, stage) => {
+      const [m1, m2, m3] = hosts;
+      await restoreCopies(hosts, stage);
+      m3.start("--election-timeout=20000");
+      await stage.sleep(45_000);
+      m1.start();
+      m2.start();
+      await expectKeys(hosts, 3);
+    }),
+  );
+
+  test.for([true, false])("the newest copy leads although it opens its data last, with --pre-vote=%s", (preVote) =>
+    play([FOUNDERS, `--pre-vote=${preVote}`], async (hosts, stage) => {
+      const [m1, m2, m3] = hosts;
+      await restoreCopies(hosts, stage);
+      startSlowly(m3, stage, 5_000);
+      m1.start();
+      m2.start();
+      await expectKeys(hosts, 3);
+    }),
+  );
+
+  test.for(["hangs", "dies"])("the others elect a leader if the awaited member %s", (fate) =>
+    play([FOUNDERS], async (hosts, stage) => {
+      const [m1, m2, m3] = hosts;
+      await restoreCopies(hosts, stage);
+      startSlowly(m3, stage, 1_000_000);
+      m1.start();
+      m2.start();
+      await m1.logs(WAITS);
+      if (fate === "dies") m3.kill();
+      await expectKeys([m1, m2], 2);
+      expect(m1.logged.includes("no longer waits")).toBe(fate === "hangs");
+    }),
+  );
+});
+
+describe("a disk whose history was restored meanwhile", () => {
+  const FLAGS = [...joining(1), `--archive=${ARCHIVE_URL}`, "--archive-interval=1s", "--archive-restore"];
+  const LOOKS_MS = 20_000;
+
+  async function write(host: Host, { sleep }: Stage, key: string): Promise<void> {
+    await host.serves();
+    await host.put(key, 1);
+    await sleep(4_000);
+  }
+
+  /** Leaves the member stopped, with the disk of Monday. */
+  async function bootOnceWithoutVolume(host: Host, stage: Stage): Promise<void> {
+    host.start();
+    await write(host, stage, "monday");
+    const mountVolume = host.copyDisk();
+    restartEmpty(host);
+    await write(host, stage, "tuesday");
+    mountVolume();
+  }
+
+  test("does not serve until the operator chooses it, even if the archive fails later", () =>
+    play(FLAGS, async ([host], stage) => {
+      const { archive, random, counts, sleep } = stage;
+      const expectWaiting = () => sleep(LOOKS_MS).then(() => expect(host.pod.process?.state).toBe("waiting"));
+      await bootOnceWithoutVolume(host, stage);
+      host.start();
+      await expectWaiting();
+      archive.faultShare = 1;
+      await expectWaiting();
+      archive.faultShare = 0;
+      archive.stored.lie = new Lie(random, counts, "empty answer");
+      await expectWaiting();
+      archive.stored.lie = undefined;
+
+      const history = /--history (\w+)/.exec(host.logged)?.[1] ?? "";
+      const overview = await readOverview(archive.stored);
+      const replaces = overview.tips.filter((tip) => tip.history !== history).map(endOfHistory);
+      await addRecord(archive.stored, overview, { history, event: "chosen", writer: "command", replaces });
+      await host.serves();
+      expect([host.count("monday"), host.count("tuesday")]).toEqual([1, 0]);
+    }));
+
+  test("serves if the archive is away at its start, and then advises the newer history", () =>
+    play(FLAGS, async ([host], stage) => {
+      await bootOnceWithoutVolume(host, stage);
+      stage.archive.faultShare = 1;
+      host.start();
+      await host.serves();
+      stage.archive.faultShare = 0;
+      const advice = () => host.server.measure().archive?.problems.get("rival");
+      await until(stage, "the member reports the other history", () => advice() !== undefined);
+      const { tips } = await readOverview(stage.archive.stored);
+      expect(/--history (\w+)/.exec(advice() ?? "")?.[1]).toBe(tips.at(-1)?.history);
+    }));
+
+  test("serves if the restore was a staging copy at another address", () =>
+    play(FLAGS, async ([production, staging], stage) => {
+      production.start();
+      await write(production, stage, "production");
+      production.kill();
+      staging.start(...joining(2));
+      await write(staging, stage, "staging");
+      expect(staging.count("production")).toBe(1);
+      production.start();
+      await stage.sleep(LOOKS_MS);
+      expect(production.pod.process?.state).toBe("serving");
+    }));
+});
