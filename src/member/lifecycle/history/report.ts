@@ -6,6 +6,7 @@ import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
+import { hexId } from "../../../api/ids.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
@@ -74,9 +75,11 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
 
-export function askForReport(replica: Replica, peer: bigint, index: number, timeoutMs: number) {
+/** The name of a peer may resolve to another member. Its report is ignored, or that member would count twice towards a majority. */
+export async function askForReport(replica: Replica, peer: bigint, index: number, timeoutMs: number) {
   const request = { method: "GET", path: HISTORY_PATH, body: Buffer.from(`${replica.memberId} ${index}`), timeoutMs };
-  return reportIn(replica.transport.request(peer, request));
+  const report = await reportIn(replica.transport.request(peer, request));
+  return report?.voter === undefined || report.voter === hexId(peer) ? report : undefined;
 }
 
 /** Returns undefined if the peer does not answer, or knows no histories. */

@@ -7,13 +7,13 @@ const history = { id: "00000000000000aa", origin: "founded", since: "2030-01-01T
 const [OWN, OTHER] = [11, 22];
 
 /** Member 1 compares its log with those of 2 and 3, which answer with these digests in turn. Undefined is no answer. */
-async function withdraws(digests: Record<number, (number | undefined)[]>): Promise<boolean> {
+async function withdraws(digests: Record<number, (number | undefined)[]>, voter?: string): Promise<boolean> {
   const point = { index: 5, term: 2 };
   const members = [1n, 2n, 3n].map((id) => ({ id, clientURLs: ["http://127.0.0.1:1"] }));
   const request = async (peer: bigint) => {
     const digest = digests[Number(peer)]?.shift();
     const report = { claim: history.id, history, standing: "has run", entries: [], index: 5, revision: 1, keys: 0 };
-    return { status: digest ? 200 : 503, body: JSON.stringify({ ...report, point: { ...point, digest } }) };
+    return { status: digest ? 200 : 503, body: JSON.stringify({ ...report, voter, point: { ...point, digest } }) };
   };
   const replica = {
     memberId: 1n,
@@ -43,4 +43,8 @@ test("a peer that has the log of a rival counts against this member", async () =
 
 test("a rival that heals during the comparison does not make this member withdraw", async () => {
   expect(await withdraws({ 2: [OTHER, OWN, OWN], 3: [undefined, OWN] })).toBe(false);
+});
+
+test("a rival that also answers at the name of another member counts only once", async () => {
+  expect(await withdraws({ 2: [OTHER, OTHER, OTHER], 3: [OTHER, OTHER] }, "2")).toBe(false);
 });
