@@ -36,11 +36,11 @@ export const restore = makerCommand({
   noSource: "snapshot restore requires exactly one argument",
   ownOptions: RESTORE_OPTIONS,
   async make(args, deps) {
-    const isBeforeEntry = args.given.has("before-entry");
-    if (!isBeforeEntry && args.given.has("source-wal-dir"))
-      throw new UsageError("--source-wal-dir needs --before-entry");
-    if (!isBeforeEntry && isArchiveUrl(args.source)) return await restoreUrl(args, deps);
-    const made = await (isBeforeEntry ? restoreBefore : restoreFile)(args, deps);
+    if (args.given.has("before-entry")) return await restoreBefore(args, deps);
+    if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");
+    if (isArchiveUrl(args.source)) return await restoreUrl(args, deps);
+    const made = await restoreFile(args, deps);
+    // The other sources raise the revision by default.
     if (!args.given.has("bump-revision")) deps.progress.say(reusedRevisionsNote(made.revision));
     return made;
   },

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import { ENTRY_NORMAL } from "../../raft/types.ts";
 import { release } from "../../src/datadir/start/member-data.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -69,6 +70,23 @@ describe("quorate restore", () => {
   test("says what open watches need, unless the user has chosen the revision", async () => {
     expect((await typed(restore(join(root, "a")))).err).toMatch(/revision 501\..*open watches.*--mark-compacted\n$/);
     expect((await typed(restore(join(root, "b"), file, "--bump-revision=0"))).err).toBe("");
+  });
+
+  test("--before-entry raises the revision, so it does not warn of open watches", async () => {
+    const source = join(root, "a");
+    await typed(restore(source));
+    const data = await started(source);
+    const index = data.wal.lastIndex + 1;
+    await data.wal.append({
+      entries: [{ index, term: 1, type: ENTRY_NORMAL, data: Buffer.alloc(0) }],
+      hardState: undefined,
+      mustSync: true,
+    });
+    await release(data);
+    const { code, out, err } = await typed(restore(join(root, "b"), source, `--before-entry=${index}`));
+    expect(code, err).toBe(0);
+    expect(out).toMatch(/revision \d{10}/);
+    expect(err).not.toContain("--bump-revision");
   });
 
   test("--config-file makes the same member as its flags, and a flag has precedence", async () => {
