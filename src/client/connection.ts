@@ -52,6 +52,13 @@ interface Outgoing extends Queued {
   readonly onStart: (() => void) | undefined;
 }
 
+/** Reads from a member before a stream is opened there. It rejects to prevent the stream. */
+type MemberCheck = (endpoint: Endpoint) => Promise<void>;
+
+interface QueuedCheck extends Queued {
+  readonly run: () => Promise<void>;
+}
+
 /** The member and the credentials with which a request was sent. */
 export interface Origin {
   readonly endpoint: Endpoint;
@@ -89,10 +96,12 @@ export class Connection {
   readonly #closed = new AbortController();
   /**
    * Grants of leases and the reads that guard a lock must not wait for a long queue. Requests that need no leader must not wait
-   * for those that do. Watches and renewals are streams, which never wait in a queue. A revoke waits like any write, so that the
+   * for those that do. Watches and renewals are streams, which skip these queues. A revoke waits like any write, so that the
    * release of a lock does not overtake the writes of its holder.
    */
   readonly #queues = { urgent: this.#newQueue(), leaderless: this.#newQueue(), others: this.#newQueue() };
+  /** All watches of a member that fails check the next member at the same time. */
+  readonly #checks = new RequestQueue<QueuedCheck>(({ run }) => run());
 
   constructor(endpoints: Endpoints, login: Login, timeoutMs: number) {
     this.#endpoints = endpoints;
@@ -184,6 +193,37 @@ export class Connection {
     return { ...origin, call: endpoint.open(rpc, { metadata: credentials.withLeader }) };
   }
 
+  /**
+   * Like `open`, but the member must pass a check first. The stream is opened afterwards, because a member limits the streams of
+   * a connection, and each read of the check needs one.
+   */
+  async openChecked<Request, Response>(
+    rpc: UnaryRpc<Request, Response>,
+    check: MemberCheck,
+    signal?: AbortSignal,
+  ): Promise<OpenStream<Request, Response>> {
+    const origin = await this.ready(signal);
+    const { endpoint } = origin;
+    const run = () => checkOnOneConnection(endpoint, check);
+    try {
+      await this.#checks.run({
+        run,
+        bytes: Buffer.alloc(0),
+        signal,
+        timeoutMs: this.timeoutMs,
+        isTimeoutStrict: false,
+      });
+    } catch (error) {
+      signal?.throwIfAborted();
+      this.#recordFailure(this.#errorOf(error), origin);
+      throw error;
+    }
+    if (this.#closed.signal.aborted) throw clientClosed();
+    // The check may have renewed the login.
+    const credentials = this.#login.current ?? origin.credentials;
+    return { endpoint, credentials, call: endpoint.open(rpc, { metadata: credentials.withLeader }) };
+  }
+
   /** Calls a method that answers with a stream. */
   async read<Request, Response>(
     rpc: UnaryRpc<Request, Response>,
@@ -218,7 +258,7 @@ export class Connection {
   /** Ends all requests, watches and renewals of leases. */
   close(): void {
     this.#closed.abort();
-    for (const queue of Object.values(this.#queues)) queue.close(clientClosed());
+    for (const queue of [...Object.values(this.#queues), this.#checks]) queue.close(clientClosed());
     this.#endpoints.close();
   }
 
@@ -324,6 +364,16 @@ export class Connection {
     if (reason === "notSupportedForLearner" || isWithdrawal(error.message)) return this.endpoints.length > 1;
     return code === "Unavailable";
   }
+}
+
+/** A new connection may lead to a member that was replaced after the first reads of the check. */
+async function checkOnOneConnection(endpoint: Endpoint, check: MemberCheck): Promise<void> {
+  let hasChanged = false;
+  const removeListener = endpoint.onChange(() => {
+    hasChanged = true;
+  });
+  await check(endpoint).finally(removeListener);
+  if (hasChanged) throw new RequestError("Unavailable", `the connection to ${endpoint.address} was lost`);
 }
 
 function checkedTimeout(timeoutMs: number): number {

@@ -73,7 +73,7 @@ export class Election<Value> {
       last = pair;
       try {
         const range = pair?.key ?? { prefix: `${this.#name}/` };
-        await using watch = await this.#keys.watch(range, { after: revision, ...stopping });
+        await using watch = await this.#keys.watch(range, { after: { revision, changes: 0 }, ...stopping });
         for await (const change of watch) {
           // The leader has changed: read the first key again.
           if (pair === undefined || change.type === "delete") break;

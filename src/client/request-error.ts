@@ -114,6 +114,13 @@ export function mayBeCarriedOut(error: unknown): boolean {
 /** gRPC has no code of its own for a message above its limit. */
 export const isAboveMessageLimit = ({ message }: RequestError): boolean => TOO_LARGE.test(message);
 
+/** Rethrows the error of a small read. A busy member counts as unavailable, so that a watch or a lock tries again. */
+export function throwBusyAsUnavailable(error: unknown): never {
+  if (!(error instanceof RequestError) || isAboveMessageLimit(error)) throw error;
+  const isBusy = error.code === "ResourceExhausted" || error.reason === "tooManyRequests";
+  throw isBusy ? new RequestError("Unavailable", error.message) : error;
+}
+
 /** etcd's maintenance calls return the error of its library, which has no `reason`. */
 export const isDenied = ({ reason, message }: RequestError): boolean =>
   reason === "permissionDenied" || message === "auth: permission denied";

@@ -9,7 +9,7 @@ import { type Key, keyBytes } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
-import { CompactedError, RequestError } from "./request-error.ts";
+import { CompactedError, RequestError, throwBusyAsUnavailable } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
 
 /** A program's place in the queue for a name. The first program holds the lock, or leads. */
@@ -85,7 +85,8 @@ export class WaitQueue<Value> {
       const { kvs, header } = await this.#read({ key: this.#scope.prefix.key(key) }, signal);
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
       try {
-        await using watch = await this.#keys.watch(key, { after: header?.revision ?? 0, only: "delete", signal });
+        const after = { revision: header?.revision ?? 0, changes: 0 };
+        await using watch = await this.#keys.watch(key, { after, only: "delete", signal });
         for await (const _ of watch) return;
       } catch (error) {
         signal.throwIfAborted();
@@ -116,7 +117,7 @@ export class WaitQueue<Value> {
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {
     const options = { signal, isRepeatable: true, isUrgent: true };
     const read = () => this.#scope.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
-    return retryWhileUnavailable(read, signal);
+    return retryWhileUnavailable(() => read().catch(throwBusyAsUnavailable), signal);
   }
 }
 

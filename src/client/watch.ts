@@ -7,6 +7,7 @@ import { onAbort } from "./abortable.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
 import type { OpenStream } from "./connection.ts";
 import { Continuity } from "./continuity/continuity.ts";
+import type { Endpoint } from "./endpoint.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
@@ -54,7 +55,6 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   readonly #request: Partial<WatchCreateRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
-  readonly #only: WatchOptions["only"];
   readonly #continuity: Continuity;
   #stream: Opened | undefined;
   /** The first revision that is not returned completely, and how many of its changes are returned. */
@@ -73,13 +73,15 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     this.#returned = changes;
     this.#request = {
       ...scope.prefix.range(range),
+      startRevision: this.#next,
       prevKv: withPrevious,
       filters: only === undefined ? [] : [only === "put" ? NO_DELETE : NO_PUT],
       // Without progress notifications, a watch of keys that never change would resume at a compacted revision.
       progressNotify: true,
     };
-    this.#only = only;
-    const reached = changes > 0 ? revision + 1 : Math.max(0, revision);
+    const lastSeen = changes > 0 ? revision + 1 : Math.max(0, revision);
+    // Only a position proves that the cluster has had its revision. A number may be a future revision, for which the watch waits.
+    const reached = typeof after === "number" ? 0 : lastSeen;
     this.#continuity = new Continuity(scope.connection, this.#request, reached, this.#closed.signal);
     for (const reason of [signal, scope.connection.closed]) {
       const removeListener = onAbort(reason, () => this.close());
@@ -189,7 +191,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       if (signal.aborted) return;
       let stream: Opened | undefined;
       try {
-        const opened = await this.#scope.connection.open(rpcs.WatchWatch, signal);
+        const opened = await this.#scope.connection.openChecked(rpcs.WatchWatch, (at) => this.#check(at), signal);
         stream = { ...opened, responses: opened.call[Symbol.asyncIterator]() };
         return await this.#create(stream);
       } catch (error) {
@@ -200,10 +202,14 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     }
   }
 
+  #check(endpoint: Endpoint): Promise<void> {
+    const continuity = this.#continuity;
+    return continuity.hasSample ? continuity.verify(endpoint, this.#next) : continuity.sampleKeys(endpoint);
+  }
+
   async #create(stream: Opened): Promise<void> {
     this.#stream = stream;
-    if (this.#continuity.hasSample) await this.#continuity.verify(stream.endpoint, this.#next);
-    else await this.#continuity.sampleKeys(stream.endpoint, this.#only);
+    this.#closed.signal.throwIfAborted();
     const request = WatchCreateRequest.create({ ...this.#request, startRevision: this.#next });
     stream.call.write({ requestUnion: { kind: "createRequest", value: request } });
     const { header } = await this.#receive(stream);

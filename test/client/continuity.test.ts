@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
-import { RangeRequest, ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
+import {
+  RangeRequest,
+  ResponseHeader,
+  WatchCreateRequestFilterType,
+  WatchResponse,
+} from "../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { errors } from "../../src/api/errors.ts";
@@ -9,16 +14,18 @@ import { Continuity } from "../../src/client/continuity/continuity.ts";
 import type { Endpoint } from "../../src/client/endpoint.ts";
 import { RequestError } from "../../src/client/request-error.ts";
 
-/** Each word of `writes` is a revision, from 1 on. "a=1" is a put, and "a" a deletion. The keys before "x" are watched. */
+/** Each word of `writes` is a revision, from 1 on. "a=1" is a put, "a" a deletion, and "a,a=1" both. The keys before "x" are watched. */
 const MEMBER = { writes: "", clusterId: 1n, raftTerm: 5, leads: true, compacted: 0, isBusy: false };
 type Member = typeof MEMBER;
 const ENDPOINT = {} as Endpoint;
 
 function changesOf({ writes }: Member): KeyValue[] {
-  return writes.split(" ").map((word, at) => {
-    const [key = "", value = ""] = word.split("=");
-    return KeyValue.create({ key, value: Buffer.from(value), modRevision: at + 1 });
-  });
+  return writes.split(" ").flatMap((word, at) =>
+    word.split(",").map((change) => {
+      const [key = "", value = ""] = change.split("=");
+      return KeyValue.create({ key, value: Buffer.from(value), modRevision: at + 1 });
+    }),
+  );
 }
 
 const headerOf = (member: Member) =>
@@ -26,17 +33,17 @@ const headerOf = (member: Member) =>
     clusterId: member.clusterId,
     raftTerm: member.raftTerm,
     memberId: 1n,
-    revision: changesOf(member).length,
+    revision: member.writes.split(" ").length,
   });
 
 function range(member: Member, { key, rangeEnd, revision, limit, serializable }: RangeRequest) {
   expect(serializable).toBe(false);
   expect(revision).toBeLessThanOrEqual(headerOf(member).revision);
-  if (member.isBusy) throw new RequestError("ResourceExhausted", errors.tooManyRequests.message);
+  if (member.isBusy) throw new RequestError("Unknown", errors.tooManyRequests.message);
   if (revision > 0 && revision < member.compacted) throw new RequestError("OutOfRange", errors.compacted.message);
   const latest = new Map(
     changesOf(member)
-      .slice(0, revision || undefined)
+      .filter(({ modRevision }) => revision === 0 || modRevision <= revision)
       .map((pair) => [pair.key, pair]),
   );
   const pairs = [...latest.values()].filter(
@@ -47,20 +54,28 @@ function range(member: Member, { key, rangeEnd, revision, limit, serializable }:
 }
 
 /** A watch begins after the writes `before`, passes the writes `during`, and then reconnects to `next`. */
-async function resume(before: string, during: string, next: Partial<Member>, only?: "put" | "delete"): Promise<void> {
+async function resume(
+  before: string,
+  during: string,
+  next: Partial<Member>,
+  only?: "put" | "delete",
+  startRevision = 0,
+): Promise<void> {
   let member = { ...MEMBER, writes: before };
   const callAt = async (_: Endpoint, rpc: unknown, request: Partial<RangeRequest>) =>
     rpc === rpcs.KVRange
       ? range(member, RangeRequest.create(request))
       : { header: headerOf(member), leader: member.leads ? 1n : 2n, raftTerm: member.raftTerm };
   const connection = { callAt, endpoints: [ENDPOINT] } as unknown as Connection;
-  const continuity = new Continuity(connection, { key: "a", rangeEnd: "x" }, 0, undefined);
-  await continuity.sampleKeys(ENDPOINT, only);
+  const { NOPUT, NODELETE } = WatchCreateRequestFilterType;
+  const filters = only === undefined ? [] : [only === "put" ? NODELETE : NOPUT];
+  const continuity = new Continuity(connection, { key: "a", rangeEnd: "x", filters, startRevision }, 0, undefined);
+  await continuity.sampleKeys(ENDPOINT);
   const start = headerOf(member);
   continuity.accept(WatchResponse.create({ header: start, created: true }));
   member = { ...member, writes: `${before} ${during}` };
   const events = changesOf(member)
-    .slice(start.revision)
+    .filter(({ modRevision }) => modRevision > start.revision && modRevision >= startRevision)
     .flatMap((pair) => {
       const isPut = pair.value.length > 0;
       if (pair.key >= "x" || only === (isPut ? "delete" : "put")) return [];
@@ -74,7 +89,7 @@ async function resume(before: string, during: string, next: Partial<Member>, onl
   const header = headerOf(member);
   continuity.accept(WatchResponse.create({ header, events }));
   member = { ...member, ...next };
-  await continuity.verify(ENDPOINT, header.revision + 1);
+  await continuity.verify(ENDPOINT, Math.max(startRevision, header.revision + 1));
 }
 
 test.each<[string, string, Partial<Member>, string]>([
@@ -94,7 +109,7 @@ test.each<[string, string, Partial<Member>, string]>([
 test.each([undefined, "put", "delete"] as const)(
   "the same history never ends a watch with the filter %s",
   async (only) => {
-    const words = ["a=2", "a", "b=1", "x=1"];
+    const words = ["a=2", "a", "b=1", "x=1", "a,a=3", "a=3,a"];
     for (const during of words.flatMap((first) => words.map((second) => `${first} ${second}`))) {
       for (const compacted of [0, 2, 3, 4])
         await resume("a=1", during, { writes: `a=1 ${during} a=9`, compacted }, only);
@@ -108,3 +123,6 @@ test("the old term of a follower proves nothing", () => resume("a=1", "x=1", { r
 test("a busy member makes the watch try again", async () => {
   await expect(resume("a=1", "x=1", { isBusy: true })).rejects.toMatchObject({ code: "Unavailable" });
 });
+
+test("a watch of a future revision has not missed the changes before it", () =>
+  resume("a=1", "a=2 b=1", {}, undefined, 9));

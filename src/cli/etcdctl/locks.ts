@@ -88,11 +88,11 @@ async function observe(connection: Connection, name: string, printer: Printer, s
       sortOrder: RangeRequestSortOrder.ASCEND,
     };
     const { header, kvs } = await connection.call(rpcs.KVRange, first, { isRepeatable: true });
-    const startRevision = (header?.revision ?? 0) + 1;
+    const reached = header?.revision ?? 0;
     const [row] = kvs;
     if (row !== undefined) show(header, row);
     const watched = row === undefined ? range : { key: decode(KeyValue, row).key };
-    const stream = new WatchStream(connection, { ...watched, startRevision }, signal);
+    const stream = new WatchStream(connection, { ...watched, startRevision: reached + 1, reached }, signal);
     await nextLeader(stream, row === undefined, show);
   }
 }

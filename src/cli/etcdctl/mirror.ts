@@ -64,8 +64,9 @@ export const makeMirror: Action = async (call) => {
   const report = setInterval(() => deps.out(`${copied}\n`), REPORT_MS);
   try {
     // Revision 1 is the empty store, so etcdctl copies all keys for it, too.
-    const startRevision = firstRevision > 1 ? firstRevision : (await copyKeys()) + 1;
-    const stream = new WatchStream(source, { ...range, startRevision });
+    const reached = firstRevision > 1 ? 0 : await copyKeys();
+    const startRevision = Math.max(firstRevision, reached + 1);
+    const stream = new WatchStream(source, { ...range, startRevision, reached });
     for await (const { events, canceled, compactRevision, cancelReason } of stream.responses()) {
       if (canceled) {
         const reason = compactRevision > 0 ? "etcdserver: mvcc: required revision has been compacted" : cancelReason;

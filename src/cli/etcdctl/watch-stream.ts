@@ -6,19 +6,26 @@ import type { Connection, OpenStream } from "../../client/connection.ts";
 import { Continuity } from "../../client/continuity/continuity.ts";
 import { RequestError } from "../../client/request-error.ts";
 
+interface StreamRequest extends Partial<WatchCreateRequest> {
+  /** The revision of the read that the watch follows. `startRevision` proves nothing, because a user may ask for a future revision. */
+  readonly reached?: number;
+}
+
 /** A watch that continues at another member if its member fails. It fails if the cluster has gone back or was replaced. */
 export class WatchStream {
   readonly #connection: Connection;
   readonly #request: Partial<WatchCreateRequest>;
+  readonly #reached: number;
   readonly #signal: AbortSignal | undefined;
   #stream: OpenStream<WatchRequest, WatchResponse> | undefined;
   #next: number;
   #wantsProgress = false;
 
-  constructor(connection: Connection, request: Partial<WatchCreateRequest>, signal?: AbortSignal) {
+  constructor(connection: Connection, { reached = 0, ...request }: StreamRequest, signal?: AbortSignal) {
     this.#connection = connection;
     this.#signal = signal;
     this.#request = request;
+    this.#reached = reached;
     this.#next = request.startRevision ?? 0;
   }
 
@@ -30,16 +37,18 @@ export class WatchStream {
 
   /** Ends when the signal is aborted, and after a response that says that the member has canceled the watch. */
   async *responses(): AsyncGenerator<WatchResponse> {
-    // The user may ask for a future revision, so the start says nothing about the cluster.
-    const continuity = new Continuity(this.#connection, this.#request, 0, this.#signal);
+    const continuity = new Continuity(this.#connection, this.#request, this.#reached, this.#signal);
     for (let attempt = 0; ; attempt++) {
       let stream: OpenStream<WatchRequest, WatchResponse> | undefined;
       let removeListener = (): void => undefined;
       try {
-        stream = await this.#connection.open(rpcs.WatchWatch, this.#signal);
+        stream = await this.#connection.openChecked(
+          rpcs.WatchWatch,
+          (endpoint) => continuity.verify(endpoint, this.#next),
+          this.#signal,
+        );
         const { call } = stream;
         removeListener = onAbort(this.#signal, () => call.cancel());
-        await continuity.verify(stream.endpoint, this.#next);
         const request = { ...this.#request, startRevision: this.#next };
         call.write({ requestUnion: { kind: "createRequest", value: WatchCreateRequest.create(request) } });
         for await (const response of call as AsyncIterable<WatchResponse>) {

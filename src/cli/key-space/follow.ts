@@ -5,6 +5,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { LONGEST_TIMER_MS, onAbort } from "../../client/abortable.ts";
 import type { Connection, OpenStream } from "../../client/connection.ts";
 import { Continuity } from "../../client/continuity/continuity.ts";
+import type { Endpoint } from "../../client/endpoint.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { errorOfStatusText, RequestError, requestErrorOf } from "../../client/request-error.ts";
 import type { WatchPosition } from "../../client/watch.ts";
@@ -50,10 +51,15 @@ export async function* follow(
     const forget = onAbort(signal, cancel);
     const silence = setTimeout(cancel, silenceMs);
     let progress: NodeJS.Timeout | undefined;
+    let wasConnected = false;
+    const check = async (endpoint: Endpoint): Promise<void> => {
+      wasConnected = true;
+      if (wasBroken) await continuity.verify(endpoint, position.revision + 1);
+    };
     try {
-      stream = await connection.open(rpcs.WatchWatch, signal);
+      stream = await connection.openChecked(rpcs.WatchWatch, check, signal);
       signal.throwIfAborted();
-      if (wasBroken) await continuity.verify(stream.endpoint, position.revision + 1);
+      silence.refresh();
       const { call } = stream;
       const request = WatchCreateRequest.create({ fragment: true, ...range, startRevision: position.revision + 1 });
       call.write({ requestUnion: { kind: "createRequest", value: request } });
@@ -70,7 +76,7 @@ export async function* follow(
       signal.throwIfAborted();
       await connection.recover(error, stream, attempt, signal);
       wasBroken = true;
-      yield { kind: "broken", error: requestErrorOf(error), wasOpen: stream !== undefined, position };
+      yield { kind: "broken", error: requestErrorOf(error), wasOpen: wasConnected, position };
     } finally {
       clearInterval(progress);
       clearTimeout(silence);

@@ -1,5 +1,10 @@
 import { decode } from "../../../proto/codec.ts";
-import type { ResponseHeader, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
+import {
+  type ResponseHeader,
+  type WatchCreateRequest,
+  WatchCreateRequestFilterType,
+  type WatchResponse,
+} from "../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { revisionOf } from "../change.ts";
 import type { Connection } from "../connection.ts";
@@ -23,6 +28,9 @@ const OTHER_CONTENT =
 export class Continuity {
   readonly #connection: Connection;
   readonly #range: WireRange;
+  readonly #only: "put" | "delete" | undefined;
+  /** The watch gets no changes up to this revision, which may be in the future. */
+  readonly #startsAfter: number;
   readonly #signal: AbortSignal | undefined;
   #clusterId = 0n;
   /** The highest revision and term that the cluster is known to have reached. */
@@ -34,10 +42,17 @@ export class Continuity {
   #sample: KeySample | undefined;
 
   /** `reached` is a revision that the caller has seen in the cluster, or 0. */
-  constructor(connection: Connection, range: Partial<WireRange>, reached: number, signal: AbortSignal | undefined) {
+  constructor(
+    connection: Connection,
+    request: Partial<WatchCreateRequest>,
+    reached: number,
+    signal: AbortSignal | undefined,
+  ) {
     this.#connection = connection;
     // A watch accepts an empty key, but a read does not.
-    this.#range = { key: range.key || OPEN, rangeEnd: range.rangeEnd ?? "" };
+    this.#range = { key: request.key || OPEN, rangeEnd: request.rangeEnd ?? "" };
+    this.#only = onlyOf(request);
+    this.#startsAfter = (request.startRevision ?? 0) - 1;
     this.#revision = reached;
     this.#signal = signal;
   }
@@ -47,8 +62,8 @@ export class Continuity {
   }
 
   /** Gives `verify` more to compare. Call it before the watch is created. Rejects if the cluster is below `reached`. */
-  async sampleKeys(endpoint: Endpoint, only: "put" | "delete" | undefined): Promise<void> {
-    const sample = await KeySample.read(readsAt(this.#connection, endpoint, this.#signal), this.#range, only);
+  async sampleKeys(endpoint: Endpoint): Promise<void> {
+    const sample = await KeySample.read(readsAt(this.#connection, endpoint, this.#signal), this.#range, this.#only);
     if (sample.revision < this.#revision) this.#fail(EARLIER_REVISION);
     this.#revision = sample.revision;
     this.#sample = sample;
@@ -69,10 +84,7 @@ export class Continuity {
     this.#term = Math.max(this.#term, header.raftTerm);
   }
 
-  /**
-   * Rejects with a HistoryChangedError if the watch must not continue at the revision `next`. Call it after opening the stream,
-   * and before creating the watch: a member that is replaced after the check then breaks that stream.
-   */
+  /** The check for `Connection.openChecked`. Rejects with a HistoryChangedError if the watch must not continue at the revision `next`. */
   async verify(endpoint: Endpoint, next: number): Promise<void> {
     if (this.#revision === 0) return;
     const read = readsAt(this.#connection, endpoint, this.#signal);
@@ -108,6 +120,9 @@ export class Continuity {
     const found = await unlessCompacted(read({ key, revision: modRevision }));
     if (found === undefined) return false;
     const [stored] = found.pairs;
+    // One transaction can both put and delete a key, and a filter hides the second of these changes.
+    if (this.#only === "delete" && stored?.modRevision === modRevision) return false;
+    if (this.#only === "put" && stored === undefined) return false;
     if (type === EventEventType.DELETE) return stored !== undefined;
     return stored?.modRevision !== modRevision || Buffer.compare(stored.value, value) !== 0;
   }
@@ -116,7 +131,7 @@ export class Continuity {
   async #hasMissedChange(read: Read, position: number): Promise<boolean> {
     if (this.#sample === undefined || this.#createdAt === undefined) return false;
     const lastChange = this.#lastEvent === undefined ? 0 : revisionOf(this.#lastEvent);
-    const quietSince = Math.max(this.#sample.revision, this.#createdAt, lastChange);
+    const quietSince = Math.max(this.#sample.revision, this.#createdAt, this.#startsAfter, lastChange);
     return await this.#sample.hasChangeBetween(read, quietSince, position);
   }
 
@@ -124,4 +139,9 @@ export class Continuity {
     this.#connection.hasSeenOtherHistory = true;
     throw new HistoryChangedError(difference);
   }
+}
+
+function onlyOf({ filters = [] }: Partial<WatchCreateRequest>): "put" | "delete" | undefined {
+  if (filters.includes(WatchCreateRequestFilterType.NOPUT)) return "delete";
+  return filters.includes(WatchCreateRequestFilterType.NODELETE) ? "put" : undefined;
 }

@@ -4,7 +4,7 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../connection.ts";
 import type { Endpoint } from "../endpoint.ts";
-import { RequestError } from "../request-error.ts";
+import { RequestError, throwBusyAsUnavailable } from "../request-error.ts";
 
 export interface Found {
   readonly header: ResponseHeader;
@@ -23,9 +23,7 @@ export function readsAt(connection: Connection, endpoint: Endpoint, signal: Abor
       const { header, kvs, count } = await connection.callAt(endpoint, rpcs.KVRange, request, options);
       return { header: header ?? ResponseHeader.create(), pairs: kvs.map((kv) => decode(KeyValue, kv)), count };
     } catch (error) {
-      // A busy member must not end a watch. With this code, the watch tries again.
-      const isBusy = error instanceof RequestError && error.reason === "tooManyRequests";
-      throw isBusy ? new RequestError("Unavailable", error.message) : error;
+      return throwBusyAsUnavailable(error);
     }
   };
 }

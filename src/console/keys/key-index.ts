@@ -123,7 +123,7 @@ class Copy {
 
   /** Resolves after the first page, or for a small cluster after the last. */
   async start(revision: number): Promise<void> {
-    for (const range of this.#ranges) void this.#orEnd(this.#follow(range, revision + 1));
+    for (const range of this.#ranges) void this.#orEnd(this.#follow(range, revision));
     void this.#orEnd(this.#check());
     const readers = this.#ranges.map((range) => this.#readerOf(range));
     const begun = this.#orEnd(this.#add(readers[0] as RangeReader));
@@ -228,8 +228,8 @@ class Copy {
     }
   }
 
-  async #follow(range: WireRange, startRevision: number): Promise<void> {
-    const request = { ...range, startRevision, progressNotify: true };
+  async #follow(range: WireRange, reached: number): Promise<void> {
+    const request = { ...range, startRevision: reached + 1, reached, progressNotify: true };
     for await (const response of new WatchStream(this.#reader.connection, request, this.#signal).responses()) {
       for (const event of checkedResponse(response).events) {
         const { type, kv } = decode(Event, event);
