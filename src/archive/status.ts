@@ -13,6 +13,8 @@ export const PROBLEM_KINDS = [
   "verification",
   /** The clock of this member differs from those of the others. */
   "clock",
+  /** The leader prunes nothing, because it does not know the retention of a member. */
+  "retention",
 ] as const;
 
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];

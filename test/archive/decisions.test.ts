@@ -9,6 +9,7 @@ import {
 } from "../../src/archive/member/decisions/next-step.ts";
 import { reasonForBase } from "../../src/archive/member/decisions/when-to-upload-a-base.ts";
 import { plansAfter } from "../../src/archive/member/decisions/when-to-verify-and-prune.ts";
+import { countedOutcome, failedReplayAfter } from "../../src/archive/member/decisions/which-outcome-counts.ts";
 import { retentionInSettings } from "../../src/archive/member/longest-retention.ts";
 import type { Outcome } from "../../src/archive/member/report.ts";
 import {
@@ -114,7 +115,7 @@ const UPKEEP: [string, Changes, Step[]][] = [
   ["if that base does not fit", { ...FULL, upkeep: { expired: UNREAD, neededBase: "plain" } }, ["assign verification"]],
   [
     "during a verification",
-    { upkeep: { assignment: { task: TASK, verifier: 1n, heardAt: 0 } } },
+    { upkeep: { assignment: { task: TASK, verifier: 1n, newestBase: BASE.path, heardAt: 0 } } },
     ["collect verification"],
   ],
   ["after a gap", { position: { bases: [BASE, { ...BASE, index: 15, followsGap: true }] } }, ["assign verification"]],
@@ -130,6 +131,16 @@ describe("the next step", () => {
 
   test.each(SHIPPING)("shipping %s", (_, changes, steps) => {
     expect(round(nextShippingStep, leader(changes))).toEqual(["compare clocks", ...steps]);
+  });
+
+  test.each([true, false])("a round without a log to continue ends with a base (claimed: %s)", (isClaimed) => {
+    const member = leader({ state: { unreadableIndex: 11 }, position: { isClaimed } });
+    const withEffects: NextStep = (...given) => {
+      const step = nextShippingStep(...given);
+      if (step === "survey" || step === "claim") member.position.isClaimed = step === "claim";
+      return step;
+    };
+    expect(round(withEffects, member).at(-1)).toBe("restart from base");
   });
 
   test.each(UPKEEP)("upkeep %s", (_, changes, steps) => {
@@ -195,4 +206,23 @@ test.each([
   [null, undefined],
 ])("the retention in the settings %j", (settings, ms) => {
   expect(retentionInSettings(Buffer.from(JSON.stringify({ settings })))).toBe(ms);
+});
+
+const DAMAGE = { isReplayed: false, failure: "damage", neededBase: "after damage" } as const;
+const FAILED_REPLAY = { ...DAMAGE, hasReplayFailed: true };
+const WRONG_CHECKSUM = { ...DAMAGE, hasReplayFailed: false, isKeptIntact: true, isKeptReplayed: false };
+
+test.each<[string, Outcome, Outcome, string, boolean]>([
+  ["checksums after a failed replay", FAILED_REPLAY, { isReplayed: false }, "old", false],
+  ["checksums after damage that 0.4.0 has found", DAMAGE, { isReplayed: false }, "old", false],
+  ["a replay after a failed replay", FAILED_REPLAY, { isReplayed: true }, "old", true],
+  ["the checksums of a new base", FAILED_REPLAY, { isReplayed: false }, "new", true],
+  ["the checksum of the kept base alone", FAILED_REPLAY, WRONG_CHECKSUM, "new", false],
+  ["a replay of the kept base", FAILED_REPLAY, { ...WRONG_CHECKSUM, isKeptReplayed: true }, "old", true],
+  ["checksums that show the damage", WRONG_CHECKSUM, WRONG_CHECKSUM, "old", true],
+])("whether the leader prunes after %s", (_, first, second, newest, prunes) => {
+  const earlier = failedReplayAfter(undefined, first, { atStart: "old", atEnd: "old" });
+  const outcome = countedOutcome(TASK, second, failedReplayAfter(earlier, second, { atStart: newest, atEnd: newest }));
+  const { upkeep } = leader({ upkeep: { expired: UNREAD } });
+  expect(plansAfter(upkeep, TASK, outcome, FACTS).expired?.isKeptIntact).toBe(prunes);
 });

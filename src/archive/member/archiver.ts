@@ -75,6 +75,7 @@ export class Archiver implements Part {
       verified: this.#verified,
       rival: problems.get("rival"),
       verification: problems.get("verification"),
+      failedReplay: notes.failedReplay,
       task: upkeep?.assignment?.task,
       job: verifier.job,
       isFit: !isFailing(state, "probe", "listing", "following", "confirming") && !confirmation.seesOtherArchive,

@@ -8,6 +8,9 @@ import { ask, reportOf } from "./report.ts";
 /** A peer that is connected but has not told its retention is asked again after this long. */
 const RETRY_MS = 10_000;
 
+/** It stops only the pruning. The backup goes on. */
+export class UnknownRetentionError extends Error {}
+
 /**
  * A deletion cannot be undone, so the archive is pruned by the longest --archive-retention of all members. Every member notes the
  * retentions of its peers, so that a peer still counts while it is down.
@@ -28,12 +31,15 @@ export class Retentions {
     return Math.max(this.#context.settings.retentionMs, ...ofPeers);
   }
 
+  get areAllKnown(): boolean {
+    return this.#unknownPeers.length === 0;
+  }
+
   /** Throws if a member has never told its retention, which may be the longest. */
   requireAll(): void {
-    const unknown = this.#peers.filter(({ id }) => this.#notes.retentionOf(id) === undefined);
-    if (unknown.length === 0) return;
-    const names = unknown.map(({ id, name }) => name || hexId(id)).join(", ");
-    throw new Error(
+    if (this.areAllKnown) return;
+    const names = this.#unknownPeers.map(({ id, name }) => name || hexId(id)).join(", ");
+    throw new UnknownRetentionError(
       `old objects are not pruned, because the --archive-retention of ${names} is unknown: start, upgrade or remove that member`,
     );
   }
@@ -60,6 +66,10 @@ export class Retentions {
   get #peers() {
     const { machine, memberId } = this.#context.replica;
     return machine.cluster.members().filter(({ id }) => id !== memberId);
+  }
+
+  get #unknownPeers() {
+    return this.#peers.filter(({ id }) => this.#notes.retentionOf(id) === undefined);
   }
 
   async #ask(peer: bigint): Promise<boolean> {

@@ -1,16 +1,17 @@
 /**
  * What a member must still know about its archive after a restart, even if the archive is away or full. It is kept in one small file
- * in the data directory. All of it stays true for a copy of the disk, and its loss never causes a deletion.
+ * in the data directory. All of it stays true for a copy of the disk. Its loss causes no deletion, except that a leader
+ * that has forgotten a failed replay trusts checksums again.
  */
 import { closing } from "../../../storage/disk/files.ts";
 import { messageOf } from "../../../storage/is-error.ts";
 import { hexId } from "../../api/ids.ts";
 import { memberDirOf, replaceFile } from "../../datadir/files/state-files.ts";
-import { count, list, parseAs, shape, text } from "../../platform/json-shape.ts";
+import { count, list, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Context } from "./context.ts";
 import { MAX_UNCONFIRMED_UPLOADS } from "./decisions/next-step.ts";
-import { type EntryId, isEntryId } from "./report.ts";
+import { type EntryId, type FailedReplay, isEntryId, isFailedReplay } from "./report.ts";
 
 const FILE = "archive-notes";
 /** 0.4.0 has noted a single entry in this file. */
@@ -29,6 +30,7 @@ interface Saved {
   /** The age in the newest seal, and how long this member has run since. A quiet cluster writes no seal that would record that. */
   readonly sealedAgeMs: number;
   readonly runSinceMs: number;
+  readonly failedReplay?: FailedReplay | undefined;
 }
 
 const isSaved = shape<Saved>({
@@ -36,6 +38,7 @@ const isSaved = shape<Saved>({
   retentions: list(shape<Saved["retentions"][number]>({ member: text, ms: count })),
   sealedAgeMs: count,
   runSinceMs: count,
+  failedReplay: optional(isFailedReplay),
 });
 
 export class Notes {
@@ -45,6 +48,7 @@ export class Notes {
   #entries: readonly EntryId[] = [];
   /** The archive is known to reach this index, so earlier entries are of no use. */
   #endIndex = 0;
+  #failedReplay: FailedReplay | undefined;
   #isOpen = false;
   #saveAt = 0;
   /** Writes use one temporary file, so each waits for the one before it. */
@@ -71,6 +75,7 @@ export class Notes {
     this.addEntries([...(saved?.entries ?? []), ...(single ? [single] : [])]);
     for (const { member, ms } of saved?.retentions ?? []) this.#retentions.set(member, ms);
     if (saved) state.sealedAge = { ms: saved.sealedAgeMs, learnedAt: replica.env.now() - saved.runSinceMs };
+    this.#failedReplay = saved?.failedReplay;
     this.#isOpen = !signal.aborted;
   }
 
@@ -102,6 +107,15 @@ export class Notes {
   setRetention(peer: bigint, ms: number): void {
     if (ms !== this.retentionOf(peer)) this.#saveSoon();
     this.#retentions.set(hexId(peer), ms);
+  }
+
+  get failedReplay(): FailedReplay | undefined {
+    return this.#failedReplay;
+  }
+
+  setFailedReplay(failed: FailedReplay | undefined): void {
+    if (failed?.newestBase !== this.#failedReplay?.newestBase) this.#saveSoon();
+    this.#failedReplay = failed;
   }
 
   /** Called once per heartbeat interval. */
@@ -143,6 +157,7 @@ export class Notes {
       }),
       sealedAgeMs: state.sealedAge.ms,
       runSinceMs: Math.floor(now - state.sealedAge.learnedAt),
+      failedReplay: this.#failedReplay,
     };
     await replaceFile(disk, `${memberDirOf(replica.config)}/${FILE}`, Buffer.from(JSON.stringify(saved)));
   }

@@ -17,6 +17,7 @@ const CAUSES = {
   rival: ["rival", "another cluster has written to the archive"],
   verification: ["verification", "the verification of the archive has failed"],
   clock: ["clock", "the clocks of the members differ"],
+  retention: ["retention", "the retention of a member is unknown"],
 } as const satisfies Record<string, readonly [ProblemKind, string]>;
 
 type Cause = keyof typeof CAUSES;

@@ -34,6 +34,20 @@ export interface Outcome {
   readonly keptFailure?: string | undefined;
   /** The base `Task.kept` can be restored, although the verification has not passed. 0.4.0 never says so. */
   readonly isKeptIntact?: boolean | undefined;
+  /** `isKeptIntact` comes from a replay, and not only from a checksum. */
+  readonly isKeptReplayed?: boolean | undefined;
+  /** Whether a replay has found a fault that checksums do not show. 0.4.0 does not tell. */
+  readonly hasReplayFailed?: boolean | undefined;
+}
+
+/** A fault that only a replay can find. decisions/which-outcome-counts.ts says what follows from it. */
+export interface FailedReplay {
+  /** The path of the newest base at that time. */
+  readonly newestBase: string;
+  readonly failure: string;
+  readonly neededBase: NonNullable<Outcome["neededBase"]>;
+  /** A new base has been verified since. That makes the newest state safe, but not the moments before that base. */
+  readonly isReplaced: boolean;
 }
 
 export interface Report {
@@ -55,6 +69,7 @@ export interface Report {
   /** The problems that concern the whole cluster. */
   readonly rival?: string | undefined;
   readonly verification?: string | undefined;
+  readonly failedReplay?: FailedReplay | undefined;
   readonly task?: Task | undefined;
   /** Whether this member can use the archive, and has private keys. */
   readonly isFit: boolean;
@@ -65,6 +80,14 @@ export interface Report {
 
 const text: Check = (value) => typeof value === "string" && value.length <= 10_000;
 const time: Check = (value) => count(value) && !Number.isNaN(new Date(2 * Number(value)).getTime());
+const kindOfBase: Check = (value) => value === "plain" || value === "after damage";
+
+export const isFailedReplay = shape<FailedReplay>({
+  newestBase: text,
+  failure: text,
+  neededBase: kindOfBase,
+  isReplaced: flag,
+});
 
 const isReport = shape<Report>({
   time,
@@ -81,6 +104,7 @@ const isReport = shape<Report>({
   ),
   rival: optional(text),
   verification: optional(text),
+  failedReplay: optional(isFailedReplay),
   task: optional(
     shape<Task>({ id: text, verifier: text, after: count, through: isHistoryPoint, kept: optional(text) }),
   ),
@@ -93,9 +117,11 @@ const isReport = shape<Report>({
         shape<Outcome>({
           isReplayed: flag,
           failure: optional(text),
-          neededBase: optional((value) => value === "plain" || value === "after damage"),
+          neededBase: optional(kindOfBase),
           keptFailure: optional(text),
           isKeptIntact: optional(flag),
+          isKeptReplayed: optional(flag),
+          hasReplayFailed: optional(flag),
         }),
       ),
     }),

@@ -131,6 +131,8 @@ export interface Upkeep {
 export interface Assignment {
   readonly task: Task;
   readonly verifier: bigint;
+  /** The path of the newest base when the task was assigned. */
+  readonly newestBase: string;
   heardAt: number;
 }
 

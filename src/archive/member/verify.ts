@@ -35,6 +35,10 @@ const SPARE_BYTES = 256 << 20;
 const NO_KEPT_BASE = "the base or its seal is missing";
 
 class NoRoomError extends Error {}
+/** Its cause is a fault of the archive that checksums do not show. */
+class ReplayError extends Error {}
+
+const causeOf = (error: unknown): unknown => (error instanceof ReplayError ? error.cause : error);
 
 export const replayDirOf = (config: Config): string => `${memberDirOf(config)}/archive-replay`;
 
@@ -44,17 +48,18 @@ export async function verify(context: Context, task: Task): Promise<Outcome> {
   if (task.kept === undefined || outcome.neededBase === undefined) return outcome;
   // The base that repairs the archive may fit only after pruning. Until then, the kept base may be the only usable one.
   try {
-    await restoreKept(context, task.through.history, task.kept);
-    return { ...outcome, isKeptIntact: true };
+    const isKeptReplayed = await restoreKept(context, task.through.history, task.kept);
+    return { ...outcome, isKeptIntact: true, isKeptReplayed };
   } catch (error) {
-    return { ...outcome, keptFailure: failureText(error) };
+    const hasReplayFailed = outcome.hasReplayFailed || error instanceof ReplayError;
+    return { ...outcome, keptFailure: failureText(error), hasReplayFailed };
   }
 }
 
 const failureText = (error: unknown): string => messageOf(error).slice(0, 800);
 
-/** Rejects unless the base restores everything after it that an earlier base could restore. */
-async function restoreKept(context: Context, history: string, path: string): Promise<void> {
+/** Rejects unless the base restores everything after it that an earlier base could restore. Returns false if only its checksum was compared. */
+async function restoreKept(context: Context, history: string, path: string): Promise<boolean> {
   const { archive } = context;
   const [base, next] = (await basesOf(archive, history)).filter((each) => each.path >= path);
   if (base?.path !== path || !(await compareChecksum(archive, history, base))) throw new Error(NO_KEPT_BASE);
@@ -64,11 +69,13 @@ async function restoreKept(context: Context, history: string, path: string): Pro
     if (continues(log, (logs.at(-1) ?? base).index)) logs.push(log);
   }
   try {
-    await tryReplay(context, { base, logs });
+    return await tryReplay(context, history, { base, logs });
   } catch (error) {
+    const cause = causeOf(error);
     // A replay from an earlier base would end at the same object.
-    const isDamagedLog = error instanceof BadObjectError && error.path !== path;
+    const isDamagedLog = cause instanceof BadObjectError && cause.path !== path;
     if (!isDamagedLog) throw error;
+    return true;
   }
 }
 
@@ -89,7 +96,7 @@ async function verifyNewest(context: Context, { after, through, kept }: Task): P
       if (sealed.index > route.base.index) break;
       if (sealed.path !== route.base.path) await compareChecksum(archive, history, sealed);
     }
-    const isReplayed = await tryReplay(context, route);
+    const isReplayed = await tryReplay(context, history, route);
     for (const object of isReplayed ? [] : [route.base, ...route.logs]) {
       const isSealed = await compareChecksum(archive, history, object);
       // The seal of a later log object may still be on its way.
@@ -99,9 +106,31 @@ async function verifyNewest(context: Context, { after, through, kept }: Task): P
     const isKeptRead = kept === undefined || kept === oldest.path;
     return { isReplayed, keptFailure: isKeptRead ? undefined : await damageOf(archive, history, keptBase) };
   } catch (error) {
-    const isDamage = [BadObjectError, NoMomentError, OtherEffectError].some((kind) => error instanceof kind);
-    const neededBase = isDamage ? "after damage" : error instanceof WrongKeyError ? "plain" : undefined;
-    return { isReplayed: false, failure: failureText(error), neededBase };
+    const neededBase = baseNeededAfter(causeOf(error));
+    return {
+      isReplayed: false,
+      failure: failureText(error),
+      neededBase,
+      hasReplayFailed: error instanceof ReplayError,
+    };
+  }
+}
+
+/** Returns undefined if the error says nothing about the objects, like a timeout. */
+function baseNeededAfter(error: unknown): Outcome["neededBase"] {
+  if ([BadObjectError, NoMomentError, OtherEffectError].some((kind) => error instanceof kind)) return "after damage";
+  return error instanceof WrongKeyError ? "plain" : undefined;
+}
+
+/** Whether a verifier that only compares checksums may miss the fault at which a replay has failed. */
+async function escapesChecksums(archive: Archive, history: string, route: Route, error: unknown): Promise<boolean> {
+  const object = [route.base, ...route.logs].find(({ path }) => error instanceof BadObjectError && error.path === path);
+  if (object === undefined) return baseNeededAfter(error) !== undefined;
+  try {
+    await compareChecksum(archive, history, object);
+    return true;
+  } catch (checksumError) {
+    return !(checksumError instanceof BadObjectError);
   }
 }
 
@@ -147,7 +176,7 @@ async function damageOf(archive: Archive, history: string, base: Base | undefine
 }
 
 /** Returns false if this member lacks the key, the memory or the disk space. */
-async function tryReplay(context: Context, route: Route): Promise<boolean> {
+async function tryReplay(context: Context, history: string, route: Route): Promise<boolean> {
   const { archive, settings, replayRoom, disk, replica } = context;
   const isEncrypted = [route.base, ...route.logs].some(({ path }) => path.endsWith(ENCRYPTED));
   const hasKeys = settings.identityFile !== undefined && archive.keyProblem === undefined;
@@ -156,6 +185,8 @@ async function tryReplay(context: Context, route: Route): Promise<boolean> {
     await replayWithin(replayRoom, context, route);
     return true;
   } catch (error) {
+    if (await escapesChecksums(archive, history, route, error))
+      throw new ReplayError(messageOf(error), { cause: error });
     if (!(error instanceof NoRoomError || ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? ""))) throw error;
     replica.log.info({ reason: messageOf(error) }, "no room to replay the archive; comparing its checksums");
     return false;

@@ -54,6 +54,12 @@ const WORDS = new Map<string, Words>(
       nextStep: "Check the time service (NTP) of the members.",
       manual: "monitor.md#settings-that-must-agree",
     },
+    retention: {
+      title: "The archive is not pruned",
+      ifIgnored: "The backup goes on, but the archive grows until its store is full.",
+      nextStep: "Start, upgrade or remove the member whose retention is unknown.",
+      manual: "backup.md#verification-pruning-and-their-cost",
+    },
   } satisfies Record<ProblemKind, Words>),
 );
 

@@ -103,7 +103,10 @@ test("the longest retention counts while its member is down, until that member s
     await restart([leader, other]);
     await stage.sleep(PRUNED_MS);
     expect(pathsIn(stage, "base")).toContain(first);
-    for (const { server } of [leader, other]) expect(server.measure().archive?.problems.get("access")).toBeUndefined();
+    for (const { server } of [leader, other]) {
+      for (const kind of ["access", "retention"] as const)
+        expect(server.measure().archive?.problems.get(kind)).toBeUndefined();
+    }
     await restart([keeper]);
     await until(stage, "the first base is pruned", () => pathsIn(stage, "base")[0] !== first);
   }));
@@ -122,7 +125,7 @@ test("a member that is down does not stop the pruning, unless its retention is u
     await makeLeader(one, [one, two]);
     await stage.sleep(PRUNED_MS);
     expect(pathsIn(stage, "base")).toContain(first);
-    expect(one.server.measure().archive?.problems.get("access")).toContain("--archive-retention of m3 is unknown");
+    expect(one.server.measure().archive?.problems.get("retention")).toContain("--archive-retention of m3 is unknown");
   }));
 
 test.for([0, 1, 2, 3])("a member that restarts in an outage continues its history (calls that succeed: %i)", (calls) =>

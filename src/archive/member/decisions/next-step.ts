@@ -90,8 +90,15 @@ function nextLeaderStep(state: State, leadership: Leadership, facts: Facts, trie
   }
 
   if (!state.hasProbed || isFailing(state, "listing")) return undefined;
-  if (!position.isClaimed) return once("claim", tried);
+  if (!position.isClaimed) return nextClaimStep(state, position, facts, tried);
   return once("check own log", tried) ?? nextUpload(state, leadership, position, facts, tried);
+}
+
+/** A restart from a base needs a survey in its round. That survey must come first, because its position has to be claimed again. */
+function nextClaimStep(state: State, position: Position, facts: Facts, tried: Tried): Step | undefined {
+  const willRestart =
+    position.place.obstacle === undefined && reasonForBase(state, position, facts) === "no log to continue";
+  return willRestart && !tried.has("survey") ? "survey" : once("claim", tried);
 }
 
 function nextUpload(

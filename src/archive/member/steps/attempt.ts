@@ -3,6 +3,7 @@ import { messageOf } from "../../../../storage/is-error.ts";
 import { errors } from "../../../api/errors.ts";
 import { abortable } from "../../../client/abortable.ts";
 import { upkeepPeriodMs } from "../decisions/when-to-verify-and-prune.ts";
+import { UnknownRetentionError } from "../longest-retention.ts";
 import { type Activity, longerPause, type Pause } from "../state.ts";
 import type { Tools } from "./tools.ts";
 
@@ -23,15 +24,21 @@ export async function attempt(tools: Tools, activity: Activity, work: () => Prom
     if (signal.aborted || error === errors.stopped) return;
     // Unlike in Raft, this ends only the step. A bug in the backup must not stop one leader after the other.
     if (error instanceof AssertionError) replica.log.error({ error: error.stack }, BROKEN_INVARIANT);
-    replica.observer.archiveFailures++;
     state.failures.set(activity, pauseAfterFailure(tools, activity));
-    problems.setFailure(activity, messageOf(error));
+    if (error instanceof UnknownRetentionError) {
+      problems.endFailure(activity);
+      problems.set("retention", error.message);
+    } else {
+      replica.observer.archiveFailures++;
+      problems.setFailure(activity, messageOf(error));
+    }
   }
 }
 
 export function endFailure({ problems, state }: Tools, activity: Activity): void {
   state.failures.delete(activity);
   problems.endFailure(activity);
+  if (activity === "expiry") problems.set("retention", undefined);
 }
 
 /** Expensive activities wait longer after each failure. The others are tried again in the next round. */

@@ -25,7 +25,7 @@ export async function askLeader(tools: Tools): Promise<void> {
 
 /** A follower shows operators the same state of the archive as the leader, and can continue from there. */
 async function follow(tools: Tools, report: Report): Promise<void> {
-  const { archive, ownLog, problems, replica, state, verifier } = tools;
+  const { archive, notes, ownLog, problems, replica, state, verifier } = tools;
   const { content, shipped, verified } = report;
   ownLog.learn(report);
   state.content = content;
@@ -36,6 +36,8 @@ async function follow(tools: Tools, report: Report): Promise<void> {
   };
   state.hasVerificationFailed = report.verification !== undefined;
   problems.set("verification", report.verification);
+  // A leader that has just started may not have read its notes yet.
+  if (shipped !== undefined) notes.setFailedReplay(report.failedReplay);
   // A leader that has not found the end of the archive knows nothing about rivals.
   if (report.sealed !== undefined) problems.set("rival", report.rival);
   if (content) problems.set("recipient", content.isEncrypted && !archive.encrypts ? NO_RECIPIENT : undefined);

@@ -1,20 +1,22 @@
 /** The steps in which the leader removes expired objects. They write nothing, so they also work in a full store. */
 import { assert } from "../../../../raft/assert.ts";
 import { isSetBack, oldestNeededBase, prune } from "../../what-to-prune.ts";
+import { distrustedBases } from "../decisions/which-outcome-counts.ts";
 import { contentOf, historyAgeMs, NEVER } from "../state.ts";
 import { endFailure } from "./attempt.ts";
 import { positionOf, type Tools, upkeepOf } from "./tools.ts";
 
 /** Finds the base before which everything has expired. The next verification reads that base. */
 export async function findExpired(tools: Tools): Promise<void> {
-  const { archive, clock, replica, retentions, state } = tools;
+  const { archive, clock, notes, replica, retentions, state } = tools;
   const upkeep = upkeepOf(tools);
   const newest = positionOf(tools).bases.at(-1);
   const now = replica.env.now();
   const retentionMs = retentions.longestKnownMs;
   const horizon = { time: clock.time() - retentionMs, ageMs: historyAgeMs(state, now) - retentionMs };
   upkeep.expired = undefined;
-  const kept = await oldestNeededBase(archive, upkeep.history, horizon, upkeep.uselessBases);
+  const useless = [...upkeep.uselessBases, ...distrustedBases(notes.failedReplay)];
+  const kept = await oldestNeededBase(archive, upkeep.history, horizon, useless);
   upkeep.searchedAt = now;
   if (kept === undefined) {
     // The next search gives those bases another chance, because the fault may have been the verifier's.
@@ -39,8 +41,7 @@ export async function pruneExpired(tools: Tools): Promise<void> {
 
   // A member may have joined, or restarted with a longer retention, since the search.
   await retentions.askAll();
-  retentions.requireAll();
-  if (retentions.longestKnownMs > expired.retentionMs) {
+  if (!retentions.areAllKnown || retentions.longestKnownMs > expired.retentionMs) {
     upkeep.expired = undefined;
     upkeep.searchedAt = NEVER;
     return;

@@ -3,6 +3,7 @@ import { assert, must } from "../../../../raft/assert.ts";
 import { hexId } from "../../../api/ids.ts";
 import { randomHex } from "../../objects.ts";
 import { hasPassed, plansAfter } from "../decisions/when-to-verify-and-prune.ts";
+import { countedOutcome, failedReplayAfter } from "../decisions/which-outcome-counts.ts";
 import { type Outcome, reportOf, reportsOfPeers, type Task } from "../report.ts";
 import { positionOf, type Tools, upkeepOf } from "./tools.ts";
 
@@ -20,25 +21,32 @@ export async function assignVerification(tools: Tools): Promise<void> {
   const fit = (await reportsOfPeers(tools)).filter(({ id, isFit }) => isFit && id !== upkeep.suspect);
   const verifier = (fit.find(({ hasKeys }) => hasKeys) ?? fit[0])?.id ?? memberId;
   const task = { id: randomHex(env), verifier: hexId(verifier), after, through, kept: upkeep.expired?.kept };
-  upkeep.assignment = { task, verifier, heardAt: env.now() };
+  const newestBase = must(bases.at(-1), "a history with an end has a base").path;
+  upkeep.assignment = { task, verifier, newestBase, heardAt: env.now() };
   tools.verifier.workOn(task);
 }
 
 /** Asks the verifier for its outcome. The assignment ends if there is one, or if the verifier has fallen silent. */
 export async function collectVerification(tools: Tools): Promise<void> {
-  const { replica, retentions, state } = tools;
+  const { notes, replica, retentions, state } = tools;
   const upkeep = upkeepOf(tools);
   const assignment = must(upkeep.assignment, "a verification was assigned");
   const { task, verifier } = assignment;
   const job = verifier === replica.memberId ? tools.verifier.job : (await reportOf(tools, verifier))?.job;
   const now = replica.env.now();
-  const outcome = job?.id === task.id ? job.outcome : undefined;
+  const reported = job?.id === task.id ? job.outcome : undefined;
   if (job?.id === task.id) assignment.heardAt = now;
-  if (outcome === undefined && now - assignment.heardAt < SILENCE_MS) return;
+  if (reported === undefined && now - assignment.heardAt < SILENCE_MS) return;
 
   upkeep.assignment = undefined;
-  upkeep.suspect = outcome === undefined || outcome.failure !== undefined ? verifier : undefined;
-  if (outcome === undefined || state.leadership?.upkeep !== upkeep) return;
+  upkeep.suspect = verifier;
+  if (reported === undefined || state.leadership?.upkeep !== upkeep) return;
+
+  const atStart = assignment.newestBase;
+  const atEnd = state.leadership.position?.bases.at(-1)?.path ?? atStart;
+  notes.setFailedReplay(failedReplayAfter(notes.failedReplay, reported, { atStart, atEnd }));
+  const outcome = countedOutcome(task, reported, notes.failedReplay);
+  if (outcome.failure === undefined) upkeep.suspect = undefined;
   Object.assign(upkeep, plansAfter(upkeep, task, outcome, { now, retentionMs: retentions.longestKnownMs }));
   announce(tools, task, outcome);
 }

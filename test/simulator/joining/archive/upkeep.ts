@@ -53,7 +53,8 @@ export async function expectUpkeep(stage: Stage): Promise<void> {
     for (const { name, process } of fleet.wanted) {
       const status = process?.server?.measure().archive;
       if (status?.lagMs !== 0) return `the archive does not catch up with ${name}`;
-      const problem = status.problems.get("access") ?? status.problems.get("verification");
+      const problem =
+        status.problems.get("access") ?? status.problems.get("verification") ?? status.problems.get("retention");
       if (problem !== undefined) return `${name} still reports: ${problem}`;
       if ((status.verified?.agoMs ?? Infinity) > world.now - since) return `${name} knows of no new verification`;
     }
