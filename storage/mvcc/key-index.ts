@@ -73,18 +73,25 @@ const END_BYTES = 16;
 const PART_BYTES = 56;
 export const REVISION_BYTES = 24;
 
+/** V8 stores a number from 2^31 on in an object of its own, unless it is in an array. A recovery raises revisions that far. */
+const boxBytes = (revision: number): number => (revision < 2 ** 31 ? 0 : 16);
+
 /** The heap size of an index is this, plus REVISION_BYTES for each revision. Counting the revisions would need a walk. */
 export function baseHeapBytes(key: string, index: KeyIndex | undefined): number {
   if (index === undefined) return 0;
   const bytes = KEY_BYTES + key.length;
-  if (index.revisions !== undefined) return bytes + PART_BYTES * (index.position - oldestOf(index).position + 1);
-  return index.endMain === undefined ? bytes - REVISION_BYTES : bytes + END_BYTES - 2 * REVISION_BYTES;
+  if (index.revisions !== undefined) {
+    return bytes + (PART_BYTES + boxBytes(index.createRevision)) * (index.position - oldestOf(index).position + 1);
+  }
+  // Once a field has had such a number, V8 also boxes its small values. So the newest revision counts for all fields.
+  if (index.endMain === undefined) return bytes + 2 * boxBytes(index.main) - REVISION_BYTES;
+  return bytes + END_BYTES + 3 * boxBytes(index.endMain) - 2 * REVISION_BYTES;
 }
 
 /** The growth of the heap size when one revision changes `before` to `after`. */
 export function addedHeapBytes(key: string, before: KeyIndex | undefined, after: KeyIndex): number {
-  if (before?.revisions === undefined) return REVISION_BYTES + baseHeapBytes(key, after) - baseHeapBytes(key, before);
-  return REVISION_BYTES + (after === before ? 0 : PART_BYTES);
+  if (after === before) return REVISION_BYTES;
+  return REVISION_BYTES + baseHeapBytes(key, after) - baseHeapBytes(key, before);
 }
 
 export function isLive(index: KeyIndex): boolean {

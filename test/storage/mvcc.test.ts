@@ -424,6 +424,28 @@ describe("restore", () => {
     }
   });
 
+  test("heapBytes counts the boxed numbers of high revisions, as a restart does", async () => {
+    const bytesOfDeleted = (key: string): number => {
+      const before = mvcc.heapBytes;
+      put(key, "1");
+      del(key, `${key}0`);
+      return mvcc.heapBytes - before;
+    };
+    const low = bytesOfDeleted("a");
+    put("c", "1");
+    mvcc.skipTo(2 ** 31);
+    while (mvcc.pendingCompaction !== undefined) mvcc.compactSlice(10);
+    expect(bytesOfDeleted("b")).toBe(low + 48);
+    for (let generation = 0; generation < 3; generation++) bytesOfDeleted("c");
+    put("c", "2");
+    for (const compacts of [false, true]) {
+      if (compacts) compactFully(mvcc.currentRevision);
+      const { heapBytes } = mvcc;
+      await restart();
+      expect(mvcc.heapBytes).toBe(heapBytes);
+    }
+  });
+
   test("after etcdutl has raised the revision, the history skips the gap, and the row without a key causes no event", async () => {
     put("a", "1");
     const bumped = 1_000_000_000;
