@@ -8,7 +8,7 @@ import { PeerCallError } from "../../../peer/transport.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
-import { endOfLog, reportIn } from "./report.ts";
+import { endOfLog, reportOfPeer } from "./report.ts";
 
 /** The preferred peer may be unable to win, or its disk may hang. So an election is held up for at most this many election timeouts. */
 const PATIENT_ELECTIONS = 10;
@@ -16,7 +16,7 @@ const PATIENT_ELECTIONS = 10;
 const QUESTIONS_PER_ELECTION = 4;
 
 /**
- * The end of a voter's log. `pending`: the voter has not been asked yet, or is still opening its data. `absent`: it is down, has no
+ * The end of a voter's log. `pending`: the voter has not answered yet, or is still opening its data. `absent`: it is down, has no
  * data of this history, or runs etcd or an earlier release.
  */
 type PeerLog = LogPoint | "pending" | "absent";
@@ -130,16 +130,22 @@ export class NewestLogLeads implements Part {
   }
 
   async #ask(id: NodeId): Promise<PeerLog> {
-    const { transport, config } = this.#replica;
+    const { transport, config, env } = this.#replica;
+    const askedAt = env.now();
     try {
       const response = transport.request(id, { method: "GET", path: HISTORY_PATH, timeoutMs: config.electionMs });
       if (stateInResponse(await response) === "opening") return "pending";
-      const report = await reportIn(response);
+      const report = await reportOfPeer(id, response);
       return report?.end !== undefined && report.claim === this.#historyId ? report.end : "absent";
     } catch (error) {
       if (!(error instanceof PeerCallError)) throw error;
+      const former = this.#logs.get(id) ?? "absent";
       // A peer whose Raft streams are open is only slow, so its former answer still counts.
-      return transport.activeSince(id) === undefined ? "absent" : (this.#logs.get(id) ?? "absent");
+      if (transport.activeSince(id) !== undefined) return former;
+      // A peer that opens its data has no streams. If it is busy, its machine takes the connection, and the call does not fail at once.
+      const isBusy = error.connected && env.now() - askedAt >= config.electionMs / 2;
+      if (!isBusy) return "absent";
+      return former === "absent" ? "pending" : former;
     }
   }
 }

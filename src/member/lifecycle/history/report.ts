@@ -75,10 +75,14 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
 
-/** The name of a peer may resolve to another member. Its report is ignored, or that member would count twice towards a majority. */
 export async function askForReport(replica: Replica, peer: bigint, index: number, timeoutMs: number) {
   const request = { method: "GET", path: HISTORY_PATH, body: Buffer.from(`${replica.memberId} ${index}`), timeoutMs };
-  const report = await reportIn(replica.transport.request(peer, request));
+  return await reportOfPeer(peer, replica.transport.request(peer, request));
+}
+
+/** The name of a peer may resolve to another member. Its report is ignored, or that member would count twice towards a majority. */
+export async function reportOfPeer(peer: bigint, response: Promise<PeerResponse>): Promise<Report | undefined> {
+  const report = await reportIn(response);
   return report?.voter === undefined || report.voter === hexId(peer) ? report : undefined;
 }
 

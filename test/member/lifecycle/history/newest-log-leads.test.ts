@@ -1,0 +1,55 @@
+/** Member 1 is asked to vote for member 2. The test chooses how member 3 answers the question about its log. */
+import { expect, test } from "vitest";
+import type { Message } from "../../../../raft/types.ts";
+import type { MemberData } from "../../../../src/datadir/start/member-data.ts";
+import { NewestLogLeads } from "../../../../src/member/lifecycle/history/newest-log-leads.ts";
+import { PeerCallError, type PeerResponse } from "../../../../src/peer/transport.ts";
+import type { Replica } from "../../../../src/replica/replica.ts";
+import { sleep } from "../../../../src/replica/timers.ts";
+import { FakeEnv } from "../../../support/fake-env.ts";
+import { silent } from "../../../support/silent-logger.ts";
+
+const ELECTION_MS = 1_000;
+const history = { id: "a".repeat(16), origin: "founded", since: "2026-01-01T00:00:00Z" };
+
+type Answer = (env: FakeEnv) => Promise<PeerResponse>;
+
+async function mayVote(answer: Answer): Promise<boolean> {
+  const env = new FakeEnv();
+  const cluster = { members: () => [{ id: 1n }, { id: 2n }, { id: 3n }], member: () => ({}) };
+  const replica = {
+    env,
+    log: silent,
+    memberId: 1n,
+    config: { electionMs: ELECTION_MS },
+    machine: { cluster },
+    raft: { log: { before: { term: 2, index: 5 }, entries: [] } },
+    transport: { request: () => answer(env), activeSince: () => undefined },
+  };
+  const data = { ahead: { cluster }, history: { history } };
+  const part = new NewestLogLeads(replica as unknown as Replica, data as unknown as MemberData);
+  part.start();
+  for (let round = 0; round < 3; round++) await env.advance(ELECTION_MS);
+  return part.admits({ type: "MsgVote", from: 2n, logTerm: 2, index: 5 } as Message);
+}
+
+function failsAfter(ms: number, connected: boolean): Answer {
+  return (env) => sleep(env, ms).then(() => Promise.reject(new PeerCallError("no answer", connected)));
+}
+
+function newerLogOf(voter: string): Answer {
+  const position = { index: 9, revision: 1, keys: 0, end: { term: 2, index: 9 } };
+  const report = { claim: history.id, history, standing: "has run", entries: [], voter, ...position };
+  return async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) });
+}
+
+test("waits for a peer that is too busy to answer, but not for one that is unreachable or rejects the call", async () => {
+  expect(await mayVote(failsAfter(ELECTION_MS, true))).toBe(false);
+  expect(await mayVote(failsAfter(ELECTION_MS, false))).toBe(true);
+  expect(await mayVote(failsAfter(1, true))).toBe(true);
+});
+
+test("a report counts only for the member that has sent it", async () => {
+  expect(await mayVote(newerLogOf("3"))).toBe(false);
+  expect(await mayVote(newerLogOf("4"))).toBe(true);
+});
