@@ -1,6 +1,6 @@
 /** Finds out from the names of the objects which moments can be restored, and from which objects. */
 import type { Archive } from "./archive.ts";
-import { isLost, type Lineage, lineageOf, NOTHING, readHistories, readRegister } from "./lineage.ts";
+import { isLost, type Lineage, lineageOf, NOTHING, type Register, readHistories, readRegister } from "./lineage.ts";
 import { CLOCK_TOLERANCE_MS } from "./marks.ts";
 import {
   type Base,
@@ -216,8 +216,8 @@ export async function readCatalog(archive: Archive, history: string, isRecent = 
 }
 
 /** Returns the histories that have objects, in the order of their first revisions. */
-export async function readCatalogs(archive: Archive): Promise<Catalog[]> {
-  const register = await readRegister(archive);
+export async function readCatalogs(archive: Archive, knownRegister?: Register): Promise<Catalog[]> {
+  const register = knownRegister ?? (await readRegister(archive));
   const catalogs = await readHistories(
     archive,
     register,

@@ -19,6 +19,10 @@ export interface LineageRecord {
   readonly parent?: HistoryPoint | undefined;
   /** Each of these is replaced unless it has grown beyond its index. */
   readonly replaces: readonly HistoryPoint[];
+  /** The revision of the writer. Commands and earlier releases write none. */
+  readonly revision?: number | undefined;
+  /** The histories that were restored while the writer was running. They are copies, and no successors. */
+  readonly ranDuring?: readonly string[] | undefined;
 }
 
 /** Oldest first. Undefined stands for records that are missing or damaged. */
@@ -56,6 +60,8 @@ const isRecord = shape<LineageRecord>({
   writer: text,
   parent: optional(isHistoryPoint),
   replaces: list(isHistoryPoint, Number.POSITIVE_INFINITY),
+  revision: optional(count),
+  ranDuring: optional(list(history, Number.POSITIVE_INFINITY)),
 });
 
 const hashOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex").slice(0, 16);
@@ -69,6 +75,12 @@ export const provesObjects = ({ event }: LineageRecord): boolean => event === "r
 
 export const idsIn = (names: readonly string[]): string[] => names.flatMap((name) => ID.exec(name)?.[1] ?? []);
 export const endOfHistory = ({ history, last }: Extent): HistoryPoint => ({ history, index: last.index });
+
+/** A record still shows the raised revision of a history whose objects are lost, or have never arrived. */
+export function highestRevision(extents: readonly Extent[], records: Records): number {
+  const ofObjects = Math.max(0, ...extents.map(({ last }) => last.revision));
+  return records.reduce((highest, record) => Math.max(highest, record?.revision ?? 0), ofObjects);
+}
 
 export async function readRegister(archive: Archive): Promise<Register> {
   const names = await listAll(archive, REGISTER);

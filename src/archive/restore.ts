@@ -3,7 +3,7 @@ import { descentText } from "../datadir/history/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
 import { LEAST_RAISE, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
 import { type Catalog, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
-import { endOfHistory, isLost } from "./lineage.ts";
+import { endOfHistory, highestRevision, isLost, readRegister } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
 import { chooseHistory } from "./which-history-to-restore.ts";
 
@@ -18,11 +18,11 @@ export interface RestoreRequest {
 export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps & MakeDeps): Promise<Made> {
   const { archive, config, progress } = deps;
   const { moment, bumpRevision } = request;
-  const catalogs = await readCatalogs(archive);
+  const register = await readRegister(archive);
+  const catalogs = await readCatalogs(archive, register);
   const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
-  // A history whose objects are lost had a raised revision too.
-  const known =
-    Math.max(...catalogs.map(({ last }) => last.revision)) + 2 * LEAST_RAISE * catalogs.filter(isLost).length;
+  // A history whose objects are lost has continued after its records. If an earlier release wrote them, they lack its raise too.
+  const known = highestRevision(catalogs, register.records) + 2 * LEAST_RAISE * catalogs.filter(isLost).length;
   const bumped = raisedForRestore(known, config.initialCluster.length, deps.wallClock());
   if (endsBefore(catalog, moment)) {
     progress.say(

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { addRecord, endOfHistory } from "../../../src/archive/lineage.ts";
 import { readOverview } from "../../../src/archive/overview.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { FOUNDERS, Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
@@ -87,14 +87,23 @@ describe("a disk whose history was restored meanwhile", () => {
     await sleep(4_000);
   }
 
-  /** Leaves the member stopped, with the disk of Monday. */
-  async function bootOnceWithoutVolume(host: Host, stage: Stage): Promise<void> {
+  /** Leaves the member stopped, with the disk of Monday. Returns the function that gives it the disk of Tuesday again. */
+  async function bootOnceWithoutVolume(host: Host, stage: Stage): Promise<() => void> {
     host.start();
     await write(host, stage, "monday");
     const mountVolume = host.copyDisk();
     restartEmpty(host);
     await write(host, stage, "tuesday");
+    const unmountVolume = host.copyDisk();
     mountVolume();
+    return unmountVolume;
+  }
+
+  async function chooseAsAdvised(host: Host, { archive }: Stage): Promise<void> {
+    const history = /--history (\w+)/.exec(host.logged)?.[1] ?? "";
+    const overview = await readOverview(archive.stored);
+    const replaces = overview.tips.filter((tip) => tip.history !== history).map(endOfHistory);
+    await addRecord(archive.stored, overview, { history, event: "chosen", writer: "command", replaces });
   }
 
   test("does not serve until the operator chooses it, even if the archive fails later", () =>
@@ -111,10 +120,7 @@ describe("a disk whose history was restored meanwhile", () => {
       await expectWaiting();
       archive.stored.lie = undefined;
 
-      const history = /--history (\w+)/.exec(host.logged)?.[1] ?? "";
-      const overview = await readOverview(archive.stored);
-      const replaces = overview.tips.filter((tip) => tip.history !== history).map(endOfHistory);
-      await addRecord(archive.stored, overview, { history, event: "chosen", writer: "command", replaces });
+      await chooseAsAdvised(host, stage);
       await host.serves();
       expect([host.count("monday"), host.count("tuesday")]).toEqual([1, 0]);
     }));
@@ -131,6 +137,48 @@ describe("a disk whose history was restored meanwhile", () => {
       const { tips } = await readOverview(stage.archive.stored);
       expect(/--history (\w+)/.exec(advice() ?? "")?.[1]).toBe(tips.at(-1)?.history);
     }));
+
+  test("once it is chosen, the data below the mount point does not serve", () =>
+    play(FLAGS, async ([host], stage) => {
+      const unmountVolume = await bootOnceWithoutVolume(host, stage);
+      host.start();
+      await host.logs("is outdated");
+      await chooseAsAdvised(host, stage);
+      await write(host, stage, "wednesday");
+      unmountVolume();
+      host.start();
+      await stage.sleep(LOOKS_MS);
+      expect(host.pod.process?.state).toBe("waiting");
+    }));
+
+  test.for(["idle", "busy"])(
+    "is not outdated if it was %s while staging was restored with the same member id",
+    (load) =>
+      play(FLAGS, async ([production], stage) => {
+        production.start();
+        await write(production, stage, "production");
+        const own = (await readOverview(stage.archive.stored)).tips[0]?.history;
+        const otherNetwork = stage.another("staging ", { founders: 1, members: 1 });
+        otherNetwork.ledger.isIdle = true;
+        const staging = new Host(otherNetwork, 1, ["--wal-segment-bytes=65536", ...FLAGS]);
+        staging.start();
+        await write(staging, stage, "staging");
+        expect(staging.server.memberId).toBe(production.server.memberId);
+        if (load === "busy") await write(production, stage, "later");
+
+        const expectOwnHistoryAdvised = async (): Promise<void> => {
+          const advice = () => production.server.measure().archive?.problems.get("rival");
+          await until(stage, "production reports the other history", () => advice() !== undefined);
+          expect(advice()).toMatch(new RegExp(`^the archive also has .*staging.*--history ${own}`));
+        };
+        await expectOwnHistoryAdvised();
+        await stage.sleep(4_000);
+        production.kill();
+        production.start();
+        await production.serves();
+        await expectOwnHistoryAdvised();
+      }),
+  );
 
   test("serves if the restore was a staging copy at another address", () =>
     play(FLAGS, async ([production, staging], stage) => {

@@ -27,8 +27,10 @@ export async function findPlace(tools: Tools): Promise<Place> {
   const unsureMs = state.unsureSince === undefined ? 0 : replica.env.now() - state.unsureSince;
   const overview = await readOverview(archive);
   checkArchiveId(tools, overview.ids);
-  const choice = await choose(tools, overview, own);
   const { tips, records } = overview;
+  // A store that lists nothing, or only a part, does not show which restores have happened before.
+  if (records.length > 0 && !records.includes(undefined)) state.recordsAtStart ??= records.length;
+  const choice = await choose(tools, overview, own);
   const { history, tip, record } = choice;
 
   const isEncrypted = (tip ? [tip] : openHistories(tips, records)).some((each) => each.isEncrypted);
@@ -52,7 +54,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
  * 3. If there is none, it begins a branch.
  */
 async function choose(tools: Tools, overview: Overview, own: History): Promise<Choice> {
-  const { replica, state, writer } = tools;
+  const { replica, state } = tools;
   const { tips, records } = overview;
   const isRecorded = (history: string) => records.some((record) => record?.history === history);
   const family = tips
@@ -67,7 +69,7 @@ async function choose(tools: Tools, overview: Overview, own: History): Promise<C
   for (const tip of family) {
     const { history } = tip;
     const ownership = await ownershipOf(tools, tip);
-    if (ownership === "own") return { history, tip, record: runningRecord(overview, history, writer), isUnsure: false };
+    if (ownership === "own") return { history, tip, record: runningRecord(tools, overview, history), isUnsure: false };
     isUnsure ||= ownership === "unknown";
   }
 
@@ -77,7 +79,7 @@ async function choose(tools: Tools, overview: Overview, own: History): Promise<C
   const history = state.branchName;
   const record = isRecorded(history)
     ? undefined
-    : { history, event: "branched", writer, parent: await forkIn(tools, family), replaces: [] };
+    : { history, event: "branched", ...signatureOf(tools), parent: await forkIn(tools, family), replaces: [] };
   return { history, tip: undefined, record, isUnsure };
 }
 
@@ -85,11 +87,18 @@ async function choose(tools: Tools, overview: Overview, own: History): Promise<C
  * Returns a record that says that the history is in use, unless the register says so already. Other clusters watch only the
  * register. So the record is needed after the first base, and whenever another cluster has declared this history replaced.
  */
-function runningRecord({ tips, records }: Overview, history: string, writer: string): LineageRecord | undefined {
+function runningRecord(tools: Tools, { tips, records }: Overview, history: string): LineageRecord | undefined {
   const last = records.findLast((each) => each && [each, ...each.replaces].some((named) => named.history === history));
   if (last?.history === history && provesObjects(last)) return undefined;
   const implied = impliedRecords(tips, records).find((record) => record.history === history);
-  return { history, event: "running", writer, replaces: implied?.replaces ?? [] };
+  const ranDuring = records
+    .slice(tools.state.recordsAtStart ?? records.length)
+    .flatMap((record) => (record?.event === "restored" && record.history !== history ? record.history : []));
+  return { history, event: "running", ...signatureOf(tools), replaces: implied?.replaces ?? [], ranDuring };
+}
+
+function signatureOf({ writer, replica }: Tools): Pick<LineageRecord, "writer" | "revision"> {
+  return { writer, revision: replica.machine.mvcc.currentRevision };
 }
 
 async function ownershipOf(tools: Tools, { history, last, lastSealed }: Tip): Promise<Ownership> {
@@ -121,8 +130,8 @@ async function forkIn({ archive, ownLog, replica, wal }: Tools, family: readonly
 
 /** Returns the record with which a new history enters the register. */
 function firstRecord(tools: Tools, { id, origin, descent }: History, open: readonly Tip[]): LineageRecord {
-  const { writer, replica, archive } = tools;
-  const record = { history: id, event: origin, writer, replaces: [], ...parseDescent(descent) };
+  const { replica, archive } = tools;
+  const record = { history: id, event: origin, ...signatureOf(tools), replaces: [], ...parseDescent(descent) };
   const [former, ...others] = open.filter(({ history }) => historyIdOf(history) === record.parent?.history);
   if (origin !== "forced" || record.parent === undefined || former === undefined || others.length > 0) return record;
   // The operator has declared the former cluster lost, so it is replaced with all that it has shipped.
@@ -140,24 +149,25 @@ function firstRecord(tools: Tools, { id, origin, descent }: History, open: reado
 function rivalText(
   tools: Tools,
   { records }: Overview,
-  { history, tip }: Choice,
+  { history, tip, record }: Choice,
   rivals: readonly Tip[],
 ): string | undefined {
   if (rivals.length === 0) return undefined;
   const isBranch = rivals.some((rival) => historyIdOf(rival.history) === historyIdOf(history));
   const cause = isBranch
     ? "the cluster was cloned, its members run on older copies of their data, or it ran for long without the archive"
-    : "another cluster uses or has used the same URL";
+    : "another cluster uses or has used the same URL, such as a staging copy without --archive-read-only";
   // Each member draws its own name for a branch, and only the leader's counts.
   const name = tip === undefined && history === tools.state.branchName && !tools.replica.isLeader ? "ID" : history;
   const successor = rivals.findLast((rival) =>
-    isSuccessor(records, rival.history, historyIdOf(history), tools.replica.config),
+    isSuccessor(record ? [...records, record] : records, rival.history, historyIdOf(history), tools.replica.config),
   );
   if (successor !== undefined) {
     return (
-      `this cluster runs on outdated data: it was restored at the same peer URLs, and has continued as ${choicesText([successor])}. ` +
-      `To return to that state, stop all members, move their data away, run \`quorate archive choose ${tools.archive.url} ` +
-      `--history ${successor.history}\`, and restore the archive. To give up the writes of that history instead, choose ${name}`
+      `this cluster seems to run on outdated data: it has continued at the same peer URLs as ${choicesText([successor])}. ` +
+      "First check that this other history is not of a copy, such as staging in another network. " +
+      `To return to its state, stop all members, move their data away, run \`quorate archive choose ${tools.archive.url} ` +
+      `--history ${successor.history}\`, and restore the archive. If it is of a copy, or to give up its writes, choose ${name}`
     );
   }
   return (

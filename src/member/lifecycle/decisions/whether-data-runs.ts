@@ -71,9 +71,10 @@ function holdReplacedHistory({ config, join, succession }: Situation, { historyI
   const { successor, archiveUrl } = succession;
   const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
   const reason =
-    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, and has continued as history ` +
-    `${successor}. Stop this member, and move that data away. Then put the newer data in its place, or ${restore}. To give up ` +
-    `all writes since the restore instead, run \`quorate archive choose ${archiveUrl} --history ${historyId}\``;
+    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another history was ` +
+    `chosen. It has continued as history ${successor}. If that history is of a staging copy with the same peer URLs, or to give ` +
+    `up its writes, run \`quorate archive choose ${archiveUrl} --history ${historyId}\`. If this member is the copy, give it ` +
+    `--archive-read-only. Otherwise stop it, and move its data away. Then put the data of that history in its place, or ${restore}`;
   return { kind: "checkSuccessor", historyId, reason };
 }
 
