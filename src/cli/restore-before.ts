@@ -40,6 +40,9 @@ export async function restoreBefore(
   // Another member may have applied the entry and later ones, and may have shown their revisions to clients.
   const raise = (latest: number): number => raisedForRestore(latest, config.initialCluster.length, Date.now()) - latest;
   const bump = given.has("bump-revision") ? bumpRevision : raise;
+  if (config.initialCluster.length > 1) {
+    progress.say("note: restore all members with the same release of Quorate, or they may get different cluster ids");
+  }
   // The source is checked again before the new directory becomes usable.
   return await makeMember(config, deps, bump, (backend) =>
     openStopped(place, { ...deps, disk }, async (stored, { entries }) => {

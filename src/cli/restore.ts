@@ -9,6 +9,7 @@ import { timeText } from "../archive/catalog.ts";
 import { restoreArchive } from "../archive/restore.ts";
 import { isArchiveUrl } from "../config/archive.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
+import { advisedBump } from "../datadir/recovery/raised-revision.ts";
 import { withArchive } from "./archive/access.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
 import { UsageError } from "./command-line.ts";
@@ -24,7 +25,8 @@ export const restore = makerCommand({
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
     "  start all of them. Without --data-dir and --config-file, `snapshot restore` creates the directory NAME.etcd.",
-    "  If clients of the old cluster still run, their watches need --bump-revision=1000000000 --mark-compacted.",
+    "  If clients of the old cluster still run, their watches need --bump-revision and --mark-compacted. A restore",
+    "  without these flags prints a number that is large enough.",
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
@@ -48,7 +50,8 @@ export const restore = makerCommand({
 
 const reusedRevisionsNote = (revision: number): string =>
   `note: the new cluster continues after revision ${revision}. If clients have seen later revisions, their open watches can ` +
-  "miss writes, and fencing tokens repeat. To prevent both, restore all members with --bump-revision=1000000000 --mark-compacted";
+  "miss writes, and fencing tokens repeat. To prevent both, restore all members with one and the same number, such as " +
+  `--bump-revision=${advisedBump(revision, Date.now())} --mark-compacted`;
 
 async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {
   const flag = (name: string): string => given.get(name) ?? "";

@@ -251,6 +251,10 @@ class Log implements Wal {
     });
   }
 
+  async reserveSegment(): Promise<void> {
+    await this.#prepare();
+  }
+
   async read(from: number, through: number, maxBytes: number): Promise<WalEntries | undefined> {
     if (from < this.firstIndex) return undefined;
     assert(from <= through && through <= this.#durable, `read ${from}..${through} of a log to ${this.#durable}`);

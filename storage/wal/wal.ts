@@ -58,6 +58,8 @@ export interface Wal {
    * write or sync, this and all later calls reject with the same error.
    */
   append(batch: WalBatch): Promise<void>;
+  /** Allocates the next segment now. If that fails, it rejects, and the log stays usable. */
+  reserveSegment(): Promise<void>;
   /**
    * Reads committed entries from `from` to `through`, which must be between `firstIndex` and `lastIndex`. Returns as many
    * as fit into `maxBytes` of memory, but at least one, and the term of the entry before them. Returns undefined if `from` or the

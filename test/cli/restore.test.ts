@@ -68,7 +68,9 @@ async function left(): Promise<string[]> {
 
 describe("quorate restore", () => {
   test("says what open watches need, unless the user has chosen the revision", async () => {
-    expect((await typed(restore(join(root, "a")))).err).toMatch(/revision 501\..*open watches.*--mark-compacted\n$/);
+    expect((await typed(restore(join(root, "a")))).err).toMatch(
+      /revision 501\..*open watches.*=\d{13,} --mark-compacted\n$/,
+    );
     expect((await typed(restore(join(root, "b"), file, "--bump-revision=0"))).err).toBe("");
   });
 

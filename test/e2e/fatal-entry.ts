@@ -48,6 +48,7 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
       stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
     });
     expect(oldFiles()).toEqual(files);
+    expect(result.stderr.includes("with the same release")).toBe(cluster.members.length > 1);
     raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
     expect(raised).toBeGreaterThan(1e9);
     clusterIds.add(/in cluster (\w+)/.exec(result.stdout)?.[1]);

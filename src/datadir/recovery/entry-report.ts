@@ -42,9 +42,10 @@ export function reportDeaths(config: Config, data: MemberData, entry: Entry, dea
 function restoreCommand(config: Config, data: MemberData, before: number): string | undefined {
   const { memberId, machine, restored } = data;
   const earlier = confChangesIn(restored.entries).filter(({ index }) => index < before);
-  const voters = membersAfter(machine.cluster, earlier, config.maxLearners)
-    .members()
-    .filter(({ isLearner }) => !isLearner);
+  // After `quorate force-new-cluster`, the members that the cluster had before the entry are lost.
+  const isForced = data.raiseMark !== undefined && data.ahead.cluster.members().length === 1;
+  const cluster = isForced ? data.ahead.cluster : membersAfter(machine.cluster, earlier, config.maxLearners);
+  const voters = cluster.members().filter(({ isLearner }) => !isLearner);
   const own = voters.find(({ id }) => id === memberId);
   if (own === undefined) return undefined;
   const nameOf = ({ id, name }: typeof own): string =>

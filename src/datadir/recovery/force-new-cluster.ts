@@ -31,6 +31,7 @@ import { concatEntries, confChangesIn } from "../../../raft/entry-list.ts";
 import type { Entry, HardState } from "../../../raft/types.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { hashStore } from "../../../storage/mvcc-walk.ts";
+import { isDiskFull } from "../../../storage/store/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
@@ -38,12 +39,12 @@ import type { Cluster } from "../../state/machine.ts";
 import { memberDirOf } from "../files/state-files.ts";
 import { descentText, parseDescent } from "../history/descent.ts";
 import { writeHistoryFile } from "../history/history-file.ts";
-import { drawHistory, type HistoryDeps, writeOwnHistory } from "../history/own-history.ts";
+import { drawHistory, writeOwnHistory } from "../history/own-history.ts";
 import { entriesOf } from "../start/founding.ts";
 import { askMembers, type JoinDeps } from "../start/join.ts";
 import type { MemberData } from "../start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead.ts";
-import { pendingRaise, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
+import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
 import { MAX_RAISABLE } from "./raised-revision.ts";
 
 /**
@@ -60,7 +61,7 @@ export interface ForceOrder {
   readonly knownRevision?: number | undefined;
 }
 
-type ForceDeps = JoinDeps & HistoryDeps;
+type ForceDeps = JoinDeps & RaiseDeps;
 
 /**
  * Returns the data of the forced cluster. Without `order`, it follows the flag, or completes an interrupted attempt. Throws
@@ -120,6 +121,8 @@ async function removeOthers(
   await refuseWithQuorum(config, deps, opened);
   // The start of a large store has skipped its values. No other member could repair them after this.
   await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
+  const startsSegment = raise?.formerEnd === end.index;
+  if (startsSegment) await reserveSegment(config, opened);
 
   const term = restored.hardState.term + TERM_LEAP;
   const context = Buffer.from(`{"id":${memberId},"peerURLs":null,"isPromote":true}`);
@@ -148,7 +151,7 @@ async function removeOthers(
   const raiseMark = raise && { ...raise, historyId: history.id, term };
   await writeRaiseMark(deps.disk, config, raiseMark);
   await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
-  await wal.append({ hardState, entries, mustSync: true, startsSegment: raise?.formerEnd === end.index });
+  await wal.append({ hardState, entries, mustSync: true, startsSegment });
   await writeOwnHistory(deps.disk, config, { history });
   const all = { ...restored, hardState, entries: concatEntries(restored.entries, entries) };
   return {
@@ -160,6 +163,19 @@ async function removeOthers(
     isFounding: false,
     forcedBehind: { index: end.index, term: end.term },
   };
+}
+
+/** Throws ConfigError if the disk is full. A failed append would end the only member that is left. */
+async function reserveSegment({ walDir, walSegmentBytes }: Config, { wal }: MemberData): Promise<void> {
+  try {
+    await wal.reserveSegment();
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    throw new ConfigError(
+      `raising the revision needs a new log file of ${walSegmentBytes} bytes, for which ${walDir} has no room. Free some space. ` +
+        "To continue with revisions and fencing tokens that clients may have seen before, add --keep-revision",
+    );
+  }
 }
 
 /**

@@ -13,7 +13,7 @@
  * After a crash, the next start finds the marker, and repeats steps 2 to 5. Store and log fit each other after every step.
  */
 import { assert } from "../../../raft/assert.ts";
-import type { Entry } from "../../../raft/types.ts";
+import { entriesFrom } from "../../../raft/entry-list.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { readWholeFile } from "../../../storage/disk/files.ts";
 import type { Config } from "../../config/config.ts";
@@ -24,7 +24,12 @@ import { type DataDirs, memberDirOf, replaceFile } from "../files/state-files.ts
 import type { HistoryDeps } from "../history/own-history.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
 import { applyWhole } from "./apply-whole.ts";
+import type { EntryDeaths } from "./entry-deaths.ts";
 import { raisedByClock } from "./raised-revision.ts";
+
+export interface RaiseDeps extends HistoryDeps {
+  readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
+}
 
 const isRaiseMark = shape<RaiseMark>({ historyId: text, term: count, formerEnd: count, knownRevision: count });
 
@@ -63,17 +68,14 @@ export function pendingRaise({ raiseMark, history, restored }: MemberData): Rais
 /** Steps 2 to 5. */
 export async function raiseRevision(
   config: Config,
-  { disk, env, log }: HistoryDeps,
+  { disk, env, log, openEntryDeaths }: RaiseDeps,
   data: MemberData,
   { formerEnd, knownRevision }: RaiseMark,
 ): Promise<MemberData> {
   const { backend, machine, restored, wal } = data;
+  await applyFormerLog(config, data, formerEnd, await openEntryDeaths?.(data));
   // The running member applies the removals of its peers, so that its logs record them as usual.
-  const entries: Entry[] = [];
-  for (const entry of restored.entries) {
-    if (entry.index <= formerEnd) await applyWhole(data, entry, config.limits);
-    else entries.push(entry);
-  }
+  const entries = [...entriesFrom(restored.entries, Math.max(0, formerEnd - restored.before.index))];
   await backend.flush();
 
   await wal.cut(formerEnd, 1);
@@ -93,4 +95,25 @@ export async function raiseRevision(
     raiseMark: undefined,
     forcedBehind: { index, term, revision: former },
   };
+}
+
+/** One of these entries may be what has ended the other members. `deaths` then tells the operator how to continue without it. */
+async function applyFormerLog(
+  config: Config,
+  data: MemberData,
+  formerEnd: number,
+  deaths: EntryDeaths | undefined,
+): Promise<void> {
+  try {
+    for (const entry of data.restored.entries) {
+      if (entry.index > formerEnd) break;
+      deaths?.applying(entry);
+      await applyWhole(data, entry, config.limits);
+      deaths?.applied(entry);
+    }
+  } catch (error) {
+    deaths?.failed(error);
+    throw error;
+  }
+  deaths?.stop();
 }

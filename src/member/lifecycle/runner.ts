@@ -310,6 +310,7 @@ export class MemberRunner {
       // If the order of the command is refused, the member runs on as before. A start with the flag fails instead.
       if (order === undefined || !(error instanceof ConfigError)) throw error;
       log.error({ reason: error.message }, "this member does not continue alone");
+      this.#endpoint?.refuseForce(error.message);
     }
   }
 

@@ -1,14 +1,19 @@
+import { mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
 import { encode } from "../../../proto/codec.ts";
 import { InternalRaftRequest, PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
+import { EntryDeaths } from "../../../src/datadir/recovery/entry-deaths.ts";
 import { type ForceOrder, forceNewCluster } from "../../../src/datadir/recovery/force-new-cluster.ts";
 import { writeRaiseMark } from "../../../src/datadir/recovery/forced-raise.ts";
 import { type MemberData, release } from "../../../src/datadir/start/member-data.ts";
+import { temporaryDirectory } from "../../embed/fixtures.ts";
 import { batch, range, state } from "../../storage/wal-fixtures.ts";
 import { effort } from "../../support/effort.ts";
+import { silent } from "../../support/silent-logger.ts";
 import { removal } from "../etcd-directory.ts";
 import { configWith, Machine, writeFile } from "../machine.ts";
+import { startData } from "../start-data.ts";
 
 const FLAGS = ["--initial-cluster=a=http://a:1,b=http://b:1,c=http://c:1", "--initial-advertise-peer-urls=http://a:1"];
 const config = configWith(...FLAGS);
@@ -91,4 +96,29 @@ test("a revision without room for a raise and a damaged marker are refused", asy
   await expect(force(machine.crash(), { knownRevision: 2 ** 53 - 1 })).rejects.toThrow("too high to be raised");
   await writeFile(machine.disk, "/a/member/raising", "{");
   await expect(restart(machine)).rejects.toThrow("/a/member/raising is damaged");
+});
+
+test("an entry that ends each raise is reported, with a command that restores the survivor alone", async () => {
+  const dataDir = temporaryDirectory();
+  mkdirSync(`${dataDir}/member`);
+  const reports: object[] = [];
+  const log = { ...silent, error: (fields: object) => void reports.push(fields) };
+  const openEntryDeaths = (data: MemberData) => {
+    const original = data.machine.apply;
+    const apply = (entry: Entry, ...rest: unknown[]): unknown => {
+      if (entry.index === 9) throw new Error("fatal entry");
+      return Reflect.apply(original, data.machine, [entry, ...rest]);
+    };
+    Object.assign(data.machine, { apply });
+    return EntryDeaths.open({ ...config, dataDir }, data, log);
+  };
+  let machine = await stoppedMember();
+  const deps = () => ({ ...machine.deps, openEntryDeaths });
+  await expect(forceNewCluster(config, deps(), await machine.start(...FLAGS), {})).rejects.toThrow("fatal entry");
+  for (let starts = 0; starts < 2; starts++) {
+    machine = machine.crash();
+    await expect(startData(config, deps())).rejects.toThrow("fatal entry");
+  }
+  const command = expect.stringMatching(/--before-entry=9 .*--initial-cluster=a=http:\/\/a:1$/);
+  expect(reports).toMatchObject([{ deaths: 2, command }]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { raisedByClock, raisedForRestore } from "../../../src/datadir/recovery/raised-revision.ts";
+import { advisedBump, raisedByClock, raisedForRestore } from "../../../src/datadir/recovery/raised-revision.ts";
 
 const NOW = Date.UTC(2027, 0, 1);
 
@@ -23,4 +23,11 @@ test("a later recovery of older data is above an hour of 50,000 writes a second 
 test("the members of one restore agree, although their clocks and the ends of the archive differ", () => {
   expect([raisedForRestore(5, 3, NOW), raisedForRestore(900, 3, 0)]).toEqual([2e9, 2e9]);
   expect(raisedForRestore(3e9 - 1, 3, NOW)).toBe(4e9);
+});
+
+test("the advice for a snapshot leads above a recovery that came after the snapshot", () => {
+  const now = Date.UTC(2027, 0, 1);
+  for (const revision of [501, raisedByClock(501, now - 86_400_000), 9e13]) {
+    expect(revision + advisedBump(revision, now)).toBeGreaterThan(raisedByClock(revision, now - 1_000) + 1e9);
+  }
 });

@@ -2,14 +2,18 @@
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
+import { restoreArchive } from "../../../src/archive/restore.ts";
 import { chooseHistory } from "../../../src/archive/which-history-to-restore.ts";
-import { type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { createProgress } from "../../../src/platform/logging/progress.ts";
+import { configWith, Machine } from "../../datadir/machine.ts";
+import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
 import { forceNewCluster } from "../joining/episodes.ts";
 import { SeenRevisions } from "../joining/seen-revisions.ts";
 import type { Stage } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { wallClockOf } from "../sim-env.ts";
+import { peerUrl } from "../sim-network.ts";
 import { joining, restartEmpty, startAll } from "./steps.ts";
 
 const THREE = joining(1, 2, 3);
@@ -128,4 +132,51 @@ test("the command waits for a survivor that needs ten seconds to answer", () =>
     await survivor.logs("joined the cluster's peers");
     stage.world.hold(processOf(survivor), 10_000);
     expect(await forceNewCluster(stage, survivor.pod, { isLossConfirmed: true })).toContain("The revision is now");
+  }));
+
+test("a restore of three members continues above a history of which only the records are left", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+    const { stored: archive } = stage.archive;
+    for (const key of ["first", "second"]) {
+      restartEmpty(founder);
+      await founder.serves();
+      await founder.put(key, 1);
+      await stage.sleep(UPLOADED_MS);
+    }
+    const seen = revisionOf(founder);
+    expect(seen).toBeGreaterThan(1e12);
+    founder.kill();
+    const [history, lost] = (await readCatalogs(archive)).map((catalog) => catalog.history);
+    for (const path of archive.objects.keys()) if (path.startsWith(`${lost}/`)) archive.objects.delete(path);
+
+    const restoreAt = async (time: number): Promise<number> => {
+      const config = configWith(FOUNDERS, "--name=m1", `--initial-advertise-peer-urls=${peerUrl(1)}`);
+      const progress = createProgress(
+        () => undefined,
+        () => 0,
+      );
+      const deps = { ...new Machine().deps, archive, config, progress, signal: new AbortController().signal };
+      return (await restoreArchive({ moment: NEWEST, history }, { ...deps, wallClock: () => time })).revision;
+    };
+    const now = wallClockOf(stage.world, founder.pod.clock);
+    const revision = await restoreAt(now);
+    expect(revision).toBeGreaterThan(seen + 1e9);
+    expect(await restoreAt(now + YEAR_MS)).toBe(revision);
+  }));
+
+test("a survivor without room for a log file refuses the raise, and can still be forced with --keep-revision", () =>
+  play(THREE, async (hosts, stage) => {
+    const { survivor } = await loseMajority(hosts, stage);
+    survivor.start();
+    await survivor.logs("joined the cluster's peers");
+    const { disk } = survivor.pod;
+    const { before } = disk;
+    disk.before = (operation) => {
+      if (operation.kind !== "allocate" || !operation.path.includes("/wal/")) return before(operation);
+      throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    };
+    const force = (keepsRevision: boolean) =>
+      forceNewCluster(stage, survivor.pod, { isLossConfirmed: true, keepsRevision });
+    expect(await force(false)).toMatch(/has no room.*--keep-revision; nothing was changed$/);
+    expect(await force(true)).toMatch(/join by themselves\.$/);
   }));

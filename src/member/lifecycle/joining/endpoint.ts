@@ -46,6 +46,7 @@ export class JoinEndpoint {
   #listensSince: number | undefined;
   /** Since the holder of its name last responded. */
   #appliesSince = Number.POSITIVE_INFINITY;
+  #forceRefusal: string | undefined;
   #granted: JoinSurvey["granted"];
 
   constructor(deps: LoopDeps, progress: () => Progress) {
@@ -98,6 +99,11 @@ export class JoinEndpoint {
     return undefined;
   }
 
+  /** The member has accepted the order of `quorate force-new-cluster`, and cannot follow it. The command's next question gets the reason. */
+  refuseForce(reason: string): void {
+    this.#forceRefusal = reason;
+  }
+
   answer(body: Buffer, address = ""): Promise<PeerHttpAnswer> {
     return this.channel.answer(body, this.#reply, (error) => {
       this.#quietLog.warn({ "remote-addr": address, error }, "refused a request to join");
@@ -110,12 +116,15 @@ export class JoinEndpoint {
     const { from, force } = request;
     if (from !== undefined && autopilot === undefined) this.#hear(from);
     const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force);
+    if (isForced) this.#forceRefusal = undefined;
     const verdict =
       force && !isForced
         ? { refusal: "it has restarted or found a leader meanwhile" }
         : await autopilot?.serve(request);
     const heardOf = from === undefined && autopilot === undefined ? this.heardOf : undefined;
-    return { ...verdict, from: { ...this.#presence(), heardOf } };
+    const reply: JoinReply = { ...verdict, from: { ...this.#presence(), heardOf } };
+    const refusal = from === undefined && force === undefined ? this.#forceRefusal : undefined;
+    return refusal === undefined ? reply : { ...reply, refusal };
   };
 
   #hear(from: Presence): void {

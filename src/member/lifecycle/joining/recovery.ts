@@ -3,6 +3,7 @@ import { majority } from "../../../../raft/quorum.ts";
 import { messageOf } from "../../../../storage/is-error.ts";
 import type { Archive } from "../../../archive/archive.ts";
 import { pointText } from "../../../archive/catalog.ts";
+import { highestRevision } from "../../../archive/lineage.ts";
 import { historyIdOf } from "../../../archive/objects.ts";
 import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
@@ -85,11 +86,15 @@ async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<A
 async function restartAlone({ env, channel }: Recovery, survivor: Survivor, order: ForceOrder): Promise<View> {
   const { url, name, processId, view } = survivor;
   const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
-  if (!(reply instanceof NoReply) && reply.refusal !== undefined) throw refusal(`${name} refuses: ${reply.refusal}`);
   for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
     const answer = await channel.ask(url, {}, ANSWER_MS);
-    const now = answer instanceof NoReply ? undefined : answer.from.view;
-    if (now?.leaderId === undefined) continue;
+    if (answer instanceof NoReply || answer.from.view === undefined) continue;
+    const now = answer.from.view;
+    // If a reply is lost, the request is sent again, and the member refuses it because it follows the first one. So a refusal
+    // counts only when the member runs with its former history.
+    const reason = reply instanceof NoReply ? undefined : (reply.refusal ?? answer.refusal);
+    if (reason !== undefined && now.historyId === view.historyId) throw refusal(`${name} refuses: ${reason}`);
+    if (now.leaderId === undefined) continue;
     if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
     return now;
   }
@@ -125,7 +130,7 @@ async function compareWithArchive(archive: Archive, { historyId, lastIndex }: Vi
     const loss =
       tip &&
       `the archive has ${tip.last.index - lastIndex} later entries than any remaining member, up to ${pointText(tip.last)}`;
-    return { loss, revision: Math.max(0, ...tips.map(({ last }) => last.revision)) };
+    return { loss, revision: highestRevision(tips, records) };
   } catch (error) {
     const loss = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
     return { loss, revision: 0 };

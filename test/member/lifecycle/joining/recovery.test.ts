@@ -9,17 +9,30 @@ const urls = ["http://m1:2380"];
 const records = ["1", "2", "3"].map((id) => ({ id, name: `m${id}`, urls: id === "1" ? urls : [], isLearner: false }));
 const VIEW: View = { clusterId: "c", historyId: "a", memberId: "1", records, surplus: [], lastTerm: 2, lastIndex: 9 };
 
-/** The survivor has the revision `before` until it is forced, and then `after`. Returns the last line of the command. */
-async function force({ before, after }: { before?: number; after?: number }, openingMs = 0): Promise<string> {
+interface Survivor {
+  /** Its revision until it is forced, and afterwards. */
+  readonly before?: number;
+  readonly after?: number;
+  /** It refuses the order, or only the copy that is sent again after a lost reply. */
+  readonly refuses?: "order" | "repetition";
+}
+
+/** Returns the last line of the command. */
+async function force({ before, after, refuses }: Survivor, openingMs = 0): Promise<string> {
   const env = new FakeEnv();
+  let opensUntil = openingMs;
   let view: View = { ...VIEW, revision: before };
   const presence = (): Presence => {
     const process = { processId: "p", name: "m1", urls, founders: urls };
-    return { ...process, phase: "starting", view: env.now() < openingMs ? undefined : view };
+    return { ...process, phase: "starting", view: env.now() < opensUntil ? undefined : view };
   };
   const askPeer = async (_url: string, _path: string, _timeoutMs: number, sent: Buffer = Buffer.alloc(0)) => {
     const { status, body } = await channel.answer(sent, async (request) => {
-      if (request.force) view = { ...VIEW, historyId: "b", leaderId: "1", revision: after };
+      if (request.force && refuses !== "order") {
+        view = { ...VIEW, historyId: "b", leaderId: "1", revision: after };
+        opensUntil = env.now() + 2_000;
+      }
+      if (request.force && refuses) return { from: presence(), refusal: "it has restarted" };
       return { from: presence() };
     });
     return { status, headers: {}, body: body as Buffer };
@@ -46,4 +59,9 @@ test("refuses a survivor that cannot raise the revision", async () => {
 test("fails if the survivor leads without a raised revision", async () => {
   expect(await force({ before: 5, after: 6 })).toContain("has not raised the revision");
   expect(await force({ before: 5 })).toContain("has not raised the revision");
+});
+
+test("a refusal counts only if the survivor keeps its history", async () => {
+  expect(await force({ before: 5, after: 2e9, refuses: "repetition" })).toContain("The revision is now 2000000000");
+  expect(await force({ before: 5, refuses: "order" })).toContain("m1 refuses: it has restarted; nothing was changed");
 });
