@@ -32,7 +32,7 @@ export function disputedIndex({ log, term, role }: Raft, message: Message): numb
     case "MsgHeartbeat":
       return isCurrent && differs(log, message.commit, digest) ? message.commit : 0;
     case "MsgReadIndexResp":
-      return message.index <= log.commit && differs(log, message.index, digest) ? message.index : 0;
+      return isCurrent && message.index <= log.commit && differs(log, message.index, digest) ? message.index : 0;
     case "MsgAppResp":
       if (role !== "leader" || message.term !== term || message.reject) return 0;
       return message.index > lastIndex(log) || differs(log, message.index, digest) ? message.index : 0;

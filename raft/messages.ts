@@ -12,6 +12,7 @@ import {
   isLeaseHeld,
   transferLeader,
 } from "./election.ts";
+import { handlePoll, handlePollResponse, handleReadResponse } from "./follower-reads.ts";
 import { lastIndex } from "./log.ts";
 import { propose } from "./proposals.ts";
 import { confirmReads, enqueueRead } from "./read-index.ts";
@@ -62,7 +63,7 @@ function stepForwarded(raft: Raft, message: Forwarded): void {
       pr.awaited = lastIndex(raft.log);
       return;
     case "MsgReadIndex":
-      enqueueRead(leadership, message.from, message.id);
+      enqueueRead(leadership, message);
       return;
     case "MsgTransferLeader":
       transferLeader(raft, message.from);
@@ -167,7 +168,13 @@ function stepInTerm(raft: Raft, message: InTerm): void {
       if (isVoter(raft, message.from)) confirmReads(raft, leadership, message.from, message.context);
       return;
     case "MsgReadIndexResp":
-      if (raft.leader === message.from) raft.readPoints.push({ id: message.id, index: message.index });
+      handleReadResponse(raft, message);
+      return;
+    case "MsgPoll":
+      handlePoll(raft, message);
+      return;
+    case "MsgPollResp":
+      handlePollResponse(raft, message);
       return;
     case "MsgTimeoutNow":
       // This may be the first message that the follower gets in the new term.

@@ -1,7 +1,7 @@
 /**
  * Linearizable reads without log entries.
  *
- * In a round, the leader records its commit index and sends a heartbeat to all voters, to confirm that it still leads.
+ * In a round, the leader records its visible index (early-commit.ts) and sends a heartbeat to all voters, to confirm that it still leads.
  * The context of the heartbeat is the number of the round. When a majority has responded, no later leader can have
  * committed anything before the round started. So a state that contains everything up to the recorded index is recent
  * enough for all reads that were requested before the round.
@@ -14,13 +14,16 @@
  *   than what an earlier leader has acknowledged.
  * - If the heartbeats of a round are lost, the regular heartbeats have the number of the last round, and so repeat all. If
  *   the leader loses its office, the rounds are dropped, and the members have to ask again.
+ * - Most reads of followers need no round (follower-reads.ts).
  */
 
-import { digestAt, termAt } from "./log.ts";
-import { isMajority, majorityIndex } from "./quorum.ts";
+import { visibleIndex } from "./early-commit.ts";
+import { forwardRead } from "./follower-reads.ts";
+import { digestAt } from "./log.ts";
+import { majorityIndex } from "./quorum.ts";
 import { sendHeartbeat } from "./replication.ts";
-import type { Leadership, Raft, ReadRound } from "./state.ts";
-import { isVoter, progressOf } from "./state.ts";
+import type { Leadership, Raft, ReadRequest, ReadRound } from "./state.ts";
+import { hasCommittedInTerm, isMajorityWith, progressOf } from "./state.ts";
 import type { NodeId } from "./types.ts";
 import { NONE } from "./types.ts";
 
@@ -32,35 +35,47 @@ const MAX_ROUNDS = 16;
 /** A read that the driver of this member requested. */
 export function requestRead(raft: Raft, id: Uint8Array): void {
   if (raft.leadership !== undefined) {
-    enqueueRead(raft.leadership, raft.id, id);
+    enqueueRead(raft.leadership, { from: raft.id, id, term: raft.term });
   } else if (raft.leader !== NONE) {
-    raft.outbox.push({ type: "MsgReadIndex", from: raft.id, to: raft.leader, term: 0, id });
+    forwardRead(raft, id);
   }
 }
 
-export function enqueueRead(leadership: Leadership, from: NodeId, id: Uint8Array): void {
-  if (leadership.waitingReads.length < MAX_WAITING_READS) leadership.waitingReads.push({ from, id });
+export function enqueueRead(leadership: Leadership, request: ReadRequest): void {
+  if (leadership.waitingReads.length < MAX_WAITING_READS) leadership.waitingReads.push(request);
 }
 
 /**
- * Whether the commit index of this leader is recent enough, without a round, for a request that `follower` received and
+ * Whether the visible index of this leader is recent enough, without a round, for a request that `follower` received and
  * then forwarded in `term`. The forwarded request shows as much as a response to a round: the follower had not voted in a later
  * term when the request arrived. That is enough if the two members are a majority.
  */
 export function isConfirmedBy(raft: Raft, follower: NodeId, term: number): boolean {
-  if (raft.leadership === undefined || term !== raft.term || termAt(raft.log, raft.log.commit) !== term) return false;
-  const voters = [...new Set([raft.id, follower])].filter((id) => isVoter(raft, id));
-  return isMajority(voters.length, raft.voters.length);
+  if (raft.leadership === undefined || term !== raft.term) return false;
+  return hasCommittedInTerm(raft) && isMajorityWith(raft, follower);
 }
 
-/** Starts a round for the waiting reads. */
+/** Answers the waiting reads that need no round, and starts a round for the others. */
 export function flushReads(raft: Raft, leadership: Leadership): void {
-  const { log } = raft;
-  if (leadership.waitingReads.length === 0 || leadership.readRounds.length >= MAX_ROUNDS) return;
-  if (termAt(log, log.commit) !== raft.term) return;
+  releaseAnswers(raft, leadership);
+  const { waitingReads } = leadership;
+  if (waitingReads.length === 0) return;
+  if (!hasCommittedInTerm(raft)) return;
+  const index = visibleIndex(raft);
+  leadership.waitingReads = [];
+  for (const request of waitingReads) {
+    if (isConfirmedBy(raft, request.from, request.term)) answer(raft, leadership, request, index);
+    else if (request.polls) answer(raft, leadership, request, index, raft.voters);
+    else leadership.waitingReads.push(request);
+  }
+  if (leadership.waitingReads.length > 0 && leadership.readRounds.length < MAX_ROUNDS)
+    startRound(raft, leadership, index);
+}
+
+function startRound(raft: Raft, leadership: Leadership, index: number): void {
   const number = ++leadership.lastReadRound;
   const context = contextOf(number);
-  leadership.readRounds.push({ number, context, index: log.commit, requests: leadership.waitingReads });
+  leadership.readRounds.push({ number, context, index, requests: leadership.waitingReads });
   leadership.waitingReads = [];
   for (const pr of leadership.progress) if (!pr.learner && pr.id !== raft.id) sendHeartbeat(raft, pr, context);
   finishRounds(raft, leadership);
@@ -77,25 +92,45 @@ export function confirmReads(raft: Raft, leadership: Leadership, from: NodeId, c
 
 /** Answers the reads of the rounds that a majority has confirmed. Also called when the membership has changed. */
 export function finishRounds(raft: Raft, leadership: Leadership): void {
-  const { readRounds, lastReadRound, progress } = leadership;
+  const { readRounds, lastReadRound, progress, heldAnswers } = leadership;
   if (readRounds.length === 0) return;
   const voters = progress.filter((pr) => !pr.learner);
   const confirmed = majorityIndex(voters.map((pr) => (pr.id === raft.id ? lastReadRound : pr.confirmedReadRound)));
   while (readRounds[0] !== undefined && readRounds[0].number <= confirmed) {
-    answer(raft, leadership, readRounds.shift() as ReadRound);
+    const { requests, index } = readRounds.shift() as ReadRound;
+    for (const request of requests) {
+      // etcd and earlier releases do not ask a new leader again. They would wait for an index that its log may never reach.
+      const mustWait = request.term === 0 && index > raft.log.commit;
+      if (!mustWait) answer(raft, leadership, request, index);
+      else if (heldAnswers.length < MAX_WAITING_READS) heldAnswers.push({ request, index });
+    }
   }
 }
 
-function answer(raft: Raft, leadership: Leadership, { index, requests }: ReadRound): void {
-  for (const { from: to, id } of requests) {
-    if (to === raft.id) raft.readPoints.push({ id, index });
-    else {
-      const digest = digestAt(raft.log, index);
-      raft.outbox.push({ type: "MsgReadIndexResp", from: raft.id, to, term: raft.term, id, index, digest });
-      const pr = progressOf(leadership, to);
-      if (pr !== undefined) pr.awaited = Math.max(pr.awaited, index);
-    }
+function releaseAnswers(raft: Raft, leadership: Leadership): void {
+  const { heldAnswers } = leadership;
+  for (let held = heldAnswers[0]; held !== undefined && held.index <= raft.log.commit; held = heldAnswers[0]) {
+    heldAnswers.shift();
+    answer(raft, leadership, held.request, held.index);
   }
+}
+
+function answer(
+  raft: Raft,
+  leadership: Leadership,
+  request: ReadRequest,
+  index: number,
+  voters?: readonly NodeId[],
+): void {
+  const { from: to, id } = request;
+  if (to === raft.id) {
+    raft.readPoints.push({ id, index });
+    return;
+  }
+  const digest = digestAt(raft.log, index);
+  raft.outbox.push({ type: "MsgReadIndexResp", from: raft.id, to, term: raft.term, id, index, digest, voters });
+  const pr = progressOf(leadership, to);
+  if (pr !== undefined) pr.awaited = Math.max(pr.awaited, index);
 }
 
 /** The number of a round must be unique only within a term, because responses of other terms are ignored. */

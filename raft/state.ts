@@ -2,9 +2,10 @@
 
 import { assert } from "./assert.ts";
 import type { Log } from "./log.ts";
-import { digestAt, lastIndex, restoreLog } from "./log.ts";
+import { digestAt, lastIndex, restoreLog, termAt } from "./log.ts";
 import type { Progress } from "./progress.ts";
 import { becomeReplicate, newProgress } from "./progress.ts";
+import { isMajority } from "./quorum.ts";
 import type {
   HardState,
   LogRead,
@@ -56,6 +57,10 @@ export interface Raft {
   readonly votes: Map<NodeId, boolean>;
   /** Defined only while the role is leader. */
   leadership: Leadership | undefined;
+  /** The highest `synced` from the leader of this term. This log agrees with the leader's up to there. */
+  leaderSynced: number;
+  /** The last poll of this term. */
+  poll: Poll | undefined;
 
   /** When a leader last told this member of lost entries: the last of them, and the term. See hasLostEntries in election.ts. */
   lostThrough: number;
@@ -106,18 +111,34 @@ export interface Leadership {
   lastReadRound: number;
   /** Whether the driver wants every follower to get the current commit index. */
   tellsCommit: boolean;
+  /** The highest `synced` that any follower was sent. */
+  toldSynced: number;
+  /** Answers for etcd and earlier releases that wait until their index is committed, oldest first. */
+  readonly heldAnswers: { readonly request: ReadRequest; readonly index: number }[];
 }
 
 export interface ReadRequest {
   readonly from: NodeId;
   readonly id: Uint8Array;
+  /** The term in which the member asked, or 0 if it runs etcd or an earlier release. */
+  readonly term: number;
+  readonly polls?: true | undefined;
+}
+
+/** See follower-reads.ts. */
+export interface Poll {
+  /** The id of the read. */
+  readonly id: Uint8Array;
+  confirmedBy: readonly NodeId[];
+  /** The leader's answer, while it waits for a majority. */
+  answer: { readonly index: number; readonly voters: readonly NodeId[] } | undefined;
 }
 
 export interface ReadRound {
   readonly number: number;
   /** The number, as heartbeats contain it. */
   readonly context: Uint8Array;
-  /** The commit index at its start. */
+  /** The visible index at its start. */
   readonly index: number;
   readonly requests: readonly ReadRequest[];
 }
@@ -154,6 +175,8 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     isFit: true,
     votes: new Map(),
     leadership: undefined,
+    leaderSynced: 0,
+    poll: undefined,
     snapshotAvailable: undefined,
     outbox: [],
     afterPersist: [],
@@ -182,6 +205,17 @@ export function isMember(raft: Raft, id: NodeId): boolean {
   return raft.voters.includes(id) || raft.learners.includes(id);
 }
 
+/** Whether this member and `other` together are a majority of the voters. */
+export function isMajorityWith(raft: Raft, other: NodeId): boolean {
+  const count = Number(isVoter(raft, raft.id)) + Number(other !== raft.id && isVoter(raft, other));
+  return isMajority(count, raft.voters.length);
+}
+
+/** Until then, a leader's commit index may be lower than what an earlier leader has acknowledged. */
+export function hasCommittedInTerm({ log, term }: Raft): boolean {
+  return termAt(log, log.commit) === term;
+}
+
 export function progressOf(leadership: Leadership, id: NodeId): Progress | undefined {
   return leadership.progress.find((pr) => pr.id === id);
 }
@@ -203,6 +237,8 @@ function enterTerm(raft: Raft, term: number): void {
   raft.term = term;
   raft.vote = NONE;
   raft.afterPersist.length = 0;
+  raft.leaderSynced = 0;
+  raft.poll = undefined;
 }
 
 /** Changes the role, and drops the state of the previous role: votes, progress, waiting reads and a transfer. */
@@ -251,6 +287,8 @@ export function assumeLeadership(raft: Raft, pendingConfIndex: number): Leadersh
     readRounds: [],
     lastReadRound: 0,
     tellsCommit: false,
+    toldSynced: 0,
+    heldAnswers: [],
   };
   raft.leadership = leadership;
   return leadership;
@@ -272,5 +310,6 @@ export function acknowledge(raft: Raft, to: NodeId, index: number): void {
     reject: false,
     rejectHint: 0,
     logTerm: 0,
+    commitsEarly: true,
   });
 }

@@ -90,7 +90,7 @@ interface Envelope {
   readonly digest?: Digest;
   readonly from: NodeId;
   readonly to: NodeId;
-  /** 0 in messages that are forwarded and belong to no term: an unbound MsgProp, MsgReadIndex and MsgTransferLeader. */
+  /** 0 in messages that are forwarded and belong to no term: an unbound MsgProp, MsgTransferLeader, and etcd's MsgReadIndex. */
   readonly term: number;
 }
 
@@ -107,6 +107,8 @@ export type Message = Envelope &
         readonly logTerm: number;
         readonly entries: readonly Entry[];
         readonly commit: number;
+        /** The entries up to here are on the leader's disk, and committed once the receiver has synced them (early-commit.ts). */
+        readonly synced?: number | undefined;
       }
     | {
         readonly type: "MsgAppResp";
@@ -116,6 +118,8 @@ export type Message = Envelope &
         /** In a rejection: the highest index at which the logs may agree, and the follower's term there. */
         readonly rejectHint: number;
         readonly logTerm: number;
+        /** In an acknowledgement: the sender understands `synced`. etcd and earlier releases do not. */
+        readonly commitsEarly?: true | undefined;
       }
     | {
         readonly type: "MsgHeartbeat";
@@ -143,8 +147,22 @@ export type Message = Envelope &
         readonly logTerm: number;
       }
     | { readonly type: "MsgProp"; readonly entries: readonly Proposal[] }
-    | { readonly type: "MsgReadIndex"; readonly id: Uint8Array }
-    | { readonly type: "MsgReadIndexResp"; readonly id: Uint8Array; readonly index: number }
+    | {
+        readonly type: "MsgReadIndex";
+        readonly id: Uint8Array;
+        /** The sender has the leader confirmed by a poll (follower-reads.ts), so the leader need not start a round. */
+        readonly polls?: true | undefined;
+      }
+    | {
+        readonly type: "MsgReadIndexResp";
+        readonly id: Uint8Array;
+        readonly index: number;
+        /** If defined, the index is valid only when a majority of these members has answered the poll. */
+        readonly voters?: readonly NodeId[] | undefined;
+      }
+    /** Asks whether the receiver still follows `leader` in this term. It responds only if it does. etcd has neither message. */
+    | { readonly type: "MsgPoll"; readonly id: Uint8Array; readonly leader: NodeId }
+    | { readonly type: "MsgPollResp"; readonly id: Uint8Array }
     | { readonly type: "MsgSnap"; readonly snapshot: Snapshot }
     | { readonly type: "MsgTransferLeader" }
     | { readonly type: "MsgTimeoutNow" }
@@ -247,6 +265,7 @@ export interface ReadPoint {
   readonly id: Uint8Array;
   /**
    * A read that waits until this index is applied sees every write that was acknowledged before the read was requested.
+   * The entry may be uncommitted, and the log of a later leader may end before it. So a waiting read asks each new leader again.
    */
   readonly index: number;
 }

@@ -25,13 +25,19 @@ const MAX_CONTEXT_BYTES = 64;
  * one of them has replaced the receiver while the message was on its way.
  */
 const BOUND_PROPOSAL = 100;
-/** The `rejectHint` of a heartbeat or vote request with `binds`. etcd and earlier releases ignore the field there. */
-const BINDS = 1;
+/**
+ * etcd and earlier releases read `rejectHint` only in a rejection. In other messages, it carries what they do not know: `synced`, or
+ * this value for `binds`, `commitsEarly` and `polls`.
+ */
+const FLAG = 1;
+/** The `rejectHint` of a MsgPoll and a MsgPollResp. Both travel as a MsgHeartbeatResp, which the followers of every version ignore. */
+const POLL = 2;
+const POLL_RESPONSE = 3;
 
 export function toWire(m: Message): raftpb.Message {
   switch (m.type) {
     case "MsgApp":
-      return wire(m, raftpb.MessageType.MsgApp, m.index, m.logTerm, m.entries, m.commit, false, 0, EMPTY);
+      return wire(m, raftpb.MessageType.MsgApp, m.index, m.logTerm, m.entries, m.commit, false, m.synced ?? 0, EMPTY);
     case "MsgAppResp":
       return wire(
         m,
@@ -41,37 +47,17 @@ export function toWire(m: Message): raftpb.Message {
         NO_ENTRIES,
         0,
         m.reject,
-        m.reject ? m.rejectHint : 0,
+        m.reject ? m.rejectHint : hintOf(m.commitsEarly),
         EMPTY,
       );
     case "MsgHeartbeat":
-      return wire(
-        m,
-        raftpb.MessageType.MsgHeartbeat,
-        0,
-        0,
-        NO_ENTRIES,
-        m.commit,
-        false,
-        m.binds ? BINDS : 0,
-        m.context,
-      );
+      return wire(m, raftpb.MessageType.MsgHeartbeat, 0, 0, NO_ENTRIES, m.commit, false, hintOf(m.binds), m.context);
     case "MsgHeartbeatResp":
       return wire(m, raftpb.MessageType.MsgHeartbeatResp, 0, 0, NO_ENTRIES, 0, false, 0, m.context);
     case "MsgPreVote":
     case "MsgVote": {
       const context = m.transfer ? CAMPAIGN_TRANSFER : EMPTY;
-      return wire(
-        m,
-        raftpb.MessageType[m.type],
-        m.index,
-        m.logTerm,
-        NO_ENTRIES,
-        0,
-        false,
-        m.binds ? BINDS : 0,
-        context,
-      );
+      return wire(m, raftpb.MessageType[m.type], m.index, m.logTerm, NO_ENTRIES, 0, false, hintOf(m.binds), context);
     }
     case "MsgPreVoteResp":
     case "MsgVoteResp":
@@ -81,9 +67,32 @@ export function toWire(m: Message): raftpb.Message {
       return wire(m, type, 0, 0, m.entries.map(proposed), 0, false, 0, EMPTY);
     }
     case "MsgReadIndex":
-      return wire(m, raftpb.MessageType.MsgReadIndex, 0, 0, [request(m.id)], 0, false, 0, EMPTY);
-    case "MsgReadIndexResp":
-      return wire(m, raftpb.MessageType.MsgReadIndexResp, m.index, 0, [request(m.id)], 0, false, 0, EMPTY);
+      // The term travels as `logTerm`, because etcd panics if it has to forward a request with a term.
+      return wire(
+        { ...m, term: 0 },
+        raftpb.MessageType.MsgReadIndex,
+        0,
+        m.term,
+        [request(m.id)],
+        0,
+        false,
+        hintOf(m.polls),
+        EMPTY,
+      );
+    case "MsgReadIndexResp": {
+      const answer = wire(m, raftpb.MessageType.MsgReadIndexResp, m.index, 0, [request(m.id)], 0, false, 0, EMPTY);
+      if (m.voters === undefined) return answer;
+      // Only a snapshot has a field for a list of members.
+      const metadata = { index: 0, term: 0, confState: { voters: m.voters, learners: [] } };
+      return { ...answer, snapshot: wireSnapshot({ metadata, data: EMPTY }) };
+    }
+    case "MsgPoll":
+      return {
+        ...wire(m, raftpb.MessageType.MsgHeartbeatResp, 0, 0, [request(m.id)], 0, false, POLL, EMPTY),
+        vote: m.leader,
+      };
+    case "MsgPollResp":
+      return wire(m, raftpb.MessageType.MsgHeartbeatResp, 0, 0, [request(m.id)], 0, false, POLL_RESPONSE, EMPTY);
     case "MsgSnap":
       return {
         ...wire(m, raftpb.MessageType.MsgSnap, 0, 0, NO_ENTRIES, 0, false, 0, EMPTY),
@@ -171,6 +180,7 @@ export function fromWire(m: raftpb.Message): Message {
         digest,
         entries: m.entries as Entry[],
         commit: m.commit,
+        synced: m.rejectHint || undefined,
       });
     case raftpb.MessageType.MsgAppResp:
       checkTerm(m);
@@ -182,8 +192,9 @@ export function fromWire(m: raftpb.Message): Message {
         index: m.index,
         digest,
         reject: m.reject,
-        rejectHint: m.rejectHint,
+        rejectHint: m.reject ? m.rejectHint : 0,
         logTerm: m.logTerm,
+        commitsEarly: m.reject ? undefined : flagOf(m),
       };
     case raftpb.MessageType.MsgHeartbeat:
       checkTerm(m);
@@ -195,17 +206,19 @@ export function fromWire(m: raftpb.Message): Message {
         commit: m.commit,
         digest,
         context: shortContext(m, m.context),
-        binds: offerOf(m),
+        binds: flagOf(m),
       };
     case raftpb.MessageType.MsgHeartbeatResp:
       checkTerm(m);
+      if (m.rejectHint === POLL) return { type: "MsgPoll", from, to, term, id: requestId(m), leader: m.vote };
+      if (m.rejectHint === POLL_RESPONSE) return { type: "MsgPollResp", from, to, term, id: requestId(m) };
       return { type: "MsgHeartbeatResp", from, to, term, context: shortContext(m, m.context) };
     case raftpb.MessageType.MsgPreVote:
     case raftpb.MessageType.MsgVote: {
       checkTerm(m);
       const type = m.type === raftpb.MessageType.MsgVote ? "MsgVote" : "MsgPreVote";
       const transfer = CAMPAIGN_TRANSFER.equals(m.context);
-      return { type, from, to, term, index: m.index, logTerm: m.logTerm, digest, transfer, binds: offerOf(m) };
+      return { type, from, to, term, index: m.index, logTerm: m.logTerm, digest, transfer, binds: flagOf(m) };
     }
     case raftpb.MessageType.MsgPreVoteResp:
     case raftpb.MessageType.MsgVoteResp: {
@@ -219,10 +232,19 @@ export function fromWire(m: raftpb.Message): Message {
       checkTerm(m);
       return { type: "MsgProp", from, to, term, entries: proposalsOf(m) };
     case raftpb.MessageType.MsgReadIndex:
-      return { type: "MsgReadIndex", from, to, term: 0, id: requestId(m) };
+      return { type: "MsgReadIndex", from, to, term: m.logTerm, id: requestId(m), polls: flagOf(m) };
     case raftpb.MessageType.MsgReadIndexResp:
       checkTerm(m);
-      return { type: "MsgReadIndexResp", from, to, term, id: requestId(m), index: m.index, digest };
+      return {
+        type: "MsgReadIndexResp",
+        from,
+        to,
+        term,
+        id: requestId(m),
+        index: m.index,
+        digest,
+        voters: votersOf(m),
+      };
     case raftpb.MessageType.MsgSnap:
       checkTerm(m);
       return { type: "MsgSnap", from, to, term, snapshot: snapshotOf(m) };
@@ -266,8 +288,18 @@ export function isForwarded(m: Message): boolean {
   return m.type === "MsgProp" || m.type === "MsgReadIndex" || m.type === "MsgTransferLeader";
 }
 
-function offerOf(m: raftpb.Message): true | undefined {
-  return m.rejectHint === BINDS || undefined;
+function hintOf(flag: true | undefined): number {
+  return flag ? FLAG : 0;
+}
+
+function flagOf(m: raftpb.Message): true | undefined {
+  return m.rejectHint === FLAG || undefined;
+}
+
+/** etcd 3.5 puts an empty snapshot into every message. */
+function votersOf(m: raftpb.Message): readonly NodeId[] | undefined {
+  const voters = m.snapshot?.metadata?.confState?.voters;
+  return voters?.length === 0 ? undefined : voters;
 }
 
 function proposalsOf(m: raftpb.Message): Proposal[] {

@@ -23,6 +23,8 @@ export function messageBytes(message: Message): number {
       return MESSAGE_BYTES + message.context.length;
     case "MsgReadIndex":
     case "MsgReadIndexResp":
+    case "MsgPoll":
+    case "MsgPollResp":
       return MESSAGE_BYTES + message.id.length;
     default:
       return MESSAGE_BYTES;

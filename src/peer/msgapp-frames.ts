@@ -68,7 +68,8 @@ export function msgAppEncoder(): FrameEncoder {
 
 function frameOf(state: State, append: Append, isFirstDigest: boolean): Frame {
   const continues = append.index === state.index && append.logTerm === state.term && append.term === state.term;
-  if (continues && !isFirstDigest) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
+  const needsAllFields = isFirstDigest || append.synced !== undefined;
+  if (continues && !needsAllFields) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
   const message = toWire(append);
   return { kind: "full", size: raftpb.sizeMessage(message), message };
 }
@@ -138,7 +139,18 @@ function readEntries(frame: Buffer, state: State, digest: Digest, from: NodeId, 
   }
   const commit = readUint64(frame, at, Number.MAX_SAFE_INTEGER, "commit");
   const { term, index } = state;
-  return checkedAppend({ type: "MsgApp", from, to, term, index, logTerm: term, digest, entries, commit });
+  return checkedAppend({
+    type: "MsgApp",
+    from,
+    to,
+    term,
+    index,
+    logTerm: term,
+    digest,
+    entries,
+    commit,
+    synced: undefined,
+  });
 }
 
 /** Adds up the sizes in an entries frame. Continues where it stopped when more data has arrived. */

@@ -42,7 +42,7 @@ interface ConfirmedRound {
 /**
  * Linearizable reads. All reads of one turn share a request for a read index, called a round.
  *
- * In a round, a quorum confirms that the leader still led *after* the round began, and the leader returns its commit
+ * In a round, a quorum confirms that the leader still led *after* the round began, and the leader returns an
  * index. A reader that waits until this member has applied that index sees every write that was acknowledged before the
  * read. So a reader may only join a round that has not started. Only one round is in flight at a time.
  *
@@ -153,9 +153,17 @@ export class Reads {
     this.#confirmed = left;
   }
 
-  /** Repeats the current request at the new leader, because the old leader may have lost it. */
-  leaderChanged(): void {
+  /**
+   * Asks the new leader again. The old one may have lost the current request. Or it has answered with an index that it had not
+   * committed, and that the log of an idle cluster now never reaches.
+   */
+  leaderChanged(commitIndex: number): void {
     if (this.#round !== undefined) this.#request(this.#round);
+    const doubtful = this.#confirmed.filter(({ index }) => index > commitIndex);
+    if (doubtful.length === 0) return;
+    this.#confirmed = this.#confirmed.filter(({ index }) => index <= commitIndex);
+    this.#waiting = [...doubtful.flatMap(({ readers }) => readers), ...this.#waiting];
+    this.#scheduleStart();
   }
 
   stop(reason = errors.stopped): void {

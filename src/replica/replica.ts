@@ -361,9 +361,9 @@ export class Replica {
       this.#warnings.leaderChanged(state.leader);
       const what = state.leader === 0n ? "lost leader" : `elected leader ${hexId(state.leader)}`;
       this.log.info({}, `raft.node: ${hexId(this.memberId)} ${what} at term ${state.term}`);
-      if (state.leader !== 0n) this.reads.leaderChanged();
       this.#node.wake();
     }
+    if (state.leader !== 0n) this.reads.leaderChanged(commitIndex(this.raft));
     for (const part of this.#parts) part.roleChanged?.(state);
   }
 

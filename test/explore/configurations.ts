@@ -46,7 +46,7 @@ export const configurations: readonly Configuration[] = [
   {
     name: "five-voters",
     setup: `cluster 5 ${EAGER}; elect n1; ${BUSY}`,
-    events: { "campaign n5": 1, "propose n1 a | read n1 r | forward n2 r": 1 },
+    events: { "campaign n5": 1, "propose n1 a | read n1 r | read n2 r": 1 },
     inFlight: 3,
   },
 
@@ -101,7 +101,7 @@ export const configurations: readonly Configuration[] = [
   {
     name: "reads",
     setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; propose n1 a`,
-    events: { "read * r# | forward n2 r#": 2, "campaign n3": 1 },
+    events: { "read * r# | read-as-etcd n2 r#": 2, "campaign n3": 1 },
     inFlight: 2,
   },
   {
@@ -114,22 +114,78 @@ export const configurations: readonly Configuration[] = [
   {
     name: "reads-with-learners",
     setup: `cluster 3 learners=2 ${EAGER}; elect n1; ${BUSY}`,
-    events: { "read n1 r | read n4 r | forward n4 r": 1, "campaign n3": 1 },
+    events: { "read n1 r | read n4 r": 1, "campaign n3": 1 },
     inFlight: 2,
   },
   {
     name: "repeated-read",
-    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; read n2 r`,
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; read-as-etcd n2 r`,
     events: { "read n1 s": 1, "campaign n3": 1 },
     inFlight: 3,
     repeats: 1,
+  },
+  {
+    name: "polls",
+    setup: `cluster 5 ${EAGER}; elect n1; ${BUSY}; read n2 first; deliver; cut n5->n1; cut n5->n2`,
+    events: { "read n2 r#": 2, "campaign n5": 1 },
+    inFlight: 3,
+  },
+  {
+    // n2 and n3 do not know that n6 and n7 vote, and take themselves and n1 for a majority.
+    name: "poll-of-an-outdated-member",
+    setup: `cluster 5 learners=2 ${EAGER}; elect n1; read n2 first; deliver; cut n2; cut n3; change n1 addVoter:6 addVoter:7; deliver; heal; ${BUSY}; cut n7->n1; cut n7->n2; cut n7->n3`,
+    events: { "read n2 r": 1, "campaign n7": 1 },
+    inFlight: 3,
+  },
+
+  // A follower commits before its leader.
+  {
+    name: "early-commit",
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow n1 disk; slow n2 disk`,
+    events: { "propose n2 a": 1, "campaign n3": 1, [`${powerCut("n1")} | ${powerCut("n2")}`]: 1 },
+    inFlight: 2,
+  },
+  {
+    name: "early-commits-overlap",
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow n1 disk; slow n2 disk; propose n2 a; deliver n1`,
+    events: { "propose n2 b | propose n3 b": 1, "read n3 r": 1 },
+    inFlight: 2,
+  },
+  {
+    name: "early-commit-reads",
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; propose n2 a`,
+    events: { "read * r | read-as-etcd n3 r": 1, "campaign n3": 1 },
+    inFlight: 2,
+    isQuick: true,
+  },
+  {
+    name: "early-commit-figure-8",
+    setup: `cluster 3 ${EAGER} maxMessageBytes=1; ${BUSY}; ${CONFLICT}; campaign n1`,
+    events: { "propose n2 b": 1, "campaign n3; campaign n3": 1 },
+    inFlight: 2,
+  },
+  {
+    name: "early-commit-changes",
+    setup: `cluster 3 learners=1 ${EAGER}; elect n1; ${BUSY}`,
+    events: {
+      "change n1 addVoter:4 | change n1 remove:2 | change n1 remove:1": 1,
+      "propose n2 a": 1,
+      "campaign n3": 1,
+    },
+    inFlight: 2,
+  },
+  {
+    name: "early-commit-five-voters",
+    setup: `cluster 5 ${EAGER}; elect n1; ${BUSY}; propose n2 a`,
+    events: { "campaign n5": 1 },
+    inFlight: 2,
   },
 
   // Membership.
   {
     name: "learner",
     setup: `cluster 3 ${EAGER}; elect n1; add n4; ${BUSY}; change n1 addLearner:4`,
-    events: { "change n1 addVoter:4 | read n1 r | forward n4 r": 1, "campaign n3 | campaign n4": 1 },
+    events: { "change n1 addVoter:4 | read n1 r | read n4 r": 1, "campaign n3 | campaign n4": 1 },
     inFlight: 2,
   },
   {

@@ -44,6 +44,12 @@ const EVERY: readonly Message[] = [
     term: 4,
     snapshot: { metadata: { index: 9, term: 3, confState: { voters: [1n, from], learners: [to] } }, data },
   },
+  { type: "MsgApp", from, to, term: 3, index: 7, logTerm: 3, entries: [], commit: 5, synced: 7 },
+  { type: "MsgAppResp", from, to, term: 3, index: 9, reject: false, rejectHint: 0, logTerm: 0, commitsEarly: true },
+  { type: "MsgReadIndex", from, to, term: 4, id: data, polls: true },
+  { type: "MsgReadIndexResp", from, to, term: 4, id: data, index: 9, voters: [1n, from, to] },
+  { type: "MsgPoll", from, to, term: 4, id: data, leader: 1n },
+  { type: "MsgPollResp", from, to, term: 4, id: data },
   { type: "MsgTransferLeader", from, to, term: 0 },
   { type: "MsgTimeoutNow", from, to, term: 4 },
 ];
@@ -51,6 +57,12 @@ const EVERY: readonly Message[] = [
 describe("raft messages on the wire", () => {
   it.each(EVERY)("$type is the same after encoding and decoding", (message) => {
     expect(decodeMessage(encode(raftpb.Message, toWire(message)))).toEqual(message);
+  });
+
+  it("sends a read without a term, and a poll as a response that confirms no round", () => {
+    expect(toWire({ type: "MsgReadIndex", from, to, term: 4, id: data }).term).toBe(0);
+    const { type, context } = toWire({ type: "MsgPoll", from, to, term: 4, id: data, leader: 1n });
+    expect([type, context.length]).toEqual([raftpb.MessageType.MsgHeartbeatResp, 0]);
   });
 
   it("gives a bound proposal a type that etcd does not have", () => {

@@ -11,11 +11,9 @@ import { entriesBetween, type Log } from "../../raft/log.ts";
 import {
   bindsProposals,
   canPropose,
-  commitIndex,
   createRaft,
   disputedIndex,
   isCommitUntold,
-  isConfirmedBy,
   type Raft,
   status,
   step,
@@ -103,7 +101,7 @@ export type Event =
   | { readonly kind: "applied"; readonly id: NodeId; readonly entry: Entry }
   | { readonly kind: "installed"; readonly id: NodeId; readonly image: Image }
   | { readonly kind: "disputed"; readonly id: NodeId; readonly index: number }
-  | { readonly kind: "asked"; readonly id: NodeId; readonly read: string }
+  | { readonly kind: "asked"; readonly id: NodeId; readonly read: string; readonly isOfEtcd?: true }
   | { readonly kind: "read"; readonly id: NodeId; readonly point: ReadPoint }
   | { readonly kind: "logRead"; readonly id: NodeId; readonly read: LogRead };
 
@@ -252,12 +250,12 @@ export function resubmit(cluster: Cluster, member: Member): void {
   for (const [command, term] of [...member.bound]) if (term < member.image.term) submit(cluster, member, command);
 }
 
-/** A follower forwards a request with its term, as it does for leases. A MsgReadIndex with a term stands for this request. */
-export function forward(cluster: Cluster, member: Member, read: string): void {
+/** A follower asks as etcd and earlier releases do, without its term. */
+export function readAsEtcd(cluster: Cluster, member: Member, read: string): void {
   const { raft, id } = member;
   if (raft?.role !== "follower" || raft.leader === NONE) return;
-  cluster.observe({ kind: "asked", id, read });
-  send(cluster, member, { type: "MsgReadIndex", from: id, to: raft.leader, term: raft.term, id: encodeText(read) });
+  cluster.observe({ kind: "asked", id, read, isOfEtcd: true });
+  send(cluster, member, { type: "MsgReadIndex", from: id, to: raft.leader, term: 0, id: encodeText(read) });
 }
 
 /** Does what the core asks for, until it asks for nothing more. */
@@ -325,9 +323,7 @@ export function deliver(cluster: Cluster, message: Message): void {
   const { id, raft } = member;
   const index = member.config.digestOf === undefined ? 0 : disputedIndex(raft, message);
   if (index !== 0) cluster.observe({ kind: "disputed", id, index });
-  else if (message.type === "MsgReadIndex" && isConfirmedBy(raft, message.from, message.term)) {
-    cluster.observe({ kind: "read", id, point: { id: message.id, index: commitIndex(raft) } });
-  } else give(cluster, member, { kind: "message", message });
+  else give(cluster, member, { kind: "message", message });
 }
 
 // The disk.

@@ -47,7 +47,7 @@ export function showMessage(message: Message): string {
 function showBody(m: Message): string {
   switch (m.type) {
     case "MsgApp":
-      return `base=${m.index}@${m.logTerm} ${showEntries(m.entries)} commit=${m.commit}`;
+      return `base=${m.index}@${m.logTerm} ${showEntries(m.entries)} commit=${m.commit}${m.synced ? ` synced=${m.synced}` : ""}`;
     case "MsgAppResp":
       return m.reject ? `reject=${m.index} hint=${m.rejectHint}@${m.logTerm}` : `match=${m.index}`;
     case "MsgHeartbeat":
@@ -63,9 +63,13 @@ function showBody(m: Message): string {
     case "MsgProp":
       return `[${m.entries.map(showData).join(" ")}]`;
     case "MsgReadIndex":
+      return `${decodeText(m.id)}${m.polls ? " polls" : ""}`;
+    case "MsgPoll":
+      return `${decodeText(m.id)} leader=${nameOf(m.leader)}`;
+    case "MsgPollResp":
       return decodeText(m.id);
     case "MsgReadIndexResp":
-      return `${decodeText(m.id)} at ${m.index}`;
+      return `${decodeText(m.id)} at ${m.index}${showMembers(" voters", m.voters ?? [])}`;
     case "MsgSnap": {
       const { index, term, confState } = m.snapshot.metadata;
       return `at=${index}@${term} ${showMembers("voters", confState.voters)}${showMembers(" learners", confState.learners)}`;
@@ -135,6 +139,8 @@ export function parseMessage(line: string): Message {
     }
     case "MsgProp":
       return { ...envelope, type, entries: list.map((word) => ({ type: 0, data: encodeText(word.slice(1)) })) };
+    case "MsgPoll":
+      return { ...envelope, type, id: encodeText(words[0] ?? ""), leader: idOf(field("leader") ?? "") };
     case "MsgReadIndex":
       return { ...envelope, type, id: encodeText(body) };
     case "MsgReadIndexResp":

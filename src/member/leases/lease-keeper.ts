@@ -1,4 +1,4 @@
-import { commitIndex, isConfirmedBy } from "../../../raft/raft.ts";
+import { commitIndex, isConfirmedBy, visibleIndex } from "../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
@@ -71,7 +71,7 @@ export class LeaseKeeper implements Part {
       confirmLeadership: () => replica.confirmLeadership(),
       memberId: replica.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
-      commitIndex: () => commitIndex(raft),
+      visibleIndex: () => visibleIndex(raft),
       // A member that does not lead refuses the request, so it need not search its log.
       changeIndex: (id) => (this.clock.leading ? changes.indexOf(id) : commitIndex(raft)),
       appliedIndex: () => machine.appliedIndex,

@@ -22,7 +22,7 @@ import { ASK_AGAIN } from "./renewal-batch.ts";
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
   readonly confirmLeadership: () => Promise<void>;
-  readonly commitIndex: () => number;
+  readonly visibleIndex: () => number;
 }
 
 export interface LeaseTime {
@@ -113,9 +113,9 @@ export class LeaseRequests {
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
   async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
-    const { clock, leases, commitIndex, changeIndex } = this.#deps;
+    const { clock, leases, visibleIndex, changeIndex } = this.#deps;
     const isConfirmed = this.#calls.confirms(headers);
-    await this.#ready(withKeys ? commitIndex() : changeIndex(id));
+    await this.#ready(withKeys ? visibleIndex() : changeIndex(id));
     if (!isConfirmed) await this.#deps.confirmLeadership();
     const lease = leases.get(id);
     if (lease === undefined) return undefined;

@@ -352,7 +352,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "read-index-before-own-commit",
     file: "raft/read-index.ts",
-    from: `  if (termAt(log, log.commit) !== raft.term) return;\n`,
+    from: `  if (!hasCommittedInTerm(raft)) return;\n`,
     to: "",
     why: "The commit index of a new leader may be lower than that which its predecessor acknowledged.",
     seenBy: ["linearizability"],

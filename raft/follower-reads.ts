@@ -1,0 +1,73 @@
+/**
+ * The follower's side of a linearizable read, which takes one round trip.
+ *
+ * The request carries the follower's term. If the follower and the leader are a majority, that confirms the leader (read-index.ts).
+ * Among more voters, the follower *polls* the others while it asks the leader. The leader answers at once, and the follower uses
+ * that answer when a majority has confirmed the leader.
+ *
+ * etcd and earlier releases do not answer polls, and a follower may reach only its leader. So a follower relies on a poll only if a
+ * majority has answered the previous one. Otherwise, the leader confirms itself with a round.
+ */
+
+import { bindsProposals } from "./proposals.ts";
+import { isMajority } from "./quorum.ts";
+import type { Poll, Raft } from "./state.ts";
+import { ascending, isMajorityWith, isVoter } from "./state.ts";
+import type { Message, NodeId } from "./types.ts";
+
+export function forwardRead(raft: Raft, id: Uint8Array): void {
+  const { id: from, leader, term, poll: previous } = raft;
+  // A leader that binds no proposals is etcd or an old release, and always starts a round.
+  const needsPoll = isVoter(raft, from) && !isMajorityWith(raft, leader) && bindsProposals(raft);
+  const polls = needsPoll && previous !== undefined && isConfirmed(previous, previous.answer?.voters ?? raft.voters);
+  raft.outbox.push({ type: "MsgReadIndex", from, to: leader, term, id, polls: polls || undefined });
+  if (!needsPoll) return;
+  // The leader's confirmation is its answer, without which the poll has no result.
+  raft.poll = { id, confirmedBy: [from, leader], answer: undefined };
+  for (const to of raft.voters) {
+    if (to !== from && to !== leader) raft.outbox.push({ type: "MsgPoll", from, to, term, id, leader });
+  }
+}
+
+/** The poll has this member's term. It can still name another leader if a disk was set back (branches.ts). */
+export function handlePoll(raft: Raft, { from, id, leader }: Message & { readonly type: "MsgPoll" }): void {
+  if (leader === raft.leader) raft.outbox.push({ type: "MsgPollResp", from: raft.id, to: from, term: raft.term, id });
+}
+
+export function handlePollResponse(raft: Raft, { from, id }: Message & { readonly type: "MsgPollResp" }): void {
+  const poll = pollFor(raft, id);
+  if (poll === undefined || !isVoter(raft, from)) return;
+  poll.confirmedBy = ascending([...poll.confirmedBy, from]);
+  finishPoll(raft, poll);
+}
+
+export function handleReadResponse(raft: Raft, message: Message & { readonly type: "MsgReadIndexResp" }): void {
+  const { from, id, index, voters } = message;
+  if (from !== raft.leader) return;
+  if (voters === undefined) {
+    raft.readPoints.push({ id, index });
+    return;
+  }
+  const poll = pollFor(raft, id);
+  if (poll === undefined) return;
+  poll.answer = { index, voters };
+  finishPoll(raft, poll);
+}
+
+/** A response to an earlier poll may be from before the read. */
+function pollFor({ poll }: Raft, id: Uint8Array): Poll | undefined {
+  const isSame = poll?.id.length === id.length && poll.id.every((byte, at) => byte === id[at]);
+  return isSame ? poll : undefined;
+}
+
+/** Counts by the leader's voters, because this member may be several membership changes behind. */
+function finishPoll(raft: Raft, poll: Poll): void {
+  const { id, answer } = poll;
+  if (answer === undefined || !isConfirmed(poll, answer.voters)) return;
+  raft.readPoints.push({ id, index: answer.index });
+  poll.answer = undefined;
+}
+
+function isConfirmed({ confirmedBy }: Poll, voters: readonly NodeId[]): boolean {
+  return isMajority(voters.filter((voter) => confirmedBy.includes(voter)).length, voters.length);
+}
