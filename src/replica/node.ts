@@ -14,6 +14,7 @@ import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
 import type { Proposals } from "./proposals.ts";
+import { SpareConfirmations } from "./spare-confirmations.ts";
 import { SpareFollowers } from "./spare-followers.ts";
 
 /**
@@ -72,7 +73,8 @@ export interface NodeDeps extends ApplierDeps {
  * 1. The leader sends the entry to the followers while `wal.append` writes it to the leader's own disk.
  * 2. Each member syncs its log. A follower's acknowledgement waits in `thenSend` for that sync. The leader counts itself
  *    only after `persisted`, which also follows the sync.
- * 3. The entry is committed when a quorum has acknowledged it, so it is on the synced disks of a quorum.
+ * 3. The entry is committed when a quorum has acknowledged it, so it is on the synced disks of a quorum. A follower that is a quorum
+ *    together with the leader can know that first (raft/early-commit.ts).
  *
  * `committed` contains only entries that are also on this member's disk. So the state store is never ahead of the log
  * from which it is recovered.
@@ -85,6 +87,7 @@ export class Node {
   readonly #commitNews: CommitNews;
   readonly #applier: Applier;
   readonly #spare: SpareFollowers;
+  readonly #confirmations: SpareConfirmations;
   #inputs: Input[] = [];
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
@@ -134,6 +137,7 @@ export class Node {
       failed: (error) => this.#hasTurns && this.#fail(error),
     });
     this.#spare = new SpareFollowers(env, deps.raft, deps.send);
+    this.#confirmations = new SpareConfirmations(env, deps.raft, (messages) => this.#spare.send(messages));
     this.#commitNews = new CommitNews({
       env,
       withinMs: options.limits.commitNewsMs,
@@ -212,6 +216,7 @@ export class Node {
     this.#gatherTimer?.cancel();
     this.#flusher.end();
     this.#commitNews.end();
+    this.#confirmations.drop();
     this.#spare.release();
   }
 
@@ -258,7 +263,7 @@ export class Node {
   }
 
   #turn(): void {
-    const { raft, refuses } = this.#deps;
+    const { raft } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
     // A leader that lags in applying takes no proposals. The write window of a follower opens when the follower has applied, so a
@@ -271,11 +276,7 @@ export class Node {
         if (waitingBytes >= this.#limits.raftUncommittedBytes) continue;
         for (const entry of input.message.entries) waitingBytes += entryBytes(entry);
         this.#inputs.push(input);
-      } else if (input.kind !== "message") step(raft, input);
-      else if (!refuses?.(input.message)) {
-        step(raft, input);
-        this.#spare.received(input.message);
-      }
+      } else this.#step(input);
     }
     this.#drainReady();
     if (isLagging) this.#applier.wakeUnlessFetching();
@@ -286,6 +287,16 @@ export class Node {
     }
     this.#settleTurned();
     this.#commitNews.update(isCommitUntold(raft));
+  }
+
+  #step(input: Input): void {
+    const { raft, refuses } = this.#deps;
+    if (input.kind === "message" && refuses?.(input.message)) return;
+    step(raft, input);
+    if (input.kind === "tick") this.#confirmations.tick();
+    if (input.kind !== "message") return;
+    this.#spare.received(input.message);
+    this.#confirmations.received(input.message);
   }
 
   /** Called at the end of a turn, and when no further turn will come. */
@@ -354,7 +365,7 @@ export class Node {
     const snapshots = messages.filter((message) => message.type === "MsgSnap");
     for (const message of snapshots) this.#deps.sendSnapshot(message);
     const others = snapshots.length === 0 ? messages : messages.filter((message) => message.type !== "MsgSnap");
-    if (others.length > 0) this.#spare.send(others);
+    if (others.length > 0) this.#confirmations.send(others);
   }
 
   #persist(persist: Persist): void {
