@@ -49,7 +49,7 @@ export function closeAll(lanes: readonly Lane[]): void {
   for (const lane of lanes) lane.close();
 }
 
-export async function fillFirst(order: Order, keys: number): Promise<void> {
+async function fillFirst(order: Order, keys: number): Promise<void> {
   if (order.isFilled) return;
   const lanes = await openAll(FILL_CONNECTIONS, order, openRaw);
   try {

@@ -60,7 +60,7 @@ async function measure(load: string, binary: string, row: (typeof ROWS)[number],
         isArrival ? run("arrive", busy, seconds) : run("modest", leader, seconds),
       ),
     ]);
-    return { greedy, modest, rate: greedy.done / (LEAD_SECONDS + seconds + TRAIL_SECONDS) };
+    return { greedy, modest, seconds, rate: greedy.done / (LEAD_SECONDS + seconds + TRAIL_SECONDS) };
   } finally {
     await cluster.destroy();
     tls?.files.remove();
@@ -85,15 +85,16 @@ try {
     `${here.cpu}, ${here.cores} cores, load ${here.load.toFixed(1)}, Node ${here.node}, etcd ${here.etcd}, in ms\n`,
   );
   console.log(
-    "| greedy | at | program | put p50 | put p99 | read p99 | slowest connect | failed | greedy per s | failed |",
+    "| greedy | at | program | puts sent per s | put p50 | put p99 | read p99 | slowest connect | failed | greedy per s | failed |",
   );
-  console.log(`${"|---".repeat(10)}|`);
+  console.log(`${"|---".repeat(11)}|`);
   for (const [row, at] of rows.flatMap((row) => places.map((at) => [row, at] as const))) {
     for (const program of programs) {
-      const { greedy, modest, rate } = await measure(load, PROGRAMS[program](), row, at);
+      const { greedy, modest, seconds, rate } = await measure(load, PROGRAMS[program](), row, at);
       const { put, read, connect } = modest.timesMs;
       const times = [percentile(put, 0.5), percentile(put, 0.99), percentile(read, 0.99), percentile(connect, 1)];
-      const cells = [row, at, program, ...times, failuresOf(modest), rate.toFixed(1), failuresOf(greedy)];
+      const reached = put === undefined ? "" : (put.length / seconds).toFixed(1);
+      const cells = [row, at, program, reached, ...times, failuresOf(modest), rate.toFixed(1), failuresOf(greedy)];
       console.log(`| ${cells.join(" | ")} |`);
       if (program === "quorate" && failuresOf(modest) !== "") process.exitCode = 1;
     }

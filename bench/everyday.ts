@@ -5,7 +5,7 @@ import { meanMemoryMiB, totalCpuUs } from "./peers/costs.ts";
 import { prepareLoad } from "./peers/load.ts";
 import { chosenParts } from "./peers/parts.ts";
 import { type Running, storesOf, withClusters } from "./peers/stores.ts";
-import { less, Table } from "./peers/table.ts";
+import { less, more, Table } from "./peers/table.ts";
 import { Throttles } from "./peers/throttles.ts";
 
 const USAGE = `usage: node --import tsx bench/everyday.ts [options] [idle] [light] [burst] [restart]
@@ -43,10 +43,11 @@ await runProgram(USAGE, async (signal) => {
     console.error(`${store.title}: ${about}: ${figure.toFixed(2)}`);
   }
 
-  async function cpuDuring(when: string, store: Running, work: () => Promise<unknown>): Promise<void> {
+  async function cpuDuring<T>(when: string, store: Running, work: () => Promise<T>): Promise<T> {
     const [before, startedAt] = [totalCpuUs(store), performance.now()];
-    await work();
+    const result = await work();
     note(`CPU time ${when}, ms a second`, store, (totalCpuUs(store) - before) / (performance.now() - startedAt));
+    return result;
   }
 
   async function idle(store: Running): Promise<void> {
@@ -57,10 +58,12 @@ await runProgram(USAGE, async (signal) => {
   }
 
   async function light(store: Running): Promise<void> {
-    const period = (when: string, seconds: number) =>
-      cpuDuring(`at ${PUTS_PER_SECOND} puts a second ${when}`, store, () =>
+    async function period(when: string, seconds: number): Promise<void> {
+      const { perSecond } = await cpuDuring(`at ${PUTS_PER_SECOND} puts a second ${when}`, store, () =>
         load(store, { clients: 1, seconds, intervalMs: 1_000 / PUTS_PER_SECOND }),
       );
+      table.add(more(`Puts a second that were reached ${when}`), store, perSecond);
+    }
     await period(`in the first ${firstSeconds} s`, firstSeconds);
     for (let round = 0; round < rounds; round++) await period("later", seconds);
     note("Memory of a member after these puts, MiB", store, meanMemoryMiB(store));

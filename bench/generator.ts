@@ -3,7 +3,7 @@
  */
 import { serve } from "../test/stress/helper.ts";
 import { watchOwnPauses } from "../test/stress/own-pauses.ts";
-import { beginLoad, closeAll, fillFirst, type Order, openAll, type Running } from "./begin-load.ts";
+import { beginLoad, closeAll, type Order, openAll, type Running } from "./begin-load.ts";
 import { finished, startLoop, told } from "./closed-loop.ts";
 import { openRaw } from "./lane.ts";
 import { inTime } from "./load.ts";
@@ -24,8 +24,6 @@ function current(): Running {
 }
 
 const desk = {
-  /** Puts only the keys that a workload of single calls needs. */
-  fillKeys: (order: Order): Promise<void> => fillFirst(order, order.callKeys),
   /** Resolves with the first response. */
   async start(order: Order): Promise<void> {
     if (running !== undefined) throw new Error("a load is under way");

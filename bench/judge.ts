@@ -15,6 +15,7 @@ export interface Medians {
   readonly p50: number | undefined;
   readonly p99: number | undefined;
   readonly max: number | undefined;
+  readonly othersPerSecond: number | undefined;
   readonly othersP50: number | undefined;
   readonly othersP99: number | undefined;
   readonly othersMax: number | undefined;
@@ -57,6 +58,7 @@ export function mediansOf(runs: readonly Run[]): Medians {
     p50: of((run) => run.p50),
     p99: of((run) => run.p99),
     max: of((run) => run.max),
+    othersPerSecond: of((run) => run.others && run.others.count / run.seconds),
     othersP50: of((run) => run.others?.p50),
     othersP99: of((run) => run.others?.p99),
     othersMax: of((run) => run.others?.max),

@@ -5,7 +5,6 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdVersion } from "../test/support/etcdctl.ts";
 import { firstSecondsText, missedSeconds, runFirstSeconds } from "./first-seconds.ts";
-import { hasH2load, isForH2load } from "./h2load.ts";
 import { faultsOf, mediansOf, missedOf, type Result, runsOf, verdictsOf } from "./judge.ts";
 import { machine } from "./machine.ts";
 import { svgOf } from "./plot.ts";
@@ -51,7 +50,6 @@ responses.
                          seconds (5) of new members
   --target leader|all    members that clients connect to (leader)
   --client raw|grpc-js   client for single requests (raw)
-  --generator own|h2load program that creates the load (own)
   --value-bytes N        size of a value (${VALUE_BYTES})
   --keys N               keys from which single requests choose (${CALL_KEYS})
   --memory-keys N, --big-range-keys N   keys of these workloads
@@ -89,7 +87,6 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       "first-seconds": { type: "boolean", default: false },
       target: { type: "string", default: "leader" },
       client: { type: "string", default: "raw" },
-      generator: { type: "string", default: "own" },
       "value-bytes": { type: "string", default: String(VALUE_BYTES) },
       keys: { type: "string", default: String(CALL_KEYS) },
       "memory-keys": { type: "string" },
@@ -108,20 +105,18 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     process.stdout.write(USAGE);
     return 0;
   }
-  const generator = oneOf(values.generator, ["own", "h2load"] as const);
   const wanted = sized(chosen(values.workload, values.memory), {
     memory: values["memory-keys"],
     "big-range": values["big-range-keys"],
   });
   const options: BenchOptions = {
-    workloads: generator === "h2load" ? wanted.filter(({ shape }) => isForH2load(shape)) : wanted,
+    workloads: wanted,
     rounds: numberOf("rounds", values.rounds),
     seconds: secondsOf("seconds", values.seconds ?? (values["first-seconds"] ? "5" : "10")),
     warmUpSeconds: numberOf("warm-up", values["warm-up"]),
     makers: values.servers.split(",").map((name) => oneOf(name, ["quorate", "etcd"] as const)),
     against: values.against?.split(",") ?? [],
     client: oneOf(values.client, ["raw", "grpc-js"] as const),
-    generator,
     target: oneOf(values.target, ["leader", "all"] as const),
     valueBytes: numberOf("value-bytes", values["value-bytes"], MIN_VALUE_BYTES),
     callKeys: numberOf("keys", values.keys),
@@ -138,12 +133,9 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   if (values["first-seconds"]) {
     const other = (["workload", "memory", "against", "versus", "login", "out"] as const).find((name) => values[name]);
     if (other !== undefined) throw new Error(`choose --first-seconds or --${other}`);
-    if (generator === "h2load" || options.target === "all") {
-      throw new Error("--first-seconds needs the own generator, and connects to the leader");
-    }
+    if (options.target === "all") throw new Error("--first-seconds connects only to the leader");
   }
   if (values.versus !== undefined || values.login) {
-    if (generator === "h2load") throw new Error("--versus and --login need the own generator");
     if (values.versus !== undefined && values.login) throw new Error("choose --versus or --login");
     const isLoad = ({ shape }: Workload): boolean => shape.kind !== "fill";
     const loads = values.workload === undefined ? options.workloads.filter(isLoad) : options.workloads;
@@ -164,10 +156,6 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
   if (options.against.length === 0 && options.makers.includes("etcd") && etcdVersion === undefined) {
     throw new Error("there is no etcd to compare with: have one on PATH, or name it in ETCD_BIN; or --servers quorate");
   }
-  if (generator === "h2load" && !hasH2load) {
-    throw new Error("h2load is not on PATH: install nghttp2, which is nghttp2-client on Debian");
-  }
-  if (options.workloads.length === 0) throw new Error("h2load can make the load of none of these");
   if (values.judge && !comparesAll) throw new Error("without Quorate and etcd there is nothing to judge");
 
   if (values["first-seconds"]) {
@@ -231,7 +219,6 @@ function settingOf(options: BenchOptions, command: string): Setting {
     seconds: options.seconds,
     warmUpSeconds: options.warmUpSeconds,
     client: options.client,
-    generator: options.generator,
     target: options.target,
     valueBytes: options.valueBytes,
     quorateFlags: options.flags.quorate,

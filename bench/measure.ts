@@ -1,14 +1,8 @@
 /** One measurement: a new cluster, one workload, one period of time. */
-import { spawn } from "node:child_process";
-import { createReadStream } from "node:fs";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Helper } from "../test/stress/helper.ts";
 import type { Order } from "./begin-load.ts";
 import type { Generated, GeneratorDesk } from "./generator.ts";
-import { h2loadWords, isForH2load, latenciesOf, parseH2load, requestOf } from "./h2load.ts";
 import type { Spread } from "./histogram.ts";
 import type { ClientKind } from "./lane.ts";
 import type { Faults } from "./meter.ts";
@@ -20,7 +14,6 @@ export interface MeasureOptions {
   readonly seconds: number;
   readonly warmUpSeconds: number;
   readonly client: ClientKind;
-  readonly generator: "own" | "h2load";
   /** Whether connections go to the leader only, or to all members in turn. */
   readonly target: "leader" | "all";
   readonly valueBytes: number;
@@ -75,15 +68,13 @@ export async function measure(
   generator?: Generator,
 ): Promise<Run> {
   const leader = await servers.leader();
-  const run = await (options.generator === "h2load"
-    ? withH2load(servers, leader, workload, options, signal)
-    : withOwn(servers, leader, workload, options, signal, generator));
+  const run = await runLoad(servers, leader, workload, options, signal, generator);
   const after = await servers.leader();
   if (after.endpoint === leader.endpoint) return run;
   return { ...run, notes: [...run.notes, "the leader changed"] };
 }
 
-async function withOwn(
+async function runLoad(
   servers: Servers,
   leader: Server,
   { shape }: Workload,
@@ -178,72 +169,6 @@ function memoryOf(members: readonly Server[], leader: Server): Pick<Run, "memory
   const leaderFirst = [...members].sort((a, b) => Number(b === leader) - Number(a === leader));
   const bytes = leaderFirst.map(({ pid }) => (pid === undefined ? undefined : residentBytes(pid)));
   return bytes.every((one) => one !== undefined) ? { memory: bytes } : {};
-}
-
-async function withH2load(
-  servers: Servers,
-  leader: Server,
-  { name, shape }: Workload,
-  options: MeasureOptions,
-  signal: AbortSignal,
-): Promise<Run> {
-  if (!isForH2load(shape)) throw new Error(`h2load cannot make the load of ${name}`);
-  const directory = await mkdtemp(join(tmpdir(), "quorate-h2load-"));
-  const generator = startGenerator();
-  const { members } = servers;
-  const { valueBytes, callKeys } = options;
-  try {
-    const { path, body } = requestOf(shape, valueBytes, callKeys);
-    const file = join(directory, "request");
-    const log = join(directory, "log");
-    await writeFile(file, body);
-    // The keys that are read or compared must exist. Our own client puts them.
-    const endpoints = [leader.endpoint];
-    await generator.ask("fillKeys", { shape, endpoints, client: "raw", valueBytes, callKeys });
-    const url = `http://${leader.endpoint}${path}`;
-    await outputOf("h2load", h2loadWords(shape, options.warmUpSeconds, url, file), signal);
-    const revisionBefore = await servers.revision();
-    const before = cpuOf(members);
-    const result = parseH2load(await outputOf("h2load", h2loadWords(shape, options.seconds, url, file, log), signal));
-    const cpu = since(before, cpuOf(members));
-    const memory = memoryOf(members, leader);
-    const written = (await servers.revision()) - revisionBefore;
-    const { count, p50, p99, max } = await latenciesOf(createReadStream(log, "latin1"));
-    const faults: string[] = [];
-    if (result.failed > 0) faults.push(`${result.failed} requests failed`);
-    if (count !== result.succeeded) faults.push(`h2load logged ${count} requests of ${result.succeeded}`);
-    if (result.succeeded === 0) faults.push("nothing was answered");
-    if (shape.calls !== "range" && written < result.succeeded) {
-      faults.push(`${result.succeeded} writes were answered and the revision rose by ${written}`);
-    }
-    return {
-      perSecond: result.perSecond,
-      operations: result.succeeded,
-      seconds: result.seconds,
-      p50,
-      p99,
-      max,
-      ...cpuPerOperation(cpu, leader, result.succeeded),
-      ...memory,
-      faults,
-      notes: [],
-    };
-  } finally {
-    await generator.end();
-    await rm(directory, { recursive: true, force: true });
-  }
-}
-
-function outputOf(command: string, words: readonly string[], signal: AbortSignal): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, words, { stdio: ["ignore", "pipe", "inherit"], signal });
-    let output = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => {
-      output += text;
-    });
-    child.on("error", reject);
-    child.on("close", (code) => (code === 0 ? resolve(output) : reject(new Error(`${command} ended with ${code}`))));
-  });
 }
 
 /** Rejects when the signal is aborted. The result of the work is then ignored. */

@@ -23,7 +23,6 @@ const LOAD: MeasureOptions = {
   seconds: 3,
   warmUpSeconds: 1,
   client: "raw",
-  generator: "own",
   target: "leader",
   valueBytes: VALUE_BYTES,
   callKeys: CALL_KEYS,

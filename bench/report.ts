@@ -22,7 +22,6 @@ export interface Setting {
   readonly seconds: number;
   readonly warmUpSeconds: number;
   readonly client: string;
-  readonly generator: string;
   readonly target: "leader" | "all";
   readonly valueBytes: number;
   readonly quorateFlags: readonly string[];
@@ -69,7 +68,7 @@ export function terminalText(results: readonly Result[]): string {
 }
 
 function methodOf(setting: Setting): string {
-  const { members, rounds, seconds, warmUpSeconds, client, generator, target, valueBytes } = setting;
+  const { members, rounds, seconds, warmUpSeconds, client, target, valueBytes } = setting;
   const flags = [
     setting.quorateFlags.length > 0 ? `Quorate with ${setting.quorateFlags.join(" ")}` : "",
     setting.etcdFlags.length > 0 ? `etcd with ${setting.etcdFlags.join(" ")}` : "",
@@ -82,9 +81,7 @@ function methodOf(setting: Setting): string {
     flags.length > 0 ? `Other flags than the default ones: ${flags.join("; ")}.` : "",
     `Values have ${valueBytes} bytes.`,
     target === "leader" ? "Clients connect to the leader." : "Clients connect to all members.",
-    generator === "h2load"
-      ? "h2load creates the load on the same machine."
-      : `A separate process on the same machine creates the load (${client === "raw" ? "HTTP/2 on plain sockets" : client}) and checks the responses.`,
+    `A separate process on the same machine creates the load (${client === "raw" ? "HTTP/2 on plain sockets" : client}) and checks the responses.`,
   ].join(" ");
 }
 
@@ -94,7 +91,8 @@ const RATIOS_TEXT =
 const RATES_TEXT =
   "Latencies are in milliseconds. The spread is the largest difference between the rate of a run and the median.";
 const OTHERS_TEXT =
-  "Latency of another client at the same time. It reads or puts one key; in the workload kubernetes, it lists all pods:";
+  "The rate that another client reached at the same time, and its latency. It tries to read or put one key 200 times a second, " +
+  "which is not counted while a bulk operation is prepared. In the workload kubernetes, it tries to list all pods twice a second:";
 const CPU_TEXT =
   "CPU is the user and system time of the servers per operation, in microseconds. Memory is the resident memory at the " +
   "end of a run, or 5 s later for put-first and memory. The last column is the CPU time of the process that creates the load, as a share of one core.";
@@ -139,10 +137,11 @@ function othersTable(results: readonly Result[]): string[] {
   return [
     wrapped(OTHERS_TEXT),
     table(
-      ["workload", "server", "p50", "p99", "max"],
+      ["workload", "server", "ops/s", "p50", "p99", "max"],
       rows.map(({ workload, maker, medians }) => [
         workload,
         NAMES[maker],
+        number(medians.othersPerSecond),
         ms(medians.othersP50),
         ms(medians.othersP99),
         ms(medians.othersMax),

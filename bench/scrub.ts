@@ -18,7 +18,6 @@ const LOAD: MeasureOptions = {
   seconds: 5,
   warmUpSeconds: 2,
   client: "raw",
-  generator: "own",
   target: "all",
   valueBytes: VALUE_BYTES,
   callKeys: CALL_KEYS,

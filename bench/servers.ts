@@ -21,8 +21,6 @@ export interface Servers {
   readonly members: readonly Server[];
   /** The leader according to the members. */
   leader(): Promise<Server>;
-  /** The highest revision of all members. */
-  revision(): Promise<number>;
   /** Where authentication is on, questions such as the leader's need a user. Returns the user's token. */
   login(name: string, password: string): Promise<string>;
   end(): Promise<void>;
@@ -65,7 +63,6 @@ export async function startServers(
     maker,
     members,
     leader: known.leader,
-    revision: known.revision,
     login: known.login,
     async end() {
       known.close();
@@ -121,7 +118,6 @@ export function otherServers(urls: readonly string[]): Servers {
     maker: "other",
     members,
     leader: known.leader,
-    revision: known.revision,
     login: known.login,
     async end() {
       known.close();
@@ -137,7 +133,6 @@ export function endpointOf(url: string): string {
 
 interface Known {
   leader(): Promise<Server>;
-  revision(): Promise<number>;
   login(name: string, password: string): Promise<string>;
   close(): void;
 }
@@ -157,7 +152,6 @@ function query(members: readonly Server[]): Known {
         await pause(LOOK_MS);
       }
     },
-    revision: async () => Math.max(...(await statuses()).map(({ header }) => header?.revision ?? 0)),
     async login(name, password) {
       const tokens = await Promise.all(clients.map((client) => client.login(name, password)));
       return tokens[0] as string;

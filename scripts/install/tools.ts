@@ -92,7 +92,6 @@ const TOOLS = {
   age: fromConda("age", ["age"], ["age", "age-keygen"]),
   chromium,
   curl: fromPackage("curl", "curl"),
-  h2load: fromPackage("nghttp2-client", "h2load"),
   helm: fromConda("helm", ["kubernetes-helm=4"]),
   ip: fromPackage("iproute2", "ip", "tc"),
   jq: fromPackage("jq", "jq"),

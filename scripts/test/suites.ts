@@ -65,7 +65,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tier: "all",
     rest: "*.long",
     waiting: ["e2e/{distance,membership-errors,no-majority}.long"],
-    tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd", "h2load"],
+    tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd"],
     cores: 1,
   },
 
@@ -119,7 +119,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   thorough: {
     tier: "soak",
     command: "env THOROUGH=1 node node_modules/vitest/vitest.mjs related --run test/support/effort.ts",
-    tools: [...CLUSTER, "h2load"],
+    tools: CLUSTER,
     cores: ALL_CORES,
   },
   endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio", "seaweedfs"], cores: 2 },

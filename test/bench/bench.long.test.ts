@@ -62,7 +62,6 @@ const base: Omit<BenchOptions, "workloads"> = {
   makers: ["quorate"],
   against: [],
   client: "raw",
-  generator: "own",
   target: "leader",
   valueBytes: 256,
   callKeys: 100,
@@ -145,23 +144,6 @@ test("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, as
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-});
-
-test("by h2load, which leaves nothing behind", { timeout: TIMEOUT_MS }, async () => {
-  const leftovers = async (): Promise<string[]> =>
-    (await readdir(tmpdir())).filter((name) => name.startsWith("quorate-h2load-"));
-  const before = await leftovers();
-  // It takes whole seconds only.
-  const times = { seconds: 1, warmUpSeconds: 1 };
-  for (const name of ["put-100", "range-ser"]) {
-    const result = await bench(name, { generator: "h2load", ...times });
-    const [one] = runsOf(result, "quorate");
-    expect([result.workload.name, one?.faults]).toEqual([result.workload.name, []]);
-    expect(one?.p50).toBeGreaterThan(0);
-    expect(one?.p99).toBeGreaterThanOrEqual(one?.p50 ?? Number.POSITIVE_INFINITY);
-    expect(one?.max).toBeGreaterThanOrEqual(one?.p99 ?? Number.POSITIVE_INFINITY);
-  }
-  expect((await leftovers()).filter((name) => !before.includes(name))).toEqual([]);
 });
 
 test.each(effort(["put-100"], ["put-100", "range-ser", "watch", "keep-alive"]))(
@@ -325,7 +307,6 @@ describe("the command", () => {
     [["--members=2"], "2 is none of 1, 3"],
     [["--against=127.0.0.1"], "not http://HOST:PORT"],
     [["--against=127.0.0.1:1", "--judge"], "nothing to judge"],
-    [["--generator=h2load", "--workload=watch", "--against=127.0.0.1:1"], /of none of these|not installed/],
   ])("%j is refused, or left out, with a word why", async (words, why) => {
     const { stderr } = await command(...words);
     expect(stderr).toMatch(why);

@@ -58,7 +58,6 @@ const setting: Setting = {
   seconds: 10,
   warmUpSeconds: 3,
   client: "raw",
-  generator: "own",
   target: "leader",
   valueBytes: 256,
   quorateFlags: [],
