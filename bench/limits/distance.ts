@@ -22,6 +22,8 @@ const MIN_ROUNDS = 3;
 const MAX_MEASURING_MS = 90_000;
 /** Only the leader of etcd answers these without asking a majority whether it still leads. */
 const CONFIRMED = ["keep-alive at the leader", "time-to-live at the leader"];
+/** The follower and the leader are a majority of three voters, so these need one round trip. With etcd, they need two. */
+const ONE_ROUND_TRIP = ["put at a follower", "read at a follower"];
 const OVERLAPPING_PUTS = 50;
 
 /** The durations of all requests to a cluster, by operation and role of the member. */
@@ -113,8 +115,11 @@ class Measurement {
 }
 
 async function compare(own: Measurement, etcd: Measurement, delayMs: number): Promise<Figure[]> {
-  const limitOf = (name: string): number =>
-    MAX_RATIO * (etcd.median(name) + (CONFIRMED.includes(name) ? 2 * delayMs : 0)) + MESSAGES * own.median(LOCAL);
+  const expectedMs = (name: string): number => {
+    if (CONFIRMED.includes(name)) return etcd.median(name) + 2 * delayMs;
+    return etcd.median(name) - (ONE_ROUND_TRIP.includes(name) ? 2 * delayMs : 0);
+  };
+  const limitOf = (name: string): number => MAX_RATIO * expectedMs(name) + MESSAGES * own.median(LOCAL);
   const figureOf = (name: string): Figure =>
     inMs(`${delayMs} ms apart, ${name} (etcd ${etcd.median(name).toFixed(0)} ms)`, own.median(name), limitOf(name));
   const judged = (): string[] => own.names.filter((name) => !name.startsWith("serializable"));
@@ -126,7 +131,7 @@ async function compare(own: Measurement, etcd: Measurement, delayMs: number): Pr
   return judged().map(figureOf);
 }
 
-/** Distant members must answer about as fast as those of etcd. */
+/** Distant members must answer about as fast as those of etcd, apart from the round trips that they add or save. */
 export async function* distance(): Figures {
   for (const delayMs of [20, 100, 150, 300]) {
     const electionMs = Math.max(2_000, 10 * delayMs);
