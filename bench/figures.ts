@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
-import { unpack } from "../scripts/install/tools.ts";
+import { SHIPPED_NODE_VERSION, unpack } from "../scripts/install/tools.ts";
 import { root } from "../test/support/cluster.ts";
 import { exitCodeOf, runProgram } from "../test/support/harness.ts";
 import { machine } from "./machine.ts";
@@ -16,6 +16,7 @@ import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.t
 
 /** Each program, and the minutes that it takes on two cores. The program of `comparison` writes its section itself. */
 const SECTIONS = {
+  production: ["production.ts --picture bench/production.svg", 10],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   everyday: ["everyday.ts", 5],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
@@ -32,9 +33,10 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds Quorate, installs the other stores, and measures all of bench/results.md again, in about 35 minutes. Needs Linux, Go, Java,
-Maven, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
-The sections are: ${NAMES.join(", ")}.`;
+Builds Quorate, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 45 minutes.
+Needs Linux, Go, Java, Maven, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
+The sections are: ${NAMES.join(", ")}.
+Further words in the same argument go to the section's program, as in "everyday idle light".`;
 
 const PAGE = join(root, "bench", "results.md");
 
@@ -49,7 +51,7 @@ function say(words: string): void {
 
 /** The program has a process group of its own, so that a signal also reaches its members. */
 async function run(words: readonly string[], minutes: number, interrupted: AbortSignal) {
-  const child = spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"], detached: true });
+  const child = spawn("node", words, { cwd: root, stdio: ["ignore", "pipe", "inherit"], detached: true });
   const stop = () => child.pid !== undefined && process.kill(-child.pid, "SIGINT");
   const timer = setTimeout(stop, 60_000 * minutes);
   interrupted.onabort = stop;
@@ -60,9 +62,21 @@ async function run(words: readonly string[], minutes: number, interrupted: Abort
   return { output: output.trim(), code: code ?? signal };
 }
 
+/** The build needs the same Node as the members, because a code cache is valid for only one version. */
+function useShippedNode(): void {
+  const folder = unpack("node", SHIPPED_NODE_VERSION);
+  Object.assign(process.env, {
+    QUORATE_NODE: join(folder, "node"),
+    PATH: `${folder}${delimiter}${process.env["PATH"]}`,
+  });
+}
+
 await runProgram(USAGE, async (interrupted) => {
-  const names = chosenParts(parseArgs({ allowPositionals: true }).positionals, NAMES);
+  const requests = parseArgs({ allowPositionals: true }).positionals.map((request) => request.trim().split(/\s+/));
+  const furtherWords = new Map(requests.map(([name = "", ...words]) => [name, words]));
+  const names = chosenParts([...furtherWords.keys()], NAMES);
   say("building and installing");
+  useShippedNode();
   execFileSync("npm", ["run", "--silent", "build"], { cwd: root, stdio: "inherit" });
   const etcd = unpack("etcd", VERSIONS.etcd);
   Object.assign(process.env, { ETCD_BIN: join(etcd, "etcd"), PATH: `${etcd}${delimiter}${process.env["PATH"]}` });
@@ -74,12 +88,13 @@ await runProgram(USAGE, async (interrupted) => {
   for (const name of names) {
     const [program, minutes] = SECTIONS[name];
     say(`${name}, which takes about ${minutes} min`);
-    const [command, { commit = "unknown" }] = [`--import tsx bench/${program}`, machine(tmpdir())];
+    const command = [`--import tsx bench/${program}`, ...(furtherWords.get(name) ?? [])].join(" ");
+    const origin = `at ${machine(tmpdir()).commit ?? "unknown"} with Node ${SHIPPED_NODE_VERSION}`;
     const { output, code } = await run(command.split(" "), minutes + OVERTIME_MINUTES, interrupted);
     if (interrupted.aborted) break;
     if (code !== 0) failed.push(name);
     const figures = name === "comparison" ? sectionOf(readFileSync(PAGE, "utf8"), name) : output;
-    write(name, `\`node ${command}\` at ${commit}${code === 0 ? "" : `, exit code ${code}`}:\n\n${figures}\n`);
+    write(name, `\`node ${command}\` ${origin}${code === 0 ? "" : `, exit code ${code}`}:\n\n${figures}\n`);
   }
   say(originOf(readFileSync(PAGE, "utf8")));
   if (failed.length > 0)

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 
 /** Builds a load of go/, which uses etcd's client, in `directory`. Returns the path of the program. */
 export async function buildGoProgram(
-  name: "crowd" | "leases" | "restarts" | "steady",
+  name: "crowd" | "leases" | "production" | "restarts" | "steady",
   directory: string,
 ): Promise<string> {
   const program = join(directory, name);

@@ -154,7 +154,7 @@ await runProgram(USAGE, async (signal) => {
     ROWS.rested,
   ];
   if (values.picture !== undefined) {
-    await writeFile(values.picture, pictureOf(table, drawn));
+    await writeFile(values.picture, pictureOf("Synced puts of each store", table, drawn));
     console.log(`\n![Puts, CPU time, bytes written and memory of each store](${basename(values.picture)})`);
   }
   return exitCode;

@@ -22,7 +22,7 @@ export function sectionOf(page: string, section: string): string {
 
 export const NOT_MEASURED = "This section has not been measured.\n";
 
-/** Says whether the page is complete and of one commit. Each measured section begins with its command and its commit. */
+/** Says whether the page is complete and of one commit. Each measured section begins with its command, its commit and its Node. */
 export function originOf(page: string): string {
   const commits = [...new Set(page.match(/(?<=^`node .*` at )[\w-]+/gm))];
   const gaps = page.includes(NOT_MEASURED) ? ["**Some sections have not been measured.**\n"] : [];

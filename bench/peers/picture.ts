@@ -5,7 +5,7 @@ const [PANEL_WIDTH, MARGIN, LABEL_WIDTH, BAR_WIDTH] = [420, 16, 115, 220];
 const [HEAD, LINE] = [58, 22];
 
 /** Draws a panel for each row, two side by side, with a bar for each store. */
-export function pictureOf(table: Table, wanted: readonly Row[]): string {
+export function pictureOf(caption: string, table: Table, wanted: readonly Row[]): string {
   const rows = wanted.filter((row) => table.medians(row).length > 0);
   const panelHeight = HEAD + LINE * table.titles.length;
   const [width, height] = [2 * PANEL_WIDTH, Math.ceil(rows.length / 2) * panelHeight + MARGIN];
@@ -31,7 +31,7 @@ export function pictureOf(table: Table, wanted: readonly Row[]): string {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}"`,
     '  font-family="system-ui, sans-serif" font-size="12" fill="#1a1a1a" role="img">',
-    "<title>Synced puts of each store</title>",
+    `<title>${caption}</title>`,
     `<rect width="${width}" height="${height}" fill="#ffffff"/>`,
     ...panels,
     "</svg>\n",

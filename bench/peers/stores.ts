@@ -83,38 +83,46 @@ function peerStore(title: string, protocol: Store["protocol"], create: typeof na
   return { title: `${title} ${VERSIONS[protocol]}`, protocol, start };
 }
 
-const withEtcdApi = (title: string, binary: string): Store => ({
+/** Starts a cluster of etcd or Quorate. */
+type Start = (binary: string) => Promise<Cluster>;
+
+const startPlain: Start = (binary) => startCluster(3, [], binary);
+
+const withEtcdApi = (title: string, binary: string, start: Start): Store => ({
   title,
   protocol: "etcd",
-  start: () => startCluster(3, [], binary),
+  start: () => start(binary),
 });
 
 const STORES = {
-  etcd: () => withEtcdApi(`etcd ${VERSIONS.etcd}`, join(unpack("etcd", VERSIONS.etcd), "etcd")),
+  etcd: (start: Start) => withEtcdApi(`etcd ${VERSIONS.etcd}`, join(unpack("etcd", VERSIONS.etcd), "etcd"), start),
   zookeeper: () => peerStore("ZooKeeper", "zookeeper", zooKeepers),
   nats: () => peerStore("NATS", "nats", natsServers),
-  quorate: () => withEtcdApi("Quorate", quorate),
+  quorate: (start: Start) => withEtcdApi("Quorate", quorate, start),
 };
 
 /** Installs the stores that are missing. `versus` is another built checkout of Quorate. */
-export function storesOf(names: readonly string[], versus: string | undefined): Store[] {
+export function storesOf(names: readonly string[], versus: string | undefined, start = startPlain): Store[] {
   const unknown = names.find((name) => !Object.hasOwn(STORES, name));
   if (unknown !== undefined) throw new UsageError(`"${unknown}" is not one of ${Object.keys(STORES).join(", ")}`);
   if (versus !== undefined && !existsSync(join(versus, "dist")))
     throw new UsageError(`${versus} is no built checkout of Quorate`);
-  const other = versus === undefined ? [] : [withEtcdApi(versus, resolve(versus, "bin", "quorate"))];
-  return [...other, ...Object.entries(STORES).flatMap(([name, provide]) => (names.includes(name) ? [provide()] : []))];
+  const other = versus === undefined ? [] : [withEtcdApi(versus, resolve(versus, "bin", "quorate"), start)];
+  return [
+    ...other,
+    ...Object.entries(STORES).flatMap(([name, provide]) => (names.includes(name) ? [provide(start)] : [])),
+  ];
 }
 
 /** Each store has a new cluster until `work` has ended. */
-export async function withClusters(
+export async function withClusters<T>(
   stores: readonly Store[],
-  work: (all: readonly Running[]) => Promise<unknown>,
-): Promise<void> {
+  work: (all: readonly Running[]) => Promise<T>,
+): Promise<T> {
   const all: Running[] = [];
   try {
     for (const store of stores) all.push({ ...store, cluster: await store.start() });
-    await work(all);
+    return await work(all);
   } finally {
     await Promise.all(all.map(({ cluster }) => cluster.destroy()));
   }

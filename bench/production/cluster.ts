@@ -1,0 +1,39 @@
+import { generateKeyPairSync } from "node:crypto";
+import type { Cluster } from "../../test/support/cluster.ts";
+import { authority, craft, places, uses } from "../../test/support/crafted.ts";
+import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
+
+const FLAGS = [
+  // etcd would log each slow request, and each client that leaves during its handshake.
+  "--log-level=error",
+  // No client compacts, so a fast machine would reach the default quota.
+  `--quota-backend-bytes=${8 * 2 ** 30}`,
+];
+
+/** The files have RSA keys of 2,048 bits, as those of kubeadm do. The kind of key determines the cost of a handshake. */
+export function rsaCertificates(): Certificates {
+  const newKey = () => generateKeyPairSync("rsa", { modulusLength: 2_048 }).privateKey;
+  const certificates = new Certificates();
+  const issuer = craft({ name: "ca", key: newKey(), extensions: [authority()] });
+  certificates.files.text("ca.crt", issuer.cert);
+  for (const name of ["member", "client"]) {
+    const extensions = [places("localhost", "127.0.0.1"), uses("server", "client")];
+    const { cert, key } = craft({ name, key: newKey(), extensions }, issuer);
+    certificates.files.write(name, { name, cert, key: key.export({ type: "pkcs8", format: "pem" }).toString() });
+  }
+  return certificates;
+}
+
+/** Starts three members that require certificates from clients and peers. */
+export async function startWithTls(certificates: Certificates, binary: string): Promise<Cluster> {
+  const cluster = await createSecureCluster(certificates, [binary, binary, binary], FLAGS);
+  try {
+    // `cluster.start` would wait for a line that the members do not log at this level.
+    for (const member of cluster.members) member.start();
+    await cluster.leader(60_000);
+    return cluster;
+  } catch (error) {
+    await cluster.destroy();
+    throw error;
+  }
+}
