@@ -10,10 +10,10 @@ import { Throttles } from "./peers/throttles.ts";
 
 const USAGE = `usage: node --import tsx bench/everyday.ts [options] [idle] [light] [burst] [restart]
 
-Measures what three members of Quorate and of etcd cost with little load. Without a part, it runs all four, in about 4 minutes.
+Measures what three members of Quorate and of etcd cost with little load. Without a part, it runs all four, in about 6 minutes.
 Needs Linux, Go and \`npm run build\`.
   --versus CHECKOUT  also measure another built checkout of Quorate
-  --first S          the first period of the light load (60)
+  --first S          the first period without load, and of the light load (60)
   --seconds S        the length of the other periods (10)
   --rounds N         periods, bursts and restarts of each store (3)`;
 
@@ -51,9 +51,9 @@ await runProgram(USAGE, async (signal) => {
   }
 
   async function idle(store: Running): Promise<void> {
-    const rest = () => sleep(1_000 * seconds, undefined, { signal });
-    await rest();
-    for (let round = 0; round < rounds; round++) await cpuDuring("when idle", store, rest);
+    const rest = (seconds: number) => () => sleep(1_000 * seconds, undefined, { signal });
+    await cpuDuring(`when idle in the first ${firstSeconds} s`, store, rest(firstSeconds));
+    for (let round = 0; round < rounds; round++) await cpuDuring("when idle later", store, rest(seconds));
     note("Memory of an idle member, MiB", store, meanMemoryMiB(store));
   }
 
