@@ -5,8 +5,9 @@
  * Among more voters, the follower *polls* the others while it asks the leader. The leader answers at once, and the follower uses
  * that answer when a majority has confirmed the leader.
  *
- * etcd and earlier releases do not answer polls, and a follower may reach only its leader. So a follower relies on a poll only if a
- * majority has answered the previous one. Otherwise, the leader confirms itself with a round.
+ * etcd and earlier releases do not answer polls, and a follower may reach only its leader. And only the last poll is kept, so its
+ * answers must come before the driver repeats the read. A follower therefore relies on a poll only if a majority, including the leader,
+ * has answered the previous one. Otherwise, the leader confirms itself with a round.
  */
 
 import { bindsProposals } from "./proposals.ts";
@@ -19,11 +20,13 @@ export function forwardRead(raft: Raft, id: Uint8Array): void {
   const { id: from, leader, term, poll: previous } = raft;
   // A leader that binds no proposals is etcd or an old release, and always starts a round.
   const needsPoll = isVoter(raft, from) && !isMajorityWith(raft, leader) && bindsProposals(raft);
-  const polls = needsPoll && previous !== undefined && isConfirmed(previous, previous.answer?.voters ?? raft.voters);
+  const polls =
+    needsPoll &&
+    previous?.confirmedBy.includes(leader) &&
+    isConfirmed(previous, previous.answer?.voters ?? raft.voters);
   raft.outbox.push({ type: "MsgReadIndex", from, to: leader, term, id, polls: polls || undefined });
   if (!needsPoll) return;
-  // The leader's confirmation is its answer, without which the poll has no result.
-  raft.poll = { id, confirmedBy: [from, leader], answer: undefined };
+  raft.poll = { id, confirmedBy: [from], answer: undefined };
   for (const to of raft.voters) {
     if (to !== from && to !== leader) raft.outbox.push({ type: "MsgPoll", from, to, term, id, leader });
   }
@@ -36,22 +39,17 @@ export function handlePoll(raft: Raft, { from, id, leader }: Message & { readonl
 
 export function handlePollResponse(raft: Raft, { from, id }: Message & { readonly type: "MsgPollResp" }): void {
   const poll = pollFor(raft, id);
-  if (poll === undefined || !isVoter(raft, from)) return;
-  poll.confirmedBy = ascending([...poll.confirmedBy, from]);
-  finishPoll(raft, poll);
+  if (poll !== undefined && isVoter(raft, from)) confirm(raft, poll, from);
 }
 
 export function handleReadResponse(raft: Raft, message: Message & { readonly type: "MsgReadIndexResp" }): void {
   const { from, id, index, voters } = message;
   if (from !== raft.leader) return;
-  if (voters === undefined) {
-    raft.readPoints.push({ id, index });
-    return;
-  }
+  if (voters === undefined) raft.readPoints.push({ id, index });
   const poll = pollFor(raft, id);
   if (poll === undefined) return;
-  poll.answer = { index, voters };
-  finishPoll(raft, poll);
+  poll.answer = voters && { index, voters };
+  confirm(raft, poll, from);
 }
 
 /** A response to an earlier poll may be from before the read. */
@@ -61,7 +59,8 @@ function pollFor({ poll }: Raft, id: Uint8Array): Poll | undefined {
 }
 
 /** Counts by the leader's voters, because this member may be several membership changes behind. */
-function finishPoll(raft: Raft, poll: Poll): void {
+function confirm(raft: Raft, poll: Poll, from: NodeId): void {
+  poll.confirmedBy = ascending([...poll.confirmedBy, from]);
   const { id, answer } = poll;
   if (answer === undefined || !isConfirmed(poll, answer.voters)) return;
   raft.readPoints.push({ id, index: answer.index });

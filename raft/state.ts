@@ -239,6 +239,8 @@ function enterTerm(raft: Raft, term: number): void {
   raft.afterPersist.length = 0;
   raft.leaderSynced = 0;
   raft.poll = undefined;
+  // The log of the next leader may end before their index.
+  raft.readPoints = [];
 }
 
 /** Changes the role, and drops the state of the previous role: votes, progress, waiting reads and a transfer. */

@@ -109,7 +109,15 @@ export function parseMessage(line: string): Message {
     case "MsgApp": {
       const base = point("base");
       const entries = list.map(parseEntry);
-      return { ...envelope, type, index: base.index, logTerm: base.term, entries, commit: number("commit") };
+      return {
+        ...envelope,
+        type,
+        index: base.index,
+        logTerm: base.term,
+        entries,
+        commit: number("commit"),
+        synced: number("synced"),
+      };
     }
     case "MsgAppResp": {
       const reject = field("reject") !== undefined;
@@ -142,9 +150,15 @@ export function parseMessage(line: string): Message {
     case "MsgPoll":
       return { ...envelope, type, id: encodeText(words[0] ?? ""), leader: idOf(field("leader") ?? "") };
     case "MsgReadIndex":
-      return { ...envelope, type, id: encodeText(body) };
+      return { ...envelope, type, id: encodeText(words[0] ?? ""), polls: words.includes("polls") || undefined };
     case "MsgReadIndexResp":
-      return { ...envelope, type, id: encodeText(words[0] ?? ""), index: Number(words[2]) };
+      return {
+        ...envelope,
+        type,
+        id: encodeText(words[0] ?? ""),
+        index: Number(words[2]),
+        voters: field("voters")?.split(",").map(idOf),
+      };
     case "MsgTransferLeader":
     case "MsgTimeoutNow":
       return { ...envelope, type };

@@ -12,6 +12,7 @@ export interface ClientRenewalsDeps extends Pick<LeaderCallsDeps, "env" | "softS
   readonly clock: LeaseClock;
   /** See unapplied-changes.ts. */
   readonly changeIndex: (id: bigint) => number;
+  readonly commitIndex: () => number;
   readonly appliedIndex: () => number;
 }
 
@@ -58,9 +59,9 @@ export class ClientRenewals {
     else this.#repeatAfter(renewal.pauseMs, renewal);
   }
 
-  /** The renewal first waits for a grant or revoke of its lease that was committed when it arrived (L-13). */
+  /** The renewal first waits for a grant or revoke of its lease that may have been committed when it arrived (L-13). */
   #renewHere(renewal: Renewal, term: number): void {
-    const { env, clock, changeIndex, appliedIndex } = this.#deps;
+    const { env, clock, changeIndex, commitIndex, appliedIndex } = this.#deps;
     if (renewal.awaited?.term !== term) renewal.awaited = undefined;
     const index = renewal.awaited?.index ?? changeIndex(renewal.id);
     if (index <= appliedIndex()) {
@@ -71,7 +72,12 @@ export class ClientRenewals {
     const now = env.now();
     renewal.awaited ??= { term, index, until: now + APPLY_WAIT_MS };
     if (now < renewal.awaited.until) this.#repeatAfter(APPLY_POLL_MS, renewal);
-    else renewal.waiter.fail(errors.timeoutWaitApplied);
+    else if (index <= commitIndex()) renewal.waiter.fail(errors.timeoutWaitApplied);
+    else {
+      // This leader may be cut off, and the next one can answer.
+      renewal.awaited = undefined;
+      this.attemptFailed(renewal, errors.notLeader);
+    }
   }
 
   #repeatAfter(ms: number, renewal: Renewal): void {

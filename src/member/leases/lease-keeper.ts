@@ -31,7 +31,7 @@ export class LeaseKeeper implements Part {
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
-  /** The commit index at the last tick that moved the clock on. */
+  /** The commit index at the last tick that moved the clock on, or a later entry for which a request waits. */
   #awaitedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
@@ -71,9 +71,10 @@ export class LeaseKeeper implements Part {
       confirmLeadership: () => replica.confirmLeadership(),
       memberId: replica.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
+      commitIndex: () => commitIndex(raft),
       visibleIndex: () => visibleIndex(raft),
       // A member that does not lead refuses the request, so it need not search its log.
-      changeIndex: (id) => (this.clock.leading ? changes.indexOf(id) : commitIndex(raft)),
+      changeIndex: (id) => (this.clock.leading ? this.#awaits(changes.indexOf(id)) : commitIndex(raft)),
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),
     });
@@ -106,7 +107,14 @@ export class LeaseKeeper implements Part {
     this.#workingTime.awake();
   }
 
+  #awaits(index: number): number {
+    if (index > commitIndex(this.#replica.raft)) this.#awaitedIndex = Math.max(this.#awaitedIndex, index);
+    return index;
+  }
+
   roleChanged({ role }: SoftState): void {
+    // The log of another leader may never reach an uncommitted index.
+    this.#awaitedIndex = Math.min(this.#awaitedIndex, commitIndex(this.#replica.raft));
     if (role !== "leader") this.clock.demote();
     this.requests.leaderChanged();
   }

@@ -127,9 +127,12 @@ export class LeaseRequests {
 
   /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */
   async #ready(index: number): Promise<void> {
-    const { clock, env, appliedIndex } = this.#deps;
+    const { clock, env, commitIndex, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
-    await waitUntilApplied(env, index, appliedIndex);
+    await waitUntilApplied(env, index, appliedIndex).catch((error: unknown) => {
+      // A leader that cannot commit the entry may be cut off, and the next one can answer.
+      throw index > commitIndex() ? errors.notLeader : error;
+    });
   }
 
   /** Asks the current leader until one answers or the time is over. */

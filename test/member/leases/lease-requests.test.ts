@@ -83,6 +83,7 @@ function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequ
     confirmLeadership: () => confirm(),
     memberId: 0xf2n,
     isConfirmedBy: (id, term) => id === 0xf2n && term === confirmingTerm,
+    commitIndex: () => visibleIndex,
     visibleIndex: () => visibleIndex,
     changeIndex: () => visibleIndex,
     appliedIndex: () => appliedIndex,

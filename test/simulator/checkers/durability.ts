@@ -141,7 +141,7 @@ export function createDurability(report: Report, facts: RunFacts): ProbeChecker 
     promises.log.append(entries);
   };
 
-  /** Any member, first the leader, writes its commit index. */
+  /** Any member writes its commit index. */
   const commits = (promises: Promises, { member, hardState }: ProbeOf<"persist">): void => {
     for (let index = majorities.maxCommitted() + 1; index <= (hardState?.commit ?? 0); index++) {
       const entry = promises.log.at(index);

@@ -68,3 +68,26 @@ test("the write survives the loss of the follower and a power cut at the leader"
     await third.serves();
     expect(third.count("key")).toBe(1);
   }));
+
+test("requests for a lease go on to the next leader if the old one never learns of the commit", () =>
+  withCluster(async ([leader, follower], { network, sleep }) => {
+    await sleep(1_000);
+    const { memberId } = leader.server;
+    network.loses = ({ type, to }) => to === memberId && (type === "MsgAppResp" || type === "MsgHeartbeatResp");
+    await grant(follower);
+    const [seconds, lease] = await Promise.all([renew(leader), leader.server.leaseTimeToLive(ID, true, PATIENT)]);
+    expect([seconds, lease?.grantedSeconds, leader.isLeader]).toEqual([60, 60, false]);
+  }));
+
+test("other leases do not age while a renewal waits for the commit", () =>
+  withCluster(async ([leader, follower], { network, sleep }) => {
+    await leader.server.propose({ leaseGrant: { ID: 8n, TTL: 60 } }, PATIENT);
+    await sleep(1_000);
+    network.loses = ({ type }) => type === "MsgAppResp";
+    await grant(follower);
+    const renewal = renew(leader);
+    await sleep(5_000);
+    network.loses = undefined;
+    expect(await renewal).toBe(60);
+    expect((await leader.server.leaseTimeToLive(8n, false, PATIENT))?.remainingSeconds).toBeGreaterThan(56);
+  }));
