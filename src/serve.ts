@@ -5,17 +5,18 @@ import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
-import { whyNotAsRoot } from "./datadir/files/run-by-root.ts";
+import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
 import { createNodeHost, peerAccess } from "./node-host.ts";
-import { openLog } from "./platform/logging/log-outputs.ts";
+import { logFilesOf, openLog } from "./platform/logging/log-outputs.ts";
 import type { PinoLog } from "./platform/logging/log-pino.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
 import { type Ending, endProcess } from "./platform/process/ending.ts";
 import { ServiceManager } from "./platform/process/service-manager.ts";
+import { createMissingCertificate } from "./platform/tls/self-signed.ts";
 import { TlsFiles } from "./platform/tls/tls-files.ts";
 
 const LOG_FLUSH_MS = 2_000;
@@ -41,25 +42,34 @@ const ADVICE: Readonly<Record<string, string>> = {
 export async function serve(words: readonly string[]): Promise<void> {
   const config = configOf(words, readFileSync);
   if (config === undefined) return;
-  await runWithLog(config, (log, exit) => runMember(config, log, exit, words), "failed to start the member");
+  await runWithLog(
+    openLog(config.log),
+    (log, exit) => runMember(config, log, exit, words),
+    "failed to start the member",
+  );
 }
 
 /** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
 export async function healOnce(words: readonly string[]): Promise<void> {
   const config = configOf(words, readFileSync);
   if (config === undefined) return;
-  // This check comes first, because opening the log can create a file.
-  const refusal = whyNotAsRoot(config);
-  if (refusal !== undefined) return failWith(`Error: ${refusal}`);
   const run: Run = async ({ logger }, exit) => {
-    const host = await createNodeHost(config, logger, createProcessMetrics());
+    for (const tls of [config.peerTls, config.clientTls]) {
+      if (tls?.selfSigned === undefined || tls.files.key === undefined) continue;
+      await openAsOwner(config, [tls.files.key.path], () => createMissingCertificate(tls, logger));
+    }
+    // This command serves no requests, so it does not create the file of the audit log.
+    const host = await createNodeHost({ ...config, auditLog: undefined }, logger, createProcessMetrics());
     host.watchMemory();
+    const runner = new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) });
+    const warn = (text: string): void => logger.warn({}, text);
     // A signal ends the process at once, which is as safe as a crash.
-    await new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) }).heal();
+    await changeAsOwner(config, warn, () => runner.heal());
     logger.info({}, "start the member as usual");
     await exit(0);
   };
-  await runWithLog(config, run, "failed to heal the member");
+  const opening = openAsOwner(config, logFilesOf(config.log), () => openLog(config.log));
+  await runWithLog(opening, run, "failed to heal the member");
 }
 
 /** `flags` are those of any member, and `options` are those of the command itself. */
@@ -98,8 +108,8 @@ function failWith(line: string): void {
 
 type Run = (log: PinoLog, exit: Exit) => Promise<void>;
 
-async function runWithLog(config: Config, run: Run, failure: string): Promise<void> {
-  const log = await openLog(config.log).catch((error: unknown) => failWith(messageOf(error)));
+async function runWithLog(opening: Promise<PinoLog>, run: Run, failure: string): Promise<void> {
+  const log = await opening.catch((error: unknown) => failWith(messageOf(error)));
   if (log === undefined) return;
   try {
     await run(log, async (ending) => {

@@ -3,7 +3,7 @@ import type { Disk } from "../../storage/disk/disk.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
-import { refuseRoot } from "../datadir/files/run-by-root.ts";
+import { changeAsOwner } from "../datadir/files/run-by-root.ts";
 import { RestoreError } from "../datadir/recovery/new-member.ts";
 import { type DataArguments, dataCommand } from "./data-command.ts";
 import { sizeText } from "./size-text.ts";
@@ -37,19 +37,29 @@ export const defrag = dataCommand({
   },
 });
 
-/** Returns the sizes of the state store in bytes. After an interruption, the store is intact and partly defragmented. */
+/** The sizes of the state store in bytes. */
+interface Sizes {
+  readonly before: number;
+  readonly after: number;
+}
+
+/** After an interruption, the store is intact and partly defragmented. */
 async function defragment(
   { path: dataDir, walDir = join(dataDir, "member", "wal") }: DataArguments,
   { disk: readOnlyDisk, progress, signal }: StoppedDeps,
   disk: Disk,
-): Promise<{ readonly before: number; readonly after: number }> {
+): Promise<Sizes> {
   const place = { dataDir, walDir };
   if ((await findEtcdData(readOnlyDisk, place)) !== undefined) {
     throw new RestoreError(`${dataDir} holds the data of an etcd: use etcdutl defrag --data-dir ${quoted(dataDir)}`);
   }
   await refuseRunningMember(place, readOnlyDisk);
   const path = await stateOf(place, readOnlyDisk);
-  refuseRoot(place);
+  const warn = (text: string): void => progress.say(`warning: ${text}`);
+  return await changeAsOwner(place, warn, () => defragmentStore(dataDir, path, { disk, progress, signal }));
+}
+
+async function defragmentStore(dataDir: string, path: string, { disk, progress, signal }: StoppedDeps): Promise<Sizes> {
   const lock = await disk.lock(`${dataDir}/member/lock`);
   try {
     // A store of an earlier version is converted first, which can take minutes.

@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
-import { refuseRoot } from "../datadir/files/run-by-root.ts";
+import { changeAsOwner } from "../datadir/files/run-by-root.ts";
 import { type Rebuilt, rebuildState, type StateSource } from "../datadir/repair/rebuild.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
@@ -37,20 +37,22 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
   try {
     const { client } = new TlsFiles(tls, createProgress(deps.err, deps.now).log).current();
     const untimely = await whyUntimely(client);
-    if (untimely !== undefined) deps.err(`warning: ${untimely}\n`);
+    const warn = (text: string): void => deps.err(`warning: ${text}\n`);
+    if (untimely !== undefined) warn(untimely);
     sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);
-    refuseRoot(config);
-    const rebuilt = await rebuildState(config, sources, {
-      disk: deps.disk,
-      openBackend: deps.openBackend,
-      openStore: (path) => inspectLevelBackend(path, true),
-      discardsOwnData,
-      say: (text) => deps.err(`${text}\n`),
-      signal: deps.interruption(),
-      time: deps.wallTime().replaceAll(/[-:]|\.\d+/g, ""),
-    });
+    const rebuilt = await changeAsOwner(config, warn, () =>
+      rebuildState(config, sources, {
+        disk: deps.disk,
+        openBackend: deps.openBackend,
+        openStore: (path) => inspectLevelBackend(path, true),
+        discardsOwnData,
+        say: (text) => deps.err(`${text}\n`),
+        signal: deps.interruption(),
+        time: deps.wallTime().replaceAll(/[-:]|\.\d+/g, ""),
+      }),
+    );
     deps.out(resultOf(rebuilt));
     return 0;
   } catch (error) {

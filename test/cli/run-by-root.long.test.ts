@@ -1,13 +1,17 @@
 /** Root runs commands on the files of a member that has its own user. */
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import fs from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { openDirectory } from "../../src/archive/thread/directory.ts";
 import { giveEntries } from "../../src/platform/process/file-owner.ts";
 import { temporaryDirectory } from "../embed/fixtures.ts";
-import { quorate } from "../support/cluster.ts";
+import { quorate, startCluster } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
+import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { snapshotOf } from "./saved-state.ts";
 import { typed } from "./terminal.ts";
 
@@ -38,21 +42,69 @@ test("a restore gives what it has created, and nothing else, to the owner of the
   expect([foreignIn(home), foreignIn(wal)]).toEqual([["secret"], []]);
 });
 
-test("commands that change a stopped member refuse, and those that read it leave nothing", async () => {
+test("heal, rebuild and defrag work as the owner, with certificates that only root can read", async () => {
+  const cluster = await startCluster(3);
+  onTestFinished(() => cluster.destroy());
+  await cluster.client().put("key", "value");
+  const member = cluster.member(2);
+  await member.kill("SIGTERM");
+  const data = member.dataDir;
+  fs.chmodSync(dirname(data), 0o755);
+  execFileSync("chown", ["-R", `${USER}:${USER}`, data]);
+  const certs = temporaryDirectory();
+  await typed(["certs", "--dir", certs, "m1=db1"]);
+  const ca = join(certs, "m1/ca.crt");
+  const succeed = async (...words: string[]): Promise<void> => {
+    const { code, stderr } = await run(quorate, words);
+    expect(code, stderr).toBe(0);
+    expect(stderr).not.toContain("works as root");
+    expect(foreignIn(data), words[0]).toEqual([]);
+  };
+  const heal = ["heal", ...member.flags, `--peer-trusted-ca-file=${ca}`, `--log-outputs=stderr,${data}/log`];
+  await succeed("defrag", `--data-dir=${data}`);
+  await succeed("rebuild", `--data-dir=${data}`, `--endpoints=${cluster.member(0).endpoint}`, `--cacert=${ca}`);
+  await succeed(...heal);
+  fs.rmSync(`${data}/member`, { recursive: true });
+  await succeed(...heal);
+  await cluster.start([member]);
+  expect((await cluster.client(member).range({ key: "key" })).count).toBe(1);
+});
+
+test("a heal that is killed leaves no file of root", async () => {
+  const data = folderOfUser();
+  const [own, absent] = [`https://127.0.0.1:${await freePort()}`, `https://127.0.0.1:${await freePort()}`];
+  const flags = [
+    `--data-dir=${data}`,
+    "--name=a",
+    `--initial-cluster=a=${own},b=${absent}`,
+    `--initial-advertise-peer-urls=${own}`,
+  ];
+  await restore(...flags);
+  const child = spawn(quorate, [
+    "heal",
+    ...flags,
+    `--listen-peer-urls=${own}`,
+    "--peer-auto-tls",
+    `--log-outputs=${data}/log`,
+  ]);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  await until(
+    "heal waits",
+    () => fs.existsSync(`${data}/log`) && fs.readFileSync(`${data}/log`).includes("cannot heal yet"),
+  );
+  child.kill("SIGKILL");
+  await once(child, "exit");
+  expect(foreignIn(data)).toEqual([]);
+});
+
+test("adopt --back refuses, and commands that read a stopped member leave nothing", async () => {
   const data = folderOfUser();
   await restore(`--data-dir=${data}`);
   const before = namesIn(data);
-  for (const words of [
-    ["heal", `--data-dir=${data}`, `--log-outputs=${data}/log`],
-    ["rebuild", `--data-dir=${data}`, `--endpoints=unix://${data}/none`],
-    ["defrag", `--data-dir=${data}`],
-    ["adopt", "--back", data],
-  ]) {
-    expect(await run(quorate, words), words[0]).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining(`id ${USER}`),
-    });
-  }
+  expect(await run(quorate, ["adopt", "--back", data])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`id ${USER}`),
+  });
   for (const name of ["inspect", "status", "hashkv"])
     expect(await typed([name, data]), name).toMatchObject({ code: 0 });
   expect([namesIn(data), foreignIn(data)]).toEqual([before, []]);

@@ -1,10 +1,12 @@
 /** What commands do when root runs them on the data of a member that has its own user. */
 import { existsSync, lstatSync, readdirSync, statSync } from "node:fs";
-import { dirname, relative, resolve, sep } from "node:path";
-import { codeOf } from "../../../storage/is-error.ts";
-import { giveEntries, otherOwner } from "../../platform/process/file-owner.ts";
+import { basename, dirname, relative, resolve, sep } from "node:path";
+import { codeOf, messageOf } from "../../../storage/is-error.ts";
+import { asUser } from "../../platform/process/effective-user.ts";
+import { giveEntries, type Owner, otherOwner } from "../../platform/process/file-owner.ts";
 import type { DataDirs } from "./state-files.ts";
 
+const WRITABLE_BY_GROUP = 0o020;
 const WRITABLE_BY_ALL = 0o002;
 
 /** Returns undefined unless this process is root and the data shows that its member runs as another user. */
@@ -34,10 +36,70 @@ function mayHaveFileOfRoot(directory: string): boolean {
   }
 }
 
-/** For commands that change existing data. If they changed the owner afterwards, a kill would leave files of root. */
-export function refuseRoot(place: DataDirs): void {
-  const why = whyNotAsRoot(place);
-  if (why !== undefined) throw new Error(why);
+/**
+ * Runs `work`, which changes the data of a stopped member. Root becomes the owner of the data for that time. So a kill leaves no file
+ * of root, and a link in the data leads only where its owner may write. The caller must have read its certificates and loaded its code.
+ */
+export async function changeAsOwner<T>(
+  place: DataDirs,
+  warn: (text: string) => void,
+  work: () => Promise<T>,
+): Promise<T> {
+  const owner = ownerOfData(place);
+  if (owner === undefined) return await work();
+  const directories = [`${place.dataDir}/member`, place.walDir];
+  const obstacle = await whyNotAs(owner, [place.dataDir, ...directories]);
+  if (obstacle === undefined) return await asUser(owner, work);
+
+  // For example, only root can reach the volume of a container from its host.
+  const advice = `run chown -R ${owner.uid}:${owner.gid} on the data directory and the log`;
+  warn(
+    `this command cannot work as the owner of the data (${obstacle}), so it works as root. If it is interrupted, ${advice}`,
+  );
+  try {
+    return await work();
+  } finally {
+    const given = directories.filter(existsSync).map((directory) => giveBack(directory, owner));
+    if (given.includes(false)) warn(`some files may still belong to root: ${advice}`);
+  }
+}
+
+/** Runs `open`, which opens or creates these files of a member. It runs as the owner of the data if their places belong to that user. */
+export async function openAsOwner<T>(place: DataDirs, paths: readonly string[], open: () => Promise<T>): Promise<T> {
+  const owner = paths.length > 0 ? ownerOfData(place) : undefined;
+  if (owner === undefined) return await open();
+  const areOwned = paths.every((path) => lstatSync(existingPart(resolve(path))).uid === owner.uid);
+  const isPossible = areOwned && (await whyNotAs(owner, paths.map(dirname))) === undefined;
+  return await (isPossible ? asUser(owner, open) : open());
+}
+
+/** Undefined unless this process is root and the data is another user's. Without data, the directory counts, as for a restore. */
+function ownerOfData({ dataDir, walDir }: DataDirs): Owner | undefined {
+  const owner = otherOwner(existingPart(resolve(dataDir, "member/state")));
+  if (owner === undefined) return undefined;
+  const isInSharedFolder = !existsSync(dataDir) && statSync(owner.path).mode & WRITABLE_BY_ALL;
+  return isInSharedFolder || [`${dataDir}/member`, walDir].some(mayHaveFileOfRoot) ? undefined : owner;
+}
+
+/** Returns undefined if this process can become the owner, and can then reach and change these directories. */
+async function whyNotAs(owner: Owner, directories: readonly string[]): Promise<string | undefined> {
+  const existing = directories.map((directory) => existingPart(resolve(directory)));
+  // access(2) would check the rights of root.
+  const isWritable = (path: string): boolean => {
+    const { uid, gid, mode } = statSync(path);
+    return uid === owner.uid || (mode & (gid === owner.gid ? WRITABLE_BY_GROUP : WRITABLE_BY_ALL)) !== 0;
+  };
+  return await asUser(owner, async () => {
+    const closed = existing.find((path) => !isWritable(path));
+    return closed && `that user may not write to ${closed}`;
+  }).catch(messageOf);
+}
+
+/** Returns false unless the directory and all that it contains now belong to the owner. */
+function giveBack(directory: string, { uid }: Owner): boolean {
+  if (lstatSync(directory).isSymbolicLink()) return false;
+  if (statSync(directory).uid === uid) return giveEntries(directory, readdirSync(directory));
+  return statSync(dirname(directory)).uid === uid && giveEntries(dirname(directory), [basename(directory)]);
 }
 
 /** Runs `create`, which fills empty or missing directories. What it creates in another user's directory goes to that user. */

@@ -11,6 +11,10 @@ export interface LogSettings extends LogOptions {
   readonly rotation: LogRotation | undefined;
 }
 
+export function logFilesOf({ outputs }: LogSettings): string[] {
+  return outputs.filter((name) => !["stdout", "stderr", JOURNAL].includes(name));
+}
+
 /** Opens the log of a member. Rejects if one of its outputs cannot be opened. */
 export async function openLog(settings: LogSettings): Promise<PinoLog> {
   const outputs: LogOutput[] = [];
