@@ -19,6 +19,8 @@ export interface WatchPosition {
   readonly revision: number;
   /** How many changes of the next revision it has returned. One transaction, deletion or lease can change several keys. */
   readonly changes: number;
+  /** Only while the watch waits for a future revision: the highest revision that it has seen in the cluster. */
+  readonly reached?: number;
 }
 
 export interface WatchOptions {
@@ -68,7 +70,8 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   ) {
     this.#scope = scope;
     this.#signal = signal;
-    const { revision, changes } = positionOf(after);
+    const position = positionOf(after);
+    const { revision, changes } = position;
     this.#next = revision + 1;
     this.#returned = changes;
     this.#request = {
@@ -81,7 +84,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     };
     const lastSeen = changes > 0 ? revision + 1 : Math.max(0, revision);
     // Only a position proves that the cluster has had its revision. A number may be a future revision, for which the watch waits.
-    const reached = typeof after === "number" ? 0 : lastSeen;
+    const reached = typeof after === "number" ? 0 : (position.reached ?? lastSeen);
     this.#continuity = new Continuity(scope.connection, this.#request, reached, this.#closed.signal);
     for (const reason of [signal, scope.connection.closed]) {
       const removeListener = onAbort(reason, () => this.close());
@@ -114,7 +117,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
 
   /** A watch after this position begins with the first change that this one has not returned. */
   get position(): WatchPosition {
-    return { revision: this.revision, changes: this.#returned };
+    const position = { revision: this.revision, changes: this.#returned };
+    const { reached } = this.#continuity;
+    return reached < position.revision ? { ...position, reached } : position;
   }
 
   /** Closing the client ends a running loop without an error. A loop that begins later throws. */
@@ -226,9 +231,9 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
 
 /** Revision -1 stands for the present. */
 function positionOf(after: number | WatchPosition = -1): WatchPosition {
-  const position = typeof after === "number" ? { revision: after, changes: 0 } : after;
+  const position: WatchPosition = typeof after === "number" ? { revision: after, changes: 0 } : after;
   const isAtLeast = (value: number, least: number): boolean => Number.isSafeInteger(value) && value >= least;
-  if (!isAtLeast(position?.revision, -1) || !isAtLeast(position.changes, 0)) {
+  if (!isAtLeast(position?.revision, -1) || !isAtLeast(position.changes, 0) || !isAtLeast(position.reached ?? 0, 0)) {
     throw new RangeError(`\`after\` must be a revision or the position of a watch, not ${inspect(after)}`);
   }
   return position;

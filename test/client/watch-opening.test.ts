@@ -59,6 +59,17 @@ test("a watch waits for a future revision, but fails after a position that the c
   await expect(db.watch("a", { after: { revision: 9, changes: 0 } })).rejects.toThrow(HistoryChangedError);
 });
 
+test("the position of a watch that waits for a future revision resumes, unless the cluster has gone back", async () => {
+  const { db, member } = await serve();
+  const after = JSON.parse(JSON.stringify((await db.watch("a", { after: 9 })).position));
+  expect((await db.watch("a", { after })).position).toEqual({ revision: 9, changes: 0, reached: 5 });
+  await expect(db.watch("a", { after: { ...after, reached: "5" } })).rejects.toThrow(RangeError);
+  member.revision = 9;
+  expect((await db.watch("a", { after })).position).toEqual({ revision: 9, changes: 0 });
+  member.revision = 4;
+  await expect(db.watch("a", { after })).rejects.toThrow(HistoryChangedError);
+});
+
 test("an election notices a restore between its read and its watch", async () => {
   const { db, member } = await serve();
   member.afterRead = () => {

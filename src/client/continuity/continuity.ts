@@ -57,6 +57,11 @@ export class Continuity {
     this.#signal = signal;
   }
 
+  /** The highest revision that the cluster is known to have reached. */
+  get reached(): number {
+    return this.#revision;
+  }
+
   get hasSample(): boolean {
     return this.#sample !== undefined;
   }
