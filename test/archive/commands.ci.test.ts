@@ -244,13 +244,16 @@ test("empty founders do not start an empty cluster, and restore the archive each
   await readiness(first[1], /has data: start all with --archive-restore/);
   await Promise.all(first.map((member) => member.kill()));
 
+  const revisionOfClock = (): number => (Date.now() - Date.UTC(2025, 0, 1)) * 100;
+  const earliest = revisionOfClock();
   const members = [1, 2, 3].map((number) => start(number, [...flags, "--archive-restore"]));
   let former = 2;
   for (let loss = 1; loss <= 2; loss++) {
     await expectKey(...members);
     expect(await voters(members[0] as (typeof first)[0])).toBe("m1,m2,m3");
     const revision = (await cluster.client(members[2]).range({ key: "key" })).header?.revision ?? 0;
-    expect(revision).toBeGreaterThanOrEqual(former + 1e9);
+    expect(revision).toBeGreaterThanOrEqual(Math.max(former + 1e9, earliest));
+    expect(revision).toBeLessThanOrEqual(Math.max(former + 2e9, revisionOfClock()));
     former = revision;
     await archived(cluster);
     await loseDisk(...members);
