@@ -27,7 +27,7 @@ export const STATE_WORDS = {
   },
   waiting: {
     does: "waits for others",
-    meaning: "It cannot run until other members answer.",
+    meaning: "It cannot run until other members answer, or until you decide which data is right.",
     nextStep: "Remove the cause that it names. It then goes on by itself.",
     manual: START,
   },

@@ -7,7 +7,7 @@ import { readDigest } from "../../storage/wal/wal-digest.ts";
 import { limitsOf, PATIENT } from "../api/call-limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { Archiver } from "../archive/member/archiver.ts";
-import type { ReplayRoom } from "../archive/member/context.ts";
+import type { ArchiverDeps, ReplayRoom } from "../archive/member/context.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
@@ -70,6 +70,7 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly archive?: Archive | undefined;
   /** Without it, a verification of the archive only compares checksums. */
   readonly replayRoom?: ReplayRoom | undefined;
+  readonly stopIfOutdated?: ArchiverDeps["stopIfOutdated"];
   readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
@@ -178,6 +179,7 @@ function createParts(
           wal: data.wal,
           databases: upkeep.databases,
           isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
+          stopIfOutdated: deps.stopIfOutdated,
           history: () => known.history,
           ready: cluster.ready,
         })

@@ -6,6 +6,7 @@ import type { History } from "../../datadir/history/history-file.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Databases } from "../../replica/snapshots/databases.ts";
 import type { Archive } from "../archive.ts";
+import type { Overview } from "../overview.ts";
 import type { Problems } from "./problems.ts";
 import type { State } from "./state.ts";
 
@@ -25,6 +26,8 @@ export interface ArchiverDeps {
   readonly replayRoom: ReplayRoom | undefined;
   /** The part of the memory quota that the member's own state leaves. */
   readonly freeHeapBytes: () => number;
+  /** Gets each overview before the member declares its history in use. Throws if the member stops instead. */
+  readonly stopIfOutdated?: ((overview: Overview, historyId: string) => void) | undefined;
   readonly isCorrupt: () => boolean;
   readonly history: () => History | undefined;
   /** Resolves when a new cluster has its history id and its root user. */

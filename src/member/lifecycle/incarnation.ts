@@ -12,6 +12,7 @@ import { durationText } from "../../platform/metrics/slow-steps.ts";
 import { withTimeout } from "../../replica/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
+import type { SuccessorCheck } from "./history/successor-check.ts";
 import type { AttachedPorts, LoopDeps } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
@@ -28,12 +29,15 @@ export interface RunOptions {
   /** The reason to leave Raft at once. */
   withdrawal?: string;
   hasNewStore?: boolean;
+  successorCheck?: SuccessorCheck | undefined;
 }
 
 interface Restart {
   /** Continues the log line "restarting". */
   readonly why: string;
   readonly finding?: Finding;
+  /** The archive shows that a restore has replaced the data. */
+  readonly isOutdated?: boolean;
   /** `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder;
 }
@@ -97,7 +101,7 @@ export class Incarnation {
       release(opened).then(() => Promise.reject(error)),
     );
     const isReplayed = replayCheck(data);
-    const member = await startMember(this.#deps.config, data, this.#depsOf(data, channel));
+    const member = await startMember(this.#deps.config, data, this.#depsOf(data, options, channel));
     if (this.#ended.signal.aborted) return void (await member.stop());
     this.member = member;
     if (options.withdrawal !== undefined) member.withdraw(options.withdrawal).catch(this.#exit);
@@ -162,7 +166,7 @@ export class Incarnation {
     return data;
   }
 
-  #depsOf(data: MemberData, channel: Channel | undefined): MemberDeps {
+  #depsOf(data: MemberData, { successorCheck }: RunOptions, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
     const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", forceOrder: order });
     return {
@@ -170,6 +174,11 @@ export class Incarnation {
       entryDeaths: this.#entryDeaths,
       onFatal: this.#fail,
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
+      stopIfOutdated: (overview, historyId) => {
+        if (!successorCheck?.isFoundOutdated(overview, historyId)) return;
+        this.#restart({ why: "to wait, because a restore has replaced its data", isOutdated: true });
+        throw new Error("a restore has replaced the data of this member");
+      },
       onWithdrawn: (reason) => {
         this.autopilot = undefined;
         this.#setState("withdrawn", reason);

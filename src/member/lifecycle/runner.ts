@@ -322,10 +322,12 @@ export class MemberRunner {
     this.#isOriginal = true;
     this.#endpoint?.forget();
     if (this.#state.name !== "joining") this.#setState("starting");
-    const restart = await incarnation.run(data, { ...options, hasNewStore }, this.#endpoint?.channel);
+    const successorCheck = this.#successorCheck;
+    const restart = await incarnation.run(data, { ...options, hasNewStore, successorCheck }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
+    if (restart.isOutdated) this.#isOriginal = false;
     if (this.#state.name !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.

@@ -1,5 +1,5 @@
 /** Schedules in which members start with disks of an earlier time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { addRecord, endOfHistory } from "../../../src/archive/lineage.ts";
 import { readOverview } from "../../../src/archive/overview.ts";
 import { FOUNDERS, Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
@@ -125,17 +125,40 @@ describe("a disk whose history was restored meanwhile", () => {
       expect([host.count("monday"), host.count("tuesday")]).toEqual([1, 0]);
     }));
 
-  test("serves if the archive is away at its start, and then advises the newer history", () =>
+  test("serves only while the archive is away, and keeps the writes of that time", () =>
     play(FLAGS, async ([host], stage) => {
       await bootOnceWithoutVolume(host, stage);
       stage.archive.faultShare = 1;
       host.start();
-      await host.serves();
+      await write(host, stage, "wednesday");
       stage.archive.faultShare = 0;
-      const advice = () => host.server.measure().archive?.problems.get("rival");
-      await until(stage, "the member reports the other history", () => advice() !== undefined);
-      const { tips } = await readOverview(stage.archive.stored);
-      expect(/--history (\w+)/.exec(advice() ?? "")?.[1]).toBe(tips.at(-1)?.history);
+      await stage.sleep(5_000);
+      expect(host.pod.process?.state).toBe("waiting");
+      await host.logs("Keep the outdated data");
+      host.kill();
+      host.start();
+      await stage.sleep(LOOKS_MS);
+      expect(host.pod.process?.state).toBe("waiting");
+      await chooseAsAdvised(host, stage);
+      await host.serves();
+      expect(host.count("wednesday")).toBe(1);
+    }));
+
+  test("three members that have started unchecked all stop, and serve again after a choice", () =>
+    play([...FLAGS, ...joining(1, 2, 3)], async (hosts, stage) => {
+      const statesLater = () => stage.sleep(LOOKS_MS).then(() => hosts.map(({ pod }) => pod.process?.state));
+      await startAll(hosts);
+      await write(hosts[0], stage, "monday");
+      const mounts = hosts.map((host) => host.copyDisk());
+      for (const host of hosts) restartEmpty(host);
+      for (const host of hosts) await write(host, stage, "tuesday");
+      for (const mount of mounts) mount();
+      stage.archive.faultShare = 1;
+      await startAll(hosts);
+      stage.archive.faultShare = 0;
+      expect(await statesLater()).toEqual(["waiting", "waiting", "waiting"]);
+      await chooseAsAdvised(hosts[0], stage);
+      expect(await statesLater()).toEqual(["serving", "serving", "serving"]);
     }));
 
   test("once it is chosen, the data below the mount point does not serve", () =>
@@ -179,6 +202,35 @@ describe("a disk whose history was restored meanwhile", () => {
         await expectOwnHistoryAdvised();
       }),
   );
+
+  test("is not stopped by staging with the same member id that was restored after its unchecked start", () =>
+    play(FLAGS, async ([production], stage) => {
+      production.start();
+      await write(production, stage, "production");
+      production.kill();
+      let isCutOff = true;
+      const seenBy = stage.archive.seenBy.bind(stage.archive);
+      vi.spyOn(stage.archive, "seenBy").mockImplementationOnce((...settings) => {
+        const archive = seenBy(...settings);
+        return {
+          ...archive,
+          list: (...range) => (isCutOff ? Promise.reject(new Error("no route")) : archive.list(...range)),
+        };
+      });
+      production.start();
+      await production.serves();
+      await production.logs("could not check whether a restore");
+      const otherNetwork = stage.another("staging ", { founders: 1, members: 1 });
+      otherNetwork.ledger.isIdle = true;
+      const staging = new Host(otherNetwork, 1, ["--wal-segment-bytes=65536", ...FLAGS]);
+      staging.start();
+      await staging.serves();
+      await stage.sleep(4_000);
+      isCutOff = false;
+      await production.logs("staging");
+      await stage.sleep(LOOKS_MS);
+      expect(production.pod.process?.state).toBe("serving");
+    }));
 
   test("serves if the restore was a staging copy at another address", () =>
     play(FLAGS, async ([production, staging], stage) => {

@@ -27,6 +27,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   const unsureMs = state.unsureSince === undefined ? 0 : replica.env.now() - state.unsureSince;
   const overview = await readOverview(archive);
   checkArchiveId(tools, overview.ids);
+  tools.stopIfOutdated?.(overview, own.id);
   const { tips, records } = overview;
   // A store that lists nothing, or only a part, does not show which restores have happened before.
   if (records.length > 0 && !records.includes(undefined)) state.recordsAtStart ??= records.length;

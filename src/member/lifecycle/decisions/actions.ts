@@ -35,7 +35,13 @@ export interface Situation extends DiskSituation {
 /** Whether the archive shows that a restore has replaced the history on this disk. `none` also stands for an archive that is away. */
 export type Succession =
   | { readonly kind: "unchecked" | "none" }
-  | { readonly kind: "replaced"; readonly successor: string; readonly archiveUrl: string };
+  | {
+      readonly kind: "replaced";
+      readonly successor: string;
+      readonly archiveUrl: string;
+      /** The member had started without an answer of the archive, and may have served this data. */
+      readonly isLate?: boolean;
+    };
 
 /** A peer of this member's cluster that has this member in its list. */
 export type Witness = MemberList & { readonly own: MemberRecord };

@@ -63,18 +63,24 @@ function stopOutdatedOnlyVoter({ config, mayHeal, survey }: Situation, data: Int
 /** The cluster was restored while this disk was away. Its clients have seen later writes and higher revisions than this data has. */
 function holdReplacedHistory({ config, join, succession }: Situation, { historyId }: Intact): Action | undefined {
   if (historyId === undefined || succession === undefined || succession.kind === "none") return undefined;
-  const isStillServed = presencesIn(join?.answers).some(
-    ({ phase, view }) => phase === "running" && view?.historyId === historyId,
-  );
+  // Peers that have also started unchecked are about to stop, so they prove nothing.
+  const isLate = succession.kind === "replaced" && succession.isLate;
+  const isStillServed =
+    !isLate &&
+    presencesIn(join?.answers).some(({ phase, view }) => phase === "running" && view?.historyId === historyId);
   if (isStillServed) return undefined;
   if (succession.kind !== "replaced") return { kind: "checkSuccessor", historyId };
   const { successor, archiveUrl } = succession;
   const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
   const reason =
     `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another history was ` +
-    `chosen. It has continued as history ${successor}. If that history is of a staging copy with the same peer URLs, or to give ` +
-    `up its writes, run \`quorate archive choose ${archiveUrl} --history ${historyId}\`. If this member is the copy, give it ` +
-    `--archive-read-only. Otherwise stop it, and move its data away. Then put the data of that history in its place, or ${restore}`;
+    `chosen. It has continued as history ${successor}. If that history is of a staging copy with the same peer URLs, give that copy ` +
+    `--archive-read-only, and run \`quorate archive choose ${archiveUrl} --history ${historyId}\`. This gives up the writes of ` +
+    `${successor}, and this member then starts by itself. If this member is the copy, give it --archive-read-only. To keep the writes of ` +
+    `${successor}, stop this member, and move its data away. Then put the data of that history in its place, or ${restore}` +
+    (isLate
+      ? ". Keep the outdated data: it has run while the archive was away, and the archive lacks the writes of that time"
+      : "");
   return { kind: "checkSuccessor", historyId, reason };
 }
 

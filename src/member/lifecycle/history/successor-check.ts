@@ -2,7 +2,7 @@ import { messageOf } from "../../../../storage/is-error.ts";
 import { type Archive, untilAborted } from "../../../archive/archive.ts";
 import { readRegister } from "../../../archive/lineage.ts";
 import { historyIdOf } from "../../../archive/objects.ts";
-import { openHistories, readOverview } from "../../../archive/overview.ts";
+import { type Overview, openHistories, readOverview } from "../../../archive/overview.ts";
 import { currentSuccessor } from "../../../archive/successor.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import { withTimeout } from "../../../replica/timers.ts";
@@ -20,6 +20,8 @@ export class SuccessorCheck {
   readonly #archive: Archive;
   readonly #log: QuietLog;
   #nextLookAt = Number.NEGATIVE_INFINITY;
+  /** The wall clock when the member was allowed to start without an answer. Undefined once the archive has answered. */
+  #uncheckedSince: number | undefined;
 
   constructor(deps: LoopDeps, archive: Archive) {
     this.#deps = deps;
@@ -39,9 +41,28 @@ export class SuccessorCheck {
         "could not check whether a restore has replaced the data of this member",
       );
       // An outage of the archive must not keep a cluster down. But it does not undo a replacement that the member has seen.
-      if (this.finding.kind === "unchecked") this.finding = { kind: "none" };
+      if (this.finding.kind === "unchecked") this.#postpone();
     }
     this.#nextLookAt = env.now() + LOOK_EVERY_MS;
+  }
+
+  /** Completes a postponed check while the member runs. Returns true if the member must stop serving. */
+  isFoundOutdated(overview: Overview, historyId: string): boolean {
+    if (this.finding.kind === "replaced") return this.finding.isLate === true;
+    const since = this.#uncheckedSince;
+    if (since === undefined || overview.records.at(-1) === undefined) return false;
+    this.#uncheckedSince = undefined;
+    const successor = currentSuccessor(overview.records, historyId, this.#deps.config);
+    if (successor === undefined || isInUse(overview, historyId)) return false;
+    // A cluster that has written while this member ran is a copy, and must not stop it.
+    if (overview.tips.some(({ history, last }) => history === successor && last.time > since)) return false;
+    this.finding = { kind: "replaced", successor, archiveUrl: this.#archive.url, isLate: true };
+    return true;
+  }
+
+  #postpone(): void {
+    this.finding = { kind: "none" };
+    this.#uncheckedSince = this.#deps.env.wallClock();
   }
 
   /** An ordinary start reads only the register, which takes a few requests. */
@@ -51,15 +72,18 @@ export class SuccessorCheck {
     const timeout = new Error(`the archive did not answer within ${ANSWER_MS} ms`);
     const { records } = await withTimeout(env, readRegister(archive), ANSWER_MS, timeout);
     const successor = currentSuccessor(records, historyId, config);
-    if (successor !== undefined) this.finding = { kind: "replaced", successor, archiveUrl: archive.url };
-    if (this.finding.kind !== "replaced" || (await this.#isInUse(historyId))) this.finding = { kind: "none" };
+    if (successor !== undefined)
+      this.finding = { ...this.finding, kind: "replaced", successor, archiveUrl: archive.url };
+    // A directory whose mount is missing looks empty.
+    if (this.finding.kind === "unchecked" && records.at(-1) === undefined) return this.#postpone();
+    if (this.finding.kind !== "replaced" || isInUse(await readOverview(archive), historyId))
+      this.finding = { kind: "none" };
   }
+}
 
-  /** The operator has chosen this history, or it has grown since the restore. An empty or unmounted archive shows neither. */
-  async #isInUse(historyId: string): Promise<boolean> {
-    const { tips, records } = await readOverview(this.#archive);
-    // If the last record cannot be read, every history looks as if nothing had replaced it.
-    if (records.at(-1) === undefined) return false;
-    return openHistories(tips, records).some(({ history }) => historyIdOf(history) === historyId);
-  }
+/** The operator has chosen this history, or it has grown since the restore. An empty or unmounted archive shows neither. */
+function isInUse({ tips, records }: Overview, historyId: string): boolean {
+  // If the last record cannot be read, every history looks as if nothing had replaced it.
+  if (records.at(-1) === undefined) return false;
+  return openHistories(tips, records).some(({ history }) => historyIdOf(history) === historyId);
 }
