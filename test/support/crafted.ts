@@ -40,7 +40,9 @@ const oid = (id: string): Buffer => der(0x06, Buffer.from(id, "hex"));
 const bits = (bytes: Buffer): Buffer => der(0x03, [0], bytes);
 const utc = (at: number): Buffer =>
   der(0x17, Buffer.from(new Date(at).toISOString().replaceAll(/^\d\d|[-:T]|\.\d+/g, "")));
-const named = (name: string): Buffer => sequence(der(0x31, sequence(oid("550403"), der(0x0c, Buffer.from(name)))));
+/** The text " and " separates several common names. */
+const named = (names: string): Buffer =>
+  sequence(...names.split(" and ").map((name) => der(0x31, sequence(oid("550403"), der(0x0c, Buffer.from(name))))));
 const pem = (label: string, bytes: Buffer): string =>
   `-----BEGIN ${label}-----\n${bytes.toString("base64").replaceAll(/.{64}/g, "$&\n").trimEnd()}\n-----END ${label}-----\n`;
 const TRUE = der(0x01, [0xff]);

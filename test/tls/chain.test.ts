@@ -2,11 +2,11 @@ import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterAll, expect, test } from "vitest";
-import { commonNameOf } from "../../src/client-port/certificate-name.ts";
 import { verifiedChain } from "../../src/platform/tls/chain.ts";
+import { ShownCertificate } from "../../src/platform/tls/shown-certificate.ts";
 import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
-import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
+import { commonNameOf, TlsGate } from "../../src/platform/tls/tls-gate.ts";
 import { recordingLogger } from "../client-port/rpc/harness.ts";
 import { CertificateFiles } from "../support/certificates.ts";
 import {
@@ -100,6 +100,8 @@ test("a client with anyExtendedKeyUsage is the user that it names, and the log h
   const options = { files: secured.open(logger), handshakeTimeoutMs: 60_000, env: new FakeEnv(), logger };
   const gate = new TlsGate(options, (socket) => {
     users.push(commonNameOf(socket));
+    // Calls are also counted after their socket has closed.
+    socket.on("close", () => users.push(commonNameOf(socket)));
     socket.resume().end("HTTP/1.1 200 OK\r\n\r\n");
   });
   const port = await freePort();
@@ -110,11 +112,23 @@ test("a client with anyExtendedKeyUsage is the user that it names, and the log h
     const stranger = craft({ extensions: [authority()] });
     expect(await isServed(port, shown("trusted", [craft(draft, root)]))).toBe(true);
     expect(await isServed(port, shown("untrusted", [craft(draft, stranger), stranger]))).toBe(false);
-    expect(users).toEqual(["alice"]);
+    await expect.poll(() => users, { timeout: 30_000 }).toEqual(["alice", "alice"]);
     await expect.poll(() => JSON.stringify(logger.lines)).toContain("refused: UNABLE_TO_GET_ISSUER_CERT_LOCALLY");
   } finally {
     server.close();
     secured.files.remove();
+  }
+});
+
+test("a common name is read exactly, whatever its characters, and the last of several counts", () => {
+  const read = (name: string): string => {
+    const { cert } = craft({ name, key: root.key, extensions: [] }, root);
+    return new ShownCertificate(new X509Certificate(cert), []).commonName;
+  };
+  expect(["root and ann", "root and änn", "root and "].map(read)).toEqual(["ann", "änn", ""]);
+  const characters = [...Array.from({ length: 128 }, (_, code) => String.fromCharCode(code)), "é", "\u2028", " + "];
+  for (const name of characters.flatMap((each) => [`ann${each}CN=root`, `${each}root${each}`])) {
+    expect(read(name)).toBe(name);
   }
 });
 

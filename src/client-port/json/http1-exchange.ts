@@ -1,9 +1,8 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { TLSSocket } from "node:tls";
 import { errors } from "../../api/errors.ts";
 import { remoteOf } from "../../platform/network/address.ts";
-import { commonNameOf } from "../certificate-name.ts";
+import { commonNameOf } from "../../platform/tls/tls-gate.ts";
 import type { Exchange } from "./exchange.ts";
 
 export class Http1Head {
@@ -16,7 +15,7 @@ export class Http1Head {
     this.#request = request;
     const { socket } = request;
     this.peer = remoteOf(socket);
-    this.certificateName = socket instanceof TLSSocket ? commonNameOf(socket) : undefined;
+    this.certificateName = commonNameOf(socket);
   }
 
   get method(): string {

@@ -5,6 +5,8 @@ import type { CertificateRules } from "./tls-config.ts";
 
 /** A host name in lower case, without a final dot. Only such a name can match a wildcard. */
 const HOST_NAME = /^\w[\w-]*(\.\w[\w-]*)*$/;
+/** In such a subject, nothing is escaped, and each line is one attribute. A line break within a value would be escaped. */
+const PLAIN_SUBJECT = /^[\w\n =.:@*/-]*$/;
 
 /** The certificate that the other side of a connection has shown. Its signatures and dates are already checked. */
 export class ShownCertificate {
@@ -23,8 +25,11 @@ export class ShownCertificate {
     this.#all = all;
   }
 
-  /** If there are several, the last one, as in etcd. Node is slow to find it, and most connections do not ask. */
+  /** If there are several, the last one, as in etcd. */
   get commonName(): string {
+    const { subject = "" } = this.#certificate;
+    if (PLAIN_SUBJECT.test(subject)) return subject.match(/(?<=^CN=).*/gm)?.at(-1) ?? "";
+    // This is slow, because Node also encodes the key and computes three fingerprints.
     return [this.#certificate.toLegacyObject().subject?.CN].flat().at(-1) ?? "";
   }
 

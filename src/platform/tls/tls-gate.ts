@@ -28,6 +28,16 @@ const LOGGED_REFUSALS = { burst: 100, perSecond: 1 };
 /** An error of OpenSSL. `reason` is shorter than the message, which also contains the file and line in OpenSSL. */
 type TlsError = Error & { readonly code?: string; readonly reason?: string };
 
+const commonNames = new WeakMap<Socket, string>();
+
+/**
+ * The common name in the certificate that a gate has accepted, also after the socket has closed. "" if it has none: it belongs
+ * to a user without a name, whom nothing is permitted. Undefined without a verified certificate.
+ */
+export function commonNameOf(socket: Socket): string | undefined {
+  return commonNames.get(socket);
+}
+
 /**
  * Performs the TLS handshake of accepted connections. `secured` is called with the TLS socket after a successful
  * handshake, if the certificate of the other side is allowed. Otherwise the connection is closed, also if the handshake
@@ -100,7 +110,12 @@ export class TlsGate {
     else if (certificate === undefined) this.#refuse(socket, undefined, NOT_JUDGED);
     else if (refusal !== undefined) this.#refuse(socket, certificate, refusal);
     else if (config.checksSource && hosts !== undefined) void this.#checkSource(socket, certificate, hosts);
-    else this.#secured(socket);
+    else this.#admit(socket, certificate);
+  }
+
+  #admit(socket: TLSSocket, certificate: ShownCertificate): void {
+    commonNames.set(socket, certificate.commonName);
+    this.#secured(socket);
   }
 
   async #checkSource(socket: TLSSocket, certificate: ShownCertificate, hosts: HostLookup): Promise<void> {
@@ -112,7 +127,7 @@ export class TlsGate {
     const refusal = await sourceRefusal(certificate, sourceOf(socket), hosts, files.config);
     timer.cancel();
     if (socket.destroyed) return;
-    if (refusal === undefined) this.#secured(socket);
+    if (refusal === undefined) this.#admit(socket, certificate);
     else this.#refuse(socket, certificate, refusal);
   }
 

@@ -3,7 +3,7 @@ import { TLSSocket } from "node:tls";
 import type { Intake } from "../../../api/caller.ts";
 import { Budget } from "../../../platform/budget.ts";
 import { hostOf, remoteOf } from "../../../platform/network/address.ts";
-import { commonNameOf } from "../../certificate-name.ts";
+import { commonNameOf } from "../../../platform/tls/tls-gate.ts";
 import { failureFields } from "../../failure-fields.ts";
 import type { ConnectionRoom } from "../../unread-responses.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
@@ -21,7 +21,7 @@ export class ClientAccount implements Intake {
   /** Whether the client has ever opened a keep-alive stream. Some clients open one for each renewal. */
   renewsLeases = false;
   readonly isEncrypted: boolean;
-  /** The common name in the verified certificate. It is read at the start, because calls are counted after the socket has closed. */
+  /** The common name in the verified certificate. */
   readonly certificateName: string | undefined;
   readonly held: Totals = { unsentBytes: 0, receivingBytes: 0 };
   readonly resets: Budget;
@@ -43,7 +43,7 @@ export class ClientAccount implements Intake {
     this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
     this.room = server.unread.open(this.peer, () => this.disconnect());
-    this.certificateName = socket instanceof TLSSocket ? commonNameOf(socket) : undefined;
+    this.certificateName = commonNameOf(socket);
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);
     this.idleFrames = new Budget(limits.idleFrames);
