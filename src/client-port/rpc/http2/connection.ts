@@ -82,7 +82,8 @@ export class Connection {
     socket.on("drain", () => this.#guarded(() => this.#output.drained()));
     socket.once("close", () => this.#onClose());
     this.#settings.start(this.#maxStreams);
-    this.flush();
+    // The client's SETTINGS have usually arrived, so their acknowledgement shares this write.
+    this.#output.flushSoon();
     this.#keepalive.start();
     socket.resume();
   }
