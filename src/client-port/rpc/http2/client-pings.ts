@@ -1,5 +1,4 @@
 import type { Timer } from "../../../platform/env.ts";
-import { BULK_BYTES } from "./connection-output.ts";
 import type { ConnectionParts } from "./connection-parts.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 
@@ -13,7 +12,9 @@ const MAX_STRIKES = 2;
  * measure their bandwidth with many PINGs during one long response.
  *
  * grpc-go sends a PING after each response, unless its last one is still unanswered. So the acknowledgement waits, which saves both
- * sides a packet and a wake-up for each small response. It is sent at once while the client measures its bandwidth.
+ * sides a packet and a wake-up for each response. grpc-go also enlarges its windows to twice the bytes that arrive before the
+ * acknowledgement, and then sends fewer WINDOW_UPDATEs. The acknowledgement is sent at once while a response waits, because that
+ * response may need the larger windows.
  */
 export class ClientPings {
   readonly #parts: ConnectionParts;
@@ -38,20 +39,16 @@ export class ClientPings {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
     }
     this.#lastPingAt = now;
-    const isMeasuring = output.bytesSincePing > BULK_BYTES || isSending;
     output.sentSincePing = false;
-    output.bytesSincePing = 0;
-    output.acknowledgePing(payload);
-    if (isMeasuring || !isAnswering) output.sendPingAcks();
-    else this.#timer ??= startTimer(() => this.#onTimer(), server.limits.pingAckDelayMs);
+    const isOldest = output.acknowledgePing(payload);
+    if (isSending || !isAnswering) output.sendPingAcks();
+    else if (isOldest) {
+      this.#timer?.cancel();
+      this.#timer = startTimer(() => output.sendPingAcks(), server.limits.pingAckDelayMs);
+    }
   }
 
   stop(): void {
     this.#timer?.cancel();
-  }
-
-  #onTimer(): void {
-    this.#timer = undefined;
-    this.#parts.output.sendPingAcks();
   }
 }

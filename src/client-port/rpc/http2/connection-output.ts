@@ -9,8 +9,8 @@ import type { ServerContext } from "./server-context.ts";
 import type { Http2Stream, StreamHost } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";
 
-/** A client that was sent more than this since its last PING is measuring its bandwidth. */
-export const BULK_BYTES = 16 << 10;
+/** After this part of its longest delay, the acknowledgement of a PING joins other output, which saves its own packet. */
+const PING_ACK_JOINS_AFTER = 3 / 4;
 
 /**
  * The output of one connection. Frames are collected and written to the socket once per turn of the event loop.
@@ -23,7 +23,6 @@ export class ConnectionOutput implements StreamHost {
   readonly streamWindowBytes: number;
   /** Whether a response was sent since the client's last PING. */
   sentSincePing = false;
-  bytesSincePing = 0;
   readonly #socket: Socket;
   readonly #client: ClientAccount;
   readonly #streams: StreamTable;
@@ -32,6 +31,7 @@ export class ConnectionOutput implements StreamHost {
   readonly #requestFlush: () => void;
   /** Payloads of the client's PINGs that are not acknowledged yet. */
   #pings: Buffer[] = [];
+  #pingAcksJoinAt = 0;
   #isFlushRequested = false;
   #flushTimer: Timer | undefined;
   /** The part of the client's `held.unsentBytes` that is in the socket. */
@@ -125,9 +125,15 @@ export class ConnectionOutput implements StreamHost {
     this.writer.frame(FrameType.goaway, Flag.none, 0, payload);
   }
 
-  /** The acknowledgement is sent after BULK_BYTES of output, or by `sendPingAcks`. */
-  acknowledgePing(payload: Buffer): void {
-    this.#pings.push(payload);
+  /** The acknowledgement is sent with later output, or by `sendPingAcks`. Returns whether it is the only one that waits. */
+  acknowledgePing(payload: Buffer): boolean {
+    if (this.#pings.push(payload) > 1) return false;
+    this.#pingAcksJoinAt = this.#env.now() + PING_ACK_JOINS_AFTER * this.#limits.pingAckDelayMs;
+    return true;
+  }
+
+  get #arePingAcksDue(): boolean {
+    return this.#pings.length > 0 && (this.#client.held.unsentBytes > 0 || this.#env.now() >= this.#pingAcksJoinAt);
   }
 
   sendPingAcks(): void {
@@ -154,8 +160,7 @@ export class ConnectionOutput implements StreamHost {
     if (this.#isClosed) return;
     this.#resetAnsweredEarly();
     if (!this.#isEnded) this.#sendWaiting();
-    this.bytesSincePing += this.writer.unsentBytes;
-    if (this.#pings.length > 0 && this.bytesSincePing > BULK_BYTES) this.#writePingAcks();
+    if (this.#arePingAcksDue) this.#writePingAcks();
     this.writer.flush();
     this.#countSocket();
     this.pauseWhileUnread();

@@ -4,6 +4,8 @@ import { RangeRequest, RangeResponse, WatchResponse } from "../../../../proto/ge
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { errors } from "../../../../src/api/errors.ts";
 import { ErrorCode, Flag, FrameType, PREFACE, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
+import { createNodeEnv } from "../../../../src/platform/node-env.ts";
+import { FakeEnv } from "../../../support/fake-env.ts";
 import { openPort, type PortOptions, sleep, until } from "../harness.ts";
 import {
   block,
@@ -138,7 +140,7 @@ describe("frames that RFC 9113 allows", () => {
     expect(client.of(FrameType.ping)).toMatchObject([{ flags: Flag.ack, payload: Buffer.from("pingpong") }]);
   });
 
-  it("the acknowledgement of a PING waits behind small responses, and goes with a large one", async () => {
+  it("the acknowledgement of a PING waits until a response needs a larger window", async () => {
     const { client, watched } = await connected({ limits: { pingAckDelayMs: 600_000 } });
     client.send(watch(1), call(3));
     await answer(client, 3);
@@ -146,7 +148,36 @@ describe("frames that RFC 9113 allows", () => {
     await answer(client, 5);
     expect(client.of(FrameType.ping)).toEqual([]);
     watched[0]?.responses.send(WatchResponse.create({ cancelReason: "x".repeat(20_000) }));
+    client.send(call(7));
+    await answer(client, 7);
+    expect(client.of(FrameType.ping)).toEqual([]);
+    watched[0]?.responses.send(WatchResponse.create({ cancelReason: "x".repeat(70_000) }));
     await client.until(() => client.of(FrameType.ping).length === 1);
+    client.send(frame(FrameType.ping, 0, 0, Buffer.alloc(8, 2)));
+    await client.until(() => client.of(FrameType.ping).length === 2);
+  });
+
+  it("the acknowledgement of a PING joins a response shortly before it is due, and later PINGs do not postpone it", async () => {
+    const env = new FakeEnv();
+    const { client } = await connected({
+      grpc: { env: { ...createNodeEnv(), now: () => env.now(), setTimer: env.setTimer.bind(env) } },
+    });
+    const ping = frame(FrameType.ping, 0, 0, Buffer.alloc(8));
+    let id = -1;
+    const acksAfter = async (ms: number, ...frames: Buffer[]): Promise<number> => {
+      await env.advance(ms);
+      id += 2;
+      client.send(...frames, call(id));
+      await answer(client, id);
+      return client.of(FrameType.ping).length;
+    };
+    await acksAfter(0);
+    expect(await acksAfter(0, ping)).toBe(0);
+    await acksAfter(80);
+    expect(await acksAfter(0, ping)).toBe(1);
+    expect(await acksAfter(60, ping)).toBe(1);
+    await env.advance(40);
+    await client.until(() => client.of(FrameType.ping).length === 3);
   });
 
   it("a response that does not need the rest of the request resets the stream with NO_ERROR, and later data is ignored", async () => {
