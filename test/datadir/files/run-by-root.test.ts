@@ -7,7 +7,7 @@ import { temporaryDirectory } from "../../embed/fixtures.ts";
 const USER = 4_321;
 const MEMBER = ["member/", "member/state/", "member/state/table/", "member/state/1.seg", "wal/"];
 
-test.runIf(isRoot()).each<[string, string[], string[], boolean]>([
+test.runIf(process.getuid?.() === 0).each<[string, string[], string[], boolean]>([
   ["only files of the user", MEMBER, [], true],
   ["a lost+found of root", MEMBER, ["wal/lost+found/"], true],
   ["a file of root in the store", MEMBER, ["member/state/table/CURRENT"], false],
@@ -23,7 +23,7 @@ test.runIf(isRoot()).each<[string, string[], string[], boolean]>([
   expect(whyNotAsRoot({ dataDir, walDir: `${dataDir}/wal` }) !== undefined).toBe(isWarned);
 });
 
-describe.runIf(isRoot())("a change of another user's data", () => {
+describe.runIf(process.getuid?.() === 0)("a change of another user's data", () => {
   /** The data has a link to a file that only root and its group may write. */
   function dataBelow(parentMode: number) {
     const parent = temporaryDirectory();
