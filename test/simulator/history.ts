@@ -296,9 +296,9 @@ export type WorldEvent =
    * The members that could lead: every voter of the newest membership that runs, is neither paused nor stalled, and can
    * exchange messages in both directions within a heartbeat with enough such voters for a quorum. Recorded when the
    * list changes. Also recorded, unchanged, when a link or a life of these members changes, which restarts the time for
-   * an election.
+   * an election. `mayWait`: one of them has just started, and may wait for the log of a voter that cannot lead.
    */
-  | { readonly kind: "quorum"; readonly members: readonly number[] }
+  | { readonly kind: "quorum"; readonly members: readonly number[]; readonly mayWait?: boolean }
   /** The faults end: links are repaired, stopped members return, and clients continue. */
   | { readonly kind: "healed" }
   /**

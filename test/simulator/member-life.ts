@@ -79,6 +79,7 @@ export class Life implements Owner {
   readonly #stores: SimStores;
   /** It has been asked to stop, by an operator or because of its removal. */
   isStopping = false;
+  hasSeenLeader = false;
 
   constructor(machine: Machine, config: Config, deps: LifeDeps) {
     this.machine = machine;
@@ -329,6 +330,7 @@ export class Life implements Owner {
     const say =
       (level: string) =>
       (fields: object, message: string): void => {
+        this.hasSeenLeader ||= message.includes("elected leader");
         this.#deps.onLogged?.(this, message);
         if (verbose) world.trace.say(world.now, this.name, level, `${message} ${JSON.stringify(fields)}`);
       };

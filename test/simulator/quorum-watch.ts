@@ -42,7 +42,9 @@ export class QuorumWatch {
     const mark = JSON.stringify([members, lives, cuts, cluster.roster.newest.voters]);
     if (mark === this.#last) return;
     this.#last = mark;
-    history.world({ kind: "quorum", members });
+    const hasNewcomer = members.some((number) => !cluster.machines[number - 1]?.life?.hasSeenLeader);
+    const mayWait = hasNewcomer && members.length < cluster.roster.newest.voters.length;
+    history.world({ kind: "quorum", members, mayWait });
   }
 
   #able(): number[] {

@@ -14,6 +14,9 @@ import { Findings, type Verdict } from "./verdict.ts";
 /** The maximum of election timeouts from the moment when a quorum is connected until there is a leader. */
 const ELECTIONS_TO_A_LEADER = 5;
 
+/** The further election timeouts for which the first election after a start may wait (newest-log-leads.ts). */
+const ELECTIONS_FOR_A_NEWER_LOG = 10;
+
 /** The messages of a pre-vote and a vote, which follow each other. */
 const MESSAGES_AN_ELECTION = 4;
 
@@ -24,6 +27,7 @@ export function createLeaderLiveness(report: Report, { electionMs, maxDrift, dis
   let quorum: readonly number[] = [];
   /** The last time at which the quorum had a leader or was established. */
   let since = 0;
+  let waitMs = 0;
   const counts = { "looks at a quorum with a leader": 0 };
   let reported = false;
 
@@ -32,8 +36,9 @@ export function createLeaderLiveness(report: Report, { electionMs, maxDrift, dis
     if (quorum.some((member) => leading.has(member))) {
       if (since < at) counts["looks at a quorum with a leader"]++;
       since = at;
+      waitMs = 0;
       reported = false;
-    } else if (at - since > boundMs && !reported) {
+    } else if (at - since > boundMs + waitMs && !reported) {
       reported = true;
       report(`members ${quorum.join(", ")} reach a quorum since ${since}, and no one of them leads`);
     }
@@ -52,6 +57,7 @@ export function createLeaderLiveness(report: Report, { electionMs, maxDrift, dis
       look(stamp);
       if (event.kind !== "quorum") return;
       quorum = event.members;
+      waitMs = event.mayWait ? (ELECTIONS_FOR_A_NEWER_LOG * electionMs) / (1 - maxDrift) : 0;
       since = stamp.at;
       look(stamp);
     },

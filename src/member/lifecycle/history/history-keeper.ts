@@ -115,7 +115,8 @@ export class HistoryKeeper implements Part {
     const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
     if (this.#timers.isStopped || !(await this.#known.save()))
       return { status: 503, body: "the history is not on disk\n" };
-    const report: Report = { ...summary, standing, entries, point, voter, end: endOfLog(this.#replica) };
+    const { hasSeenLeader } = this.firstElection;
+    const report: Report = { ...summary, standing, entries, point, voter, end: endOfLog(this.#replica), hasSeenLeader };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 

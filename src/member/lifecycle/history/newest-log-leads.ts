@@ -31,10 +31,13 @@ const isNewer = (a: LogPoint, b: LogPoint): boolean => a.term > b.term || (a.ter
  * where their logs end, and supports no candidate that one of them surpasses. It only drops messages, which Raft always tolerates.
  */
 export class NewestLogLeads implements Part {
+  hasSeenLeader = false;
   readonly #replica: Replica;
   readonly #historyId: string | undefined;
   readonly #timers: Timers;
   readonly #logs = new Map<NodeId, PeerLog>();
+  /** A peer has had a leader, so this is not the first election after a restore. A silent voter then holds up nobody. */
+  #hasClusterRun = false;
   #holdsUpSince: number | undefined;
 
   constructor(replica: Replica, { ahead, history }: MemberData) {
@@ -58,7 +61,9 @@ export class NewestLogLeads implements Part {
   }
 
   roleChanged({ leader }: SoftState): void {
-    if (leader !== NONE) this.stop();
+    if (leader === NONE) return;
+    this.hasSeenLeader = true;
+    this.stop();
   }
 
   stop(): void {
@@ -113,7 +118,7 @@ export class NewestLogLeads implements Part {
   #preferredTo(candidate: NodeId, end: LogPoint): NodeId | undefined {
     for (const [id, log] of this.#logs) {
       if (id === candidate || log === "absent") continue;
-      if (log === "pending" || isNewer(log, end)) return id;
+      if (log === "pending" ? !this.#hasClusterRun : isNewer(log, end)) return id;
     }
     return undefined;
   }
@@ -136,7 +141,9 @@ export class NewestLogLeads implements Part {
       const response = transport.request(id, { method: "GET", path: HISTORY_PATH, timeoutMs: config.electionMs });
       if (stateInResponse(await response) === "opening") return "pending";
       const report = await reportOfPeer(id, response);
-      return report?.end !== undefined && report.claim === this.#historyId ? report.end : "absent";
+      if (report?.end === undefined || report.claim !== this.#historyId) return "absent";
+      if (report.hasSeenLeader === true) this.#hasClusterRun = true;
+      return report.end;
     } catch (error) {
       if (!(error instanceof PeerCallError)) throw error;
       const former = this.#logs.get(id) ?? "absent";

@@ -30,12 +30,14 @@ export interface Report extends Position {
   /** What the history says about the member that has asked. */
   readonly standing: Standing;
   readonly entries: readonly Fingerprint[];
-  /** The applied entry that is nearest to the index of the question. Earlier releases may lack this field and the next two. */
+  /** The applied entry that is nearest to the index of the question. Earlier releases may lack this field and those after it. */
   readonly point?: Restored["before"] | undefined;
   /** The id of the member, if it is a voter. */
   readonly voter?: string | undefined;
   /** The last entry of the log. */
   readonly end?: LogPoint | undefined;
+  /** Since the member has opened its data. */
+  readonly hasSeenLeader?: boolean | undefined;
 }
 
 export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
@@ -98,7 +100,7 @@ export async function reportIn(response: Promise<PeerResponse>): Promise<Report 
 }
 
 function asReport(answer: Report): Report | undefined {
-  const { claim, standing, entries, index, revision, keys, point, voter, end } = answer;
+  const { claim, standing, entries, index, revision, keys, point, voter, end, hasSeenLeader } = answer;
   const history = asHistory(answer.history);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
@@ -111,5 +113,7 @@ function asReport(answer: Report): Report | undefined {
     (point === undefined || isTriple([point?.index, point?.term, point?.digest ?? 0])) &&
     (end === undefined || [end?.term, end?.index].every(Number.isSafeInteger)) &&
     [[index, revision, keys], ...entries].every(isTriple);
-  return isValid ? { claim, history, standing, entries, index, revision, keys, point, voter, end } : undefined;
+  return isValid
+    ? { claim, history, standing, entries, index, revision, keys, point, voter, end, hasSeenLeader }
+    : undefined;
 }

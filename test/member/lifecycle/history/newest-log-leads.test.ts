@@ -14,7 +14,7 @@ const history = { id: "a".repeat(16), origin: "founded", since: "2026-01-01T00:0
 
 type Answer = (env: FakeEnv) => Promise<PeerResponse>;
 
-async function mayVote(answer: Answer): Promise<boolean> {
+async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
   const env = new FakeEnv();
   const cluster = { members: () => [{ id: 1n }, { id: 2n }, { id: 3n }], member: () => ({}) };
   const replica = {
@@ -24,7 +24,7 @@ async function mayVote(answer: Answer): Promise<boolean> {
     config: { electionMs: ELECTION_MS },
     machine: { cluster },
     raft: { log: { before: { term: 2, index: 5 }, entries: [] } },
-    transport: { request: () => answer(env), activeSince: () => undefined },
+    transport: { request: (id: bigint) => (id === 2n ? ofCandidate : answer)(env), activeSince: () => undefined },
   };
   const data = { ahead: { cluster }, history: { history } };
   const part = new NewestLogLeads(replica as unknown as Replica, data as unknown as MemberData);
@@ -37,9 +37,9 @@ function failsAfter(ms: number, connected: boolean): Answer {
   return (env) => sleep(env, ms).then(() => Promise.reject(new PeerCallError("no answer", connected)));
 }
 
-function newerLogOf(voter: string): Answer {
+function newerLogOf(voter: string, hasSeenLeader = false): Answer {
   const position = { index: 9, revision: 1, keys: 0, end: { term: 2, index: 9 } };
-  const report = { claim: history.id, history, standing: "has run", entries: [], voter, ...position };
+  const report = { claim: history.id, history, standing: "has run", entries: [], voter, hasSeenLeader, ...position };
   return async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) });
 }
 
@@ -52,4 +52,11 @@ test("waits for a peer that is too busy to answer, but not for one that is unrea
 test("a report counts only for the member that has sent it", async () => {
   expect(await mayVote(newerLogOf("3"))).toBe(false);
   expect(await mayVote(newerLogOf("4"))).toBe(true);
+});
+
+test("in a cluster that has kept running, waits for a newer log, but not for a frozen peer", async () => {
+  const frozen = failsAfter(ELECTION_MS, true);
+  expect(await mayVote(frozen, newerLogOf("2", true))).toBe(true);
+  expect(await mayVote(frozen, newerLogOf("2", false))).toBe(false);
+  expect(await mayVote(newerLogOf("3"), newerLogOf("2", true))).toBe(false);
 });
