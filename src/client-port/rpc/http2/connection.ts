@@ -82,8 +82,7 @@ export class Connection {
     socket.on("drain", () => this.#guarded(() => this.#output.drained()));
     socket.once("close", () => this.#onClose());
     this.#settings.start(this.#maxStreams);
-    // The client's SETTINGS have usually arrived, so their acknowledgement shares this write.
-    this.#output.flushSoon();
+    this.flush();
     this.#keepalive.start();
     socket.resume();
   }
