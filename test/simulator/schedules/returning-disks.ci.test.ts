@@ -51,6 +51,23 @@ describe("copies of three disks from different moments", () => {
     }),
   );
 
+  test("the newest copy leads although it would campaign last, and its first election fails", () =>
+    play([FOUNDERS], async (hosts, stage) => {
+      const [m1, m2, m3] = hosts;
+      await restoreCopies(hosts, stage);
+      let firstTerm: number | undefined;
+      stage.network.loses = ({ type, term }) => {
+        if (type !== "MsgVote") return false;
+        firstTerm ??= term;
+        return term === firstTerm;
+      };
+      m3.start("--election-timeout=20000");
+      await stage.sleep(45_000);
+      m1.start();
+      m2.start();
+      await expectKeys(hosts, 3);
+    }));
+
   test.for([true, false])("the newest copy leads although it opens its data last, with --pre-vote=%s", (preVote) =>
     play([FOUNDERS, `--pre-vote=${preVote}`], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;

@@ -38,6 +38,8 @@ export class NewestLogLeads implements Part {
   readonly #logs = new Map<NodeId, PeerLog>();
   /** A peer has had a leader, so this is not the first election after a restore. A silent voter then holds up nobody. */
   #hasClusterRun = false;
+  /** For each peer, the term for which this member was a candidate when the peer last asked for a pre-vote. */
+  readonly #askedDuring = new Map<NodeId, number>();
   #holdsUpSince: number | undefined;
 
   constructor(replica: Replica, { ahead, history }: MemberData) {
@@ -77,9 +79,10 @@ export class NewestLogLeads implements Part {
       case "MsgPreVote":
       case "MsgVote": {
         const end = { term: message.logTerm, index: message.index };
+        if (this.#logs.get(message.from) === "pending") this.#logs.set(message.from, end);
         if (!isNewer(this.#ownEnd, end)) return message.transfer || this.#supports(message.from, end);
         // Raft rejects this candidate by itself.
-        if (message.type === "MsgPreVote") this.#campaignIfNewest();
+        if (message.type === "MsgPreVote") this.#campaignIfNewest(message.from);
         return true;
       }
       case "MsgPreVoteResp":
@@ -95,9 +98,14 @@ export class NewestLogLeads implements Part {
   }
 
   /** The other members wait for this one, whose own election timeout may be longer than their patience. */
-  #campaignIfNewest(): void {
+  #campaignIfNewest(asker: NodeId): void {
     const { memberId, role, config, enqueue } = this.#replica;
-    if (!config.preVote || role.role === "candidate") return;
+    if (!config.preVote) return;
+    // An election gets one timeout of the peer. It has then failed, for example because a starting voter has held up a vote.
+    if (role.role === "candidate" && this.#askedDuring.get(asker) !== role.term) {
+      this.#askedDuring.set(asker, role.term);
+      return;
+    }
     if (this.#preferredTo(memberId, this.#ownEnd) === undefined) enqueue({ kind: "campaign" });
   }
 
