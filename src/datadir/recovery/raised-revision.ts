@@ -27,9 +27,18 @@ const CLOCK_END_MS = Date.UTC(2200, 0, 1);
  */
 export function raisedByClock(known: number, wallClockMs: number): number {
   const ofClock = Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS;
-  // If the clock is behind `known`, two recoveries of the same data still get different revisions.
-  const offset = ((ofClock % LEAST_RAISE) + LEAST_RAISE) % LEAST_RAISE;
-  return Math.max(known + LEAST_RAISE + offset, wallClockMs < CLOCK_END_MS ? ofClock : 0);
+  return Math.max(known + LEAST_RAISE + offsetAt(ofClock - known), wallClockMs < CLOCK_END_MS ? ofClock : 0);
+}
+
+/**
+ * Separates two recoveries of the same data, even if the clock is behind its revision. `lead` is the clock's revision minus the
+ * data's. Data is a little ahead of the clock for some hours after a recovery, and the offset then grows steadily with the time. If the
+ * clock is far off, the offset only differs. It is below LEAST_RAISE.
+ */
+function offsetAt(lead: number): number {
+  const steady = Math.floor((lead + 8 * LEAST_RAISE) / 10);
+  if (steady >= 0 && steady < LEAST_RAISE) return steady;
+  return ((lead % LEAST_RAISE) + LEAST_RAISE) % LEAST_RAISE;
 }
 
 /**

@@ -20,6 +20,14 @@ test("a later recovery of older data is above an hour of 50,000 writes a second 
   expect(raisedByClock(1, NOW + 3_600_000)).toBeGreaterThan(raisedByClock(5e9, NOW) + 3_600 * 50_000);
 });
 
+test("of two recoveries of freshly recovered data, the later one has the higher revision", () => {
+  for (const known of [raisedByClock(1, NOW), raisedByClock(raisedByClock(1, NOW), NOW)]) {
+    for (let time = NOW; time < NOW + 86_400_000; time += 600_000) {
+      expect(raisedByClock(known, time + 600_000) - raisedByClock(known, time)).toBeGreaterThanOrEqual(600 * 10_000);
+    }
+  }
+});
+
 test("the members of one restore agree, although their clocks and the ends of the archive differ", () => {
   expect([raisedForRestore(5, 3, NOW), raisedForRestore(900, 3, 0)]).toEqual([2e9, 2e9]);
   expect(raisedForRestore(3e9 - 1, 3, NOW)).toBe(4e9);
