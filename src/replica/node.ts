@@ -14,7 +14,6 @@ import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
 import type { Proposals } from "./proposals.ts";
-import { SpareConfirmations } from "./spare-confirmations.ts";
 import { SpareFollowers } from "./spare-followers.ts";
 
 /**
@@ -87,7 +86,6 @@ export class Node {
   readonly #commitNews: CommitNews;
   readonly #applier: Applier;
   readonly #spare: SpareFollowers;
-  readonly #confirmations: SpareConfirmations;
   #inputs: Input[] = [];
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
@@ -137,7 +135,6 @@ export class Node {
       failed: (error) => this.#hasTurns && this.#fail(error),
     });
     this.#spare = new SpareFollowers(env, deps.raft, deps.send);
-    this.#confirmations = new SpareConfirmations(env, deps.raft, (messages) => this.#spare.send(messages));
     this.#commitNews = new CommitNews({
       env,
       withinMs: options.limits.commitNewsMs,
@@ -216,7 +213,6 @@ export class Node {
     this.#gatherTimer?.cancel();
     this.#flusher.end();
     this.#commitNews.end();
-    this.#confirmations.drop();
     this.#spare.release();
   }
 
@@ -263,7 +259,7 @@ export class Node {
   }
 
   #turn(): void {
-    const { raft } = this.#deps;
+    const { raft, refuses } = this.#deps;
     const inputs = this.#inputs;
     this.#inputs = [];
     // A leader that lags in applying takes no proposals. The write window of a follower opens when the follower has applied, so a
@@ -276,7 +272,11 @@ export class Node {
         if (waitingBytes >= this.#limits.raftUncommittedBytes) continue;
         for (const entry of input.message.entries) waitingBytes += entryBytes(entry);
         this.#inputs.push(input);
-      } else this.#step(input);
+      } else if (input.kind !== "message") step(raft, input);
+      else if (!refuses?.(input.message)) {
+        step(raft, input);
+        this.#spare.received(input.message);
+      }
     }
     this.#drainReady();
     if (isLagging) this.#applier.wakeUnlessFetching();
@@ -287,16 +287,6 @@ export class Node {
     }
     this.#settleTurned();
     this.#commitNews.update(isCommitUntold(raft));
-  }
-
-  #step(input: Input): void {
-    const { raft, refuses } = this.#deps;
-    if (input.kind === "message" && refuses?.(input.message)) return;
-    step(raft, input);
-    if (input.kind === "tick") this.#confirmations.tick();
-    if (input.kind !== "message") return;
-    this.#spare.received(input.message);
-    this.#confirmations.received(input.message);
   }
 
   /** Called at the end of a turn, and when no further turn will come. */
@@ -365,7 +355,7 @@ export class Node {
     const snapshots = messages.filter((message) => message.type === "MsgSnap");
     for (const message of snapshots) this.#deps.sendSnapshot(message);
     const others = snapshots.length === 0 ? messages : messages.filter((message) => message.type !== "MsgSnap");
-    if (others.length > 0) this.#confirmations.send(others);
+    if (others.length > 0) this.#spare.send(others);
   }
 
   #persist(persist: Persist): void {
