@@ -70,9 +70,9 @@ export class ClientRenewals {
     }
     clock.extend(renewal.id);
     const now = env.now();
-    renewal.awaited ??= { term, index, until: now + APPLY_WAIT_MS };
+    renewal.awaited ??= { term, index, until: now + APPLY_WAIT_MS, wasCommitted: index <= commitIndex() };
     if (now < renewal.awaited.until) this.#repeatAfter(APPLY_POLL_MS, renewal);
-    else if (index <= commitIndex()) renewal.waiter.fail(errors.timeoutWaitApplied);
+    else if (renewal.awaited.wasCommitted) renewal.waiter.fail(errors.timeoutWaitApplied);
     else {
       // This leader may be cut off, and the next one can answer.
       renewal.awaited = undefined;
@@ -110,7 +110,9 @@ class Renewal implements Forwarded {
   asked = 0n;
   pauseMs = RETRY_MS;
   /** The entry that this member must apply first, as the leader of `term`. */
-  awaited: { readonly term: number; readonly index: number; readonly until: number } | undefined;
+  awaited:
+    | { readonly term: number; readonly index: number; readonly until: number; readonly wasCommitted: boolean }
+    | undefined;
   readonly cost = 1;
   flow: Flow<Forwarded> | undefined;
   before: Forwarded | undefined;

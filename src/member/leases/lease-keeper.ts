@@ -31,8 +31,10 @@ export class LeaseKeeper implements Part {
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
-  /** The commit index at the last tick that moved the clock on, or a later entry for which a request waits. */
+  /** The commit index at the last tick that moved the clock on, or a later entry for which a request waited then. */
   #awaitedIndex = 0;
+  /** The last entry for which a request has waited. It may be uncommitted. */
+  #requestedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
   constructor(replica: Replica, clock: Env) {
@@ -103,17 +105,18 @@ export class LeaseKeeper implements Part {
   ticked(): void {
     const { machine, raft } = this.#replica;
     if (machine.appliedIndex < this.#awaitedIndex) return;
-    this.#awaitedIndex = commitIndex(raft);
+    this.#awaitedIndex = Math.max(commitIndex(raft), this.#requestedIndex);
     this.#workingTime.awake();
   }
 
   #awaits(index: number): number {
-    if (index > commitIndex(this.#replica.raft)) this.#awaitedIndex = Math.max(this.#awaitedIndex, index);
+    this.#requestedIndex = Math.max(this.#requestedIndex, index);
     return index;
   }
 
   roleChanged({ role }: SoftState): void {
     // The log of another leader may never reach an uncommitted index.
+    this.#requestedIndex = 0;
     this.#awaitedIndex = Math.min(this.#awaitedIndex, commitIndex(this.#replica.raft));
     if (role !== "leader") this.clock.demote();
     this.requests.leaderChanged();

@@ -129,9 +129,10 @@ export class LeaseRequests {
   async #ready(index: number): Promise<void> {
     const { clock, env, commitIndex, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
+    const wasCommitted = index <= commitIndex();
     await waitUntilApplied(env, index, appliedIndex).catch((error: unknown) => {
       // A leader that cannot commit the entry may be cut off, and the next one can answer.
-      throw index > commitIndex() ? errors.notLeader : error;
+      throw wasCommitted ? error : errors.notLeader;
     });
   }
 
