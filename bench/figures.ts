@@ -18,7 +18,7 @@ import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.t
 const SECTIONS = {
   production: ["production.ts --picture bench/production.svg", 10],
   peers: ["peers.ts --picture bench/peers.svg", 7],
-  everyday: ["everyday.ts", 5],
+  everyday: ["everyday.ts", 6],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],

@@ -81,12 +81,13 @@ func main() {
 	fmt.Println("start")
 	start := time.Now()
 	times := repeat(callers, job.Seconds)
-	seconds := time.Since(start).Seconds()
-	fmt.Println("end")
-
+	// Events that are still on their way belong to the work of the turn.
 	if finish != nil {
 		finish()
 	}
+	seconds := time.Since(start).Seconds()
+	fmt.Println("end")
+
 	slices.Sort(times)
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"count":     len(times),
