@@ -68,6 +68,19 @@ describe("copies of three disks from different moments", () => {
       await expectKeys(hosts, 3);
     }));
 
+  test("the newest copy leads although each of its votes takes five seconds to sync", () =>
+    play([FOUNDERS], async (hosts, stage) => {
+      const [m1, m2, m3] = hosts;
+      await restoreCopies(hosts, stage);
+      stage.network.loses = (message) => {
+        if (message.type === "MsgPreVoteResp" && !message.reject)
+          m3.pod.diskState.stalledUntil = stage.world.now + 5_000;
+        return false;
+      };
+      for (const host of [m3, m1, m2]) host.start();
+      await expectKeys(hosts, 3);
+    }));
+
   test.for([true, false])("the newest copy leads although it opens its data last, with --pre-vote=%s", (preVote) =>
     play([FOUNDERS, `--pre-vote=${preVote}`], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;

@@ -99,8 +99,9 @@ export class NewestLogLeads implements Part {
 
   /** The other members wait for this one, whose own election timeout may be longer than their patience. */
   #campaignIfNewest(asker: NodeId): void {
-    const { memberId, role, config, enqueue } = this.#replica;
-    if (!config.preVote) return;
+    const { memberId, role, raft, config, enqueue } = this.#replica;
+    // The vote requests of a candidate wait for its disk.
+    if (!config.preVote || raft.log.writes.length > 0) return;
     // An election gets one timeout of the peer. It has then failed, for example because a starting voter has held up a vote.
     if (role.role === "candidate" && this.#askedDuring.get(asker) !== role.term) {
       this.#askedDuring.set(asker, role.term);

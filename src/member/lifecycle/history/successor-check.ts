@@ -20,7 +20,7 @@ export class SuccessorCheck {
   readonly #archive: Archive;
   readonly #log: QuietLog;
   #nextLookAt = Number.NEGATIVE_INFINITY;
-  /** The wall clock when the member was allowed to start without an answer. Undefined once the archive has answered. */
+  /** The wall clock when the member was allowed to start without an answer. Undefined once the archive has shown another history. */
   #uncheckedSince: number | undefined;
 
   constructor(deps: LoopDeps, archive: Archive) {
@@ -51,6 +51,8 @@ export class SuccessorCheck {
     if (this.finding.kind === "replaced") return this.finding.isLate === true;
     const since = this.#uncheckedSince;
     if (since === undefined || overview.records.at(-1) === undefined) return false;
+    // This cluster may have written these records to an empty mount point.
+    if (overview.records.every((record) => record && historyIdOf(record.history) === historyId)) return false;
     this.#uncheckedSince = undefined;
     const successor = currentSuccessor(overview.records, historyId, this.#deps.config);
     if (successor === undefined || isInUse(overview, historyId)) return false;
