@@ -8,7 +8,7 @@ import { kvService } from "released:src/services/kv.ts";
 import { leaseService } from "released:src/services/lease.ts";
 import { maintenanceService } from "released:src/services/maintenance.ts";
 import { watchService } from "released:src/services/watch.ts";
-import { networkOf } from "./peer-errors.mjs";
+import { networkOf } from "./network.mjs";
 
 /** The limits of the plan, as the current version has them. */
 let wanted;

@@ -1,10 +1,16 @@
+import { decodeMessage } from "released:src/peer/message-codec.ts";
 import { PeerCallError } from "released:src/peer/transport.ts";
+import { encode } from "../../../proto/codec.ts";
+import { Message } from "../../../proto/generated/raftpb.ts";
+import { toWire } from "../../../src/peer/message-codec.ts";
 
-/** The network of a host, with the error class of the release. */
+/** The network of a host, with the error class and the decoder of the release. */
 export function networkOf(host) {
   return {
     askPeer: (...request) => withOwnErrors(host.askPeer(...request)),
     async createTransport(identity, callbacks) {
+      const receive = callbacks.onMessage.bind(callbacks);
+      callbacks.onMessage = (message) => receive(decodeMessage(encode(Message, toWire(message))));
       const transport = await host.createTransport(identity, callbacks);
       return {
         ...transport,
