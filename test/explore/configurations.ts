@@ -53,8 +53,8 @@ export const configurations: readonly Configuration[] = [
   // Replication.
   {
     name: "replication",
-    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow * disk`,
-    events: { "propose n1 a#": 2, "campaign n3": 1, [`${powerCut("n1")} | ${powerCut("n2")} | ${tornWrite("n2")}`]: 1 },
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow * disk; propose n1 a`,
+    events: { "propose n1 b": 1, "campaign n3": 1, [`${powerCut("n1")} | ${powerCut("n2")} | ${tornWrite("n2")}`]: 1 },
     inFlight: 2,
   },
   {
