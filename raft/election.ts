@@ -83,12 +83,17 @@ const STAGGER_TICKS = 3;
  * would raise the term and depose the leader, so the election timeout applies as usual.
  */
 export function leaderGone(raft: Raft, node: NodeId): void {
-  if (!raft.config.preVote || raft.role !== "follower" || node === NONE || raft.leader !== node || node === raft.id)
-    return;
+  if (!raft.config.preVote && isVoter(raft, raft.id)) return;
+  if (raft.role !== "follower" || node === NONE || raft.leader !== node || node === raft.id) return;
   const rank = raft.voters.filter((voter) => voter !== node && voter < raft.id).length;
   raft.leader = NONE;
   raft.electionElapsed = 0;
   raft.electionTimeoutTicks = Math.min(1 + STAGGER_TICKS * rank, raft.config.electionTicks);
+}
+
+/** Whether this member still names a leader from which it has not heard for an election timeout. A learner does so without end. */
+export function hasSilentLeader({ role, leader, electionElapsed, config }: Raft): boolean {
+  return role === "follower" && leader !== NONE && electionElapsed >= config.electionTicks;
 }
 
 /** Only leaderGone sets such a short timeout. */

@@ -1,5 +1,5 @@
 /**
- * Membership changes. One member is added, removed or promoted at a time. A change takes effect on each member when
+ * Membership changes. One member is added, removed, promoted or demoted at a time. A change takes effect on each member when
  * that member applies the entry.
  *
  * The Raft paper lets a change take effect when it is appended. Applying is also safe, for these reasons:

@@ -1,6 +1,7 @@
 import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { isatty } from "node:tty";
+import { splitOptions } from "./cli/peer-options.ts";
 import type { ClientDeps, Stores } from "./cli/subcommand.ts";
 import { subcommandOf } from "./cli/subcommands.ts";
 import { type Ending, endProcess } from "./platform/process/ending.ts";
@@ -78,12 +79,17 @@ async function main(words: readonly string[]): Promise<void> {
   const subcommand = await subcommandOf(basename(process.argv[1] ?? ""), words);
   if (subcommand !== undefined) return command(subcommand);
   // These commands have the flags and the code of a member.
-  const name = words[0] === "heal" ? "healOnce" : words[0] === "force-new-cluster" ? "forceOnce" : "serve";
-  const flags = name === "serve" ? words : words.slice(1);
-  const isOfCommand = (word: string) => name === "forceOnce" && ["--confirm-lost", "--keep-revision"].includes(word);
-  const ofMember = flags.filter((word) => !isOfCommand(word));
-  if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(ofMember);
-  await (await import("./serve.ts"))[name](ofMember, flags.filter(isOfCommand));
+  const [first, ...rest] = words;
+  if (first === "force-new-cluster" || first === "set-voters") {
+    const { flags, options } = splitOptions(first, rest);
+    await (await loadMember(flags)).commandPeers(first, flags, options);
+  } else if (first === "heal") await (await loadMember(rest)).healOnce(rest);
+  else await (await loadMember(words)).serve(words);
+}
+
+async function loadMember(flags: readonly string[]) {
+  if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(flags);
+  return await import("./serve.ts");
 }
 
 void main(process.argv.slice(2));

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../storage/is-error.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
+import type { PeerOptions } from "./cli/peer-options.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
@@ -10,6 +11,7 @@ import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
+import { setVoters } from "./member/lifecycle/sites/set-voters.ts";
 import { createNodeHost, peerAccess } from "./node-host.ts";
 import { logFilesOf, openLog } from "./platform/logging/log-outputs.ts";
 import type { PinoLog } from "./platform/logging/log-pino.ts";
@@ -72,30 +74,37 @@ export async function healOnce(words: readonly string[]): Promise<void> {
   await runWithLog(opening, run, "failed to heal the member");
 }
 
-/** `flags` are those of any member, and `options` are those of the command itself. */
-export async function forceOnce(flags: readonly string[], options: readonly string[]): Promise<void> {
+/** Runs a command that talks to the peer ports. `flags` are those of any member, and `options` are those of the command itself. */
+export async function commandPeers(
+  command: "force-new-cluster" | "set-voters",
+  flags: readonly string[],
+  options: PeerOptions,
+): Promise<void> {
   const config = configOf(flags, readFileSync);
   if (config === undefined) return;
   try {
     if (config.join === undefined) {
-      throw new Error(
-        "this command needs the settings of a member with --join. Other members start with --force-new-cluster",
-      );
+      const advice = command === "set-voters" ? "" : ". Other members start with --force-new-cluster";
+      throw new Error(`this command needs the settings of a member with --join${advice}`);
     }
     const env = createNodeEnv();
     const { logger } = await openLog({ ...config.log, outputs: ["stderr"], rotation: undefined });
     const access = peerAccess(config, env, new TlsFiles(config.peerTls, logger));
     const isAdvertised =
       String(config.settings["initial-advertise-peer-urls"]) !== flagOf("initial-advertise-peer-urls").fallback;
-    await recover({
+    const common = {
       env,
       channel: new Channel({ env, ...access }, () => undefined),
       urls: [...config.join.founders, ...(isAdvertised ? config.advertisePeerUrls : [])],
-      isLossConfirmed: options.includes("--confirm-lost"),
-      keepsRevision: options.includes("--keep-revision"),
-      archive: config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities: [] }),
-      say: (line) => process.stdout.write(`${line}\n`),
-    });
+      say: (line: string) => process.stdout.write(`${line}\n`),
+    };
+    if (command === "set-voters") {
+      if (options.voters === undefined) throw new Error("name the voters, as in --voters m1,m2,m3");
+      return await setVoters({ ...common, names: options.voters });
+    }
+    const archive =
+      config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities: [] });
+    await recover({ ...common, ...options, archive });
   } catch (error) {
     failWith(`Error: ${messageOf(error)}`);
   }

@@ -16,6 +16,15 @@ export interface MemberRecord {
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
   readonly isLearner: boolean;
+  /** A learner that serves clients, and stays a learner until an operator promotes it. etcd has no such role. */
+  readonly isReplica?: boolean;
+  /** How often the member has changed between replica and voter. */
+  readonly roleChanges?: number;
+}
+
+/** Grows with each change of a member's role. So it shows which of two records of one member is the later one. */
+export function roleVersion({ isLearner, roleChanges = 0 }: Pick<MemberRecord, "isLearner" | "roleChanges">): number {
+  return 2 * roleChanges + (isLearner ? 0 : 1);
 }
 
 /** Whether the member has run in this cluster, so that it may have voted. Each member announces its client URLs at its first start. */
@@ -31,6 +40,8 @@ export interface DowngradeRecord {
 export function memberJson(member: MemberRecord): string {
   let out = `{"id":${BigInt.asUintN(64, member.id)},"peerURLs":${list(member.peerURLs)}`;
   if (member.isLearner) out += `,"isLearner":true`;
+  if (member.isReplica) out += `,"isReplica":true`;
+  if (member.roleChanges) out += `,"roleChanges":${member.roleChanges}`;
   if (member.name !== "") out += `,"name":${text(member.name)}`;
   if (member.clientURLs.length > 0) out += `,"clientURLs":${list(member.clientURLs)}`;
   return `${out}}`;
@@ -72,6 +83,8 @@ export function memberOf(fields: Fields): MemberRecord {
     peerURLs: stringsOf(fields["peerURLs"], "peerURLs"),
     clientURLs: stringsOf(fields["clientURLs"], "clientURLs"),
     isLearner: booleanOf(fields["isLearner"], "isLearner"),
+    ...(booleanOf(fields["isReplica"], "isReplica") && { isReplica: true }),
+    ...("roleChanges" in fields && { roleChanges: Number(idOf(fields["roleChanges"], "roleChanges")) }),
   };
 }
 

@@ -2533,6 +2533,7 @@ export interface Member {
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
   readonly isLearner: boolean;
+  readonly isReplica: boolean;
 }
 export function sizeMember(m: Member): number {
   let size = 0;
@@ -2541,6 +2542,7 @@ export function sizeMember(m: Member): number {
   for (const v of m.peerURLs) size += 1 + sizeString(v);
   for (const v of m.clientURLs) size += 1 + sizeString(v);
   if (m.isLearner) size += 1 + 1;
+  if (m.isReplica) size += 3 + 1;
   return size;
 }
 export function writeMember(m: Member, out: Buffer, start: number): number {
@@ -2565,6 +2567,12 @@ export function writeMember(m: Member, out: Buffer, start: number): number {
     out[at++] = 40;
     out[at++] = m.isLearner ? 1 : 0;
   }
+  if (m.isReplica) {
+    out[at++] = 128;
+    out[at++] = 181;
+    out[at++] = 24;
+    out[at++] = m.isReplica ? 1 : 0;
+  }
   return at;
 }
 export function readMember(reader: Reader, end: number): Member {
@@ -2573,6 +2581,7 @@ export function readMember(reader: Reader, end: number): Member {
   const peerURLs: string[] = [];
   const clientURLs: string[] = [];
   let isLearner: boolean = false;
+  let isReplica: boolean = false;
   while (reader.position < end) {
     const tag = reader.tag(end);
     switch (tag >>> 3) {
@@ -2596,14 +2605,26 @@ export function readMember(reader: Reader, end: number): Member {
         reader.expect(tag, 0);
         isLearner = reader.bool();
         break;
+      case 50000:
+        reader.expect(tag, 0);
+        isReplica = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return { ID, name, peerURLs, clientURLs, isLearner };
+  return { ID, name, peerURLs, clientURLs, isLearner, isReplica };
 }
 export const Member: Codec<Member> = {
-  create: (init = {}) => ({ ID: 0n, name: "", peerURLs: [], clientURLs: [], isLearner: false, ...init }),
+  create: (init = {}) => ({
+    ID: 0n,
+    name: "",
+    peerURLs: [],
+    clientURLs: [],
+    isLearner: false,
+    isReplica: false,
+    ...init,
+  }),
   size: sizeMember,
   write: writeMember,
   read: readMember,

@@ -240,6 +240,7 @@ export const jsonFields: Readonly<Record<string, readonly JsonField[]>> = {
     { name: "peerURLs", json: "peerURLs", repeated: true, type: "string" },
     { name: "clientURLs", json: "clientURLs", repeated: true, type: "string" },
     { name: "isLearner", json: "isLearner", type: "bool" },
+    { name: "isReplica", json: "isReplica", type: "bool" },
   ],
   "etcdserverpb.MemberAddResponse": [
     { name: "header", json: "header", type: "message", message: "etcdserverpb.ResponseHeader" },

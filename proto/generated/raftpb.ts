@@ -57,6 +57,8 @@ export const ConfChangeType = {
   ConfChangeRemoveNode: 1,
   ConfChangeUpdateNode: 2,
   ConfChangeAddLearnerNode: 3,
+  ConfChangeAddReplica: 50000,
+  ConfChangeDemote: 50001,
 } as const;
 
 export interface Entry {

@@ -17,6 +17,13 @@ export const BRANCH_ADVICE =
   "`quorate snapshot save FILE` from this member. Then stop it, run `quorate heal` with its flags, and start it again. " +
   "To keep its data instead of the cluster's, stop all members and start this one with --force-new-cluster";
 
+/** The answer of a member that has withdrawn because an operator has promoted the replicas of its cluster. */
+export const SUPERSEDED = new Refusal(Code.Unavailable, "etcdserver: the cluster has continued without this member");
+
+export const SUPERSEDED_ADVICE =
+  "This member may have the only copy of some writes. Save them with `quorate snapshot save FILE` from this member. Then stop it, " +
+  "move its data away, and start it with --replica";
+
 export function isWithdrawal(message: unknown): boolean {
-  return message === DATA_LOST.message || message === OTHER_BRANCH.message;
+  return [DATA_LOST, OTHER_BRANCH, SUPERSEDED].some((refusal) => refusal.message === message);
 }

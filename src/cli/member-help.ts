@@ -23,6 +23,11 @@ const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [--keep-r
   raised above theirs and marked as compacted, so that fencing tokens still
   grow, and watchers read their keys again.
 
+  Replicas stay members, and fetch the new state. If only replicas are left,
+  they become the voters. A site that is only cut off goes on serving until it
+  reaches the new cluster, so stop it first.
+
+  --voters A,B,C   the replicas that become voters (default: all that answer)
   --confirm-lost   voters that do not answer will never start with their data,
                    and writes that only the archive has are given up
   --keep-revision  keep the revision and the former values of keys, as etcd
@@ -34,4 +39,21 @@ const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [--keep-r
 ${examplesOf(["force-new-cluster"])}
 `;
 
-export const MEMBER_HELP = { flags: `${usage()}\n`, heal: HEAL_USAGE, "force-new-cluster": FORCE_USAGE };
+const SET_VOTERS_USAGE = `Usage: quorate set-voters --voters NAME,NAME,... [flags]
+
+  Makes the named members the voters of a cluster with --join, and all other
+  voters replicas. The cluster serves meanwhile, and loses no write and no
+  lease. If the command is interrupted, run it again.
+
+  Give it the flags, variables or --config-file with which any member starts.
+  'quorate help flags' lists them.
+
+${examplesOf(["set-voters"])}
+`;
+
+export const MEMBER_HELP = {
+  flags: `${usage()}\n`,
+  heal: HEAL_USAGE,
+  "force-new-cluster": FORCE_USAGE,
+  "set-voters": SET_VOTERS_USAGE,
+};

@@ -49,7 +49,7 @@ export async function subcommandOf(program: string, words: readonly string[]): P
 const isHelpFlag = (word: string): boolean => /^--?h(elp)?$/.test(word);
 
 /** main.ts runs these commands with the code of a member. */
-const takesMemberFlags = (name: string) => name === "heal" || name === "force-new-cluster";
+const takesMemberFlags = (name: string) => name === "heal" || name === "force-new-cluster" || name === "set-voters";
 
 const withWords =
   (run: Run<ClientDeps>, words: readonly string[]): Subcommand =>

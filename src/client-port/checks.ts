@@ -26,7 +26,8 @@ export function createHealthChecks(server: Server, observer: Observer) {
     if (alarms.isActive(AlarmType.CORRUPT)) throw new Error("alarm activated: CORRUPT");
   };
   const nonLearner: Check = async () => {
-    if (cluster.member(server.memberId)?.isLearner === true) throw new Error("not supported for learner");
+    const own = cluster.member(server.memberId);
+    if (own?.isLearner && !own.isReplica) throw new Error("not supported for learner");
   };
   const counted = (type: CheckCounts["type"], checks: Readonly<Record<string, Check>>): ReadonlyMap<string, Check> =>
     new Map(Object.entries(checks).map(([name, check]) => [name, countedCheck(check, observer.checkOf(type, name))]));

@@ -149,6 +149,7 @@ function build(
     initialElectionTickAdvance: flags.bool("initial-election-tick-advance"),
     preVote: flags.bool("pre-vote"),
     strictReconfigCheck: flags.bool("strict-reconfig-check"),
+    leaderPriority: flags.int("leader-priority", 0, 1_000),
     maxLearners: flags.int("max-learners", 0, 1_000),
     maxTxnOps: flags.int("max-txn-ops", 1, 1_000_000),
     maxRequestBytes,

@@ -155,6 +155,13 @@ export const flags: readonly Flag[] = [
   ),
   flag("join-token-file", "text", "", "shared secret for --join, unless members have certificates (not in etcd)"),
   flag("cluster-size", "int", "0", "with --join: members beyond this number leave; 0 means any number (not in etcd)"),
+  flag("replica", "bool", "false", "with --join: join as a member that serves clients and never votes (not in etcd)"),
+  flag(
+    "leader-priority",
+    "int",
+    "1",
+    "0 to 1000; the leader hands over to a healthy voter with a higher one (not in etcd)",
+  ),
   flag(
     "stop-wait",
     "durationMs",

@@ -12,7 +12,12 @@ export interface JoinConfig {
   readonly size: number | undefined;
   /** Counts only with a size. */
   readonly stopWaitMs: number;
+  /** Counts only when the process becomes a new member. From then on, the member list has its role. */
+  readonly asReplica: boolean;
 }
+
+/** The leader sends each entry to every replica, and every member is connected to all others. */
+export const MAX_REPLICAS = 16;
 
 /** A recorded message is enough to try out tokens. */
 const MIN_TOKEN_LENGTH = 16;
@@ -31,6 +36,7 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   const tokenFile = flags.text("join-token-file") || undefined;
   if (flags.isSet("stop-wait") && size === undefined) throw new ConfigError("--stop-wait needs --cluster-size");
   if (flags.text("join") === "") {
+    if (flags.bool("replica")) throw new ConfigError("--replica needs --join, with the peer URLs of the voters");
     if (size === undefined && tokenFile === undefined) return undefined;
     throw new ConfigError(`--${size === undefined ? "join-token-file" : "cluster-size"} needs --join`);
   }
@@ -46,7 +52,7 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
         "with a --peer-trusted-ca-file",
     );
   }
-  return { founders, tokenFile, size, stopWaitMs: flags.ms("stop-wait") };
+  return { founders, tokenFile, size, stopWaitMs: flags.ms("stop-wait"), asReplica: flags.bool("replica") };
 }
 
 /** Throws ConfigError. White space does not count, because editors change it. */

@@ -225,5 +225,6 @@ function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] 
       isLearner:
         looks.some((look) => idAt(look) === id && look.status?.isLearner) ||
         pages.some((page) => idIn(page) === id && page.get("etcd_server_is_learner") === 1),
+      isReplica: false,
     }));
 }

@@ -132,6 +132,10 @@ export interface MemberFlags {
   readonly joinTokenFile?: string | undefined;
   /** With --join: members beyond this number leave; 0 means any number (not in etcd). Default: `0` */
   readonly clusterSize?: number | undefined;
+  /** With --join: join as a member that serves clients and never votes (not in etcd). Default: `false` */
+  readonly replica?: boolean | undefined;
+  /** 0 to 1000; the leader hands over to a healthy voter with a higher one (not in etcd). Default: `1` */
+  readonly leaderPriority?: number | undefined;
   /** With --cluster-size: how long a stopping member keeps serving while the majority needs it (not in etcd). Default: `20s` */
   readonly stopWait?: string | number | undefined;
   /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */

@@ -96,6 +96,7 @@ export function createServer(parts: MemberParts): Server {
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     restartObstacles: () => parts.restart.obstacles(),
     settings: parts.settings,
+    replicaLagMs: () => cluster.lag.ms,
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
     troubles: () => troublesOf(upkeep, cluster.resignation),

@@ -97,8 +97,7 @@ export interface Member {
   extendLease(id: bigint): boolean;
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
-  /** See Replica.withdraw. */
-  withdraw(reason?: string): Promise<void>;
+  readonly withdraw: Replica["withdraw"];
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -258,7 +257,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       await cluster.leadership.handOver("before stopping");
       if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
     },
-    withdraw: (reason) => replica.withdraw(reason),
+    withdraw: (reason, refusal) => replica.withdraw(reason, refusal),
     stop: () => replica.stop(),
   };
 }

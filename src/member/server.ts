@@ -124,6 +124,8 @@ export interface Server {
   status(): MemberStatus;
   /** Why this member runs, but cannot do all of its work. */
   troubles(): readonly Trouble<ErrorKind>[];
+  /** See `ReplicaLag.ms`. */
+  replicaLagMs(): number | undefined;
   /** The current values of the gauges among the metrics. */
   measure(): Measurements;
   /**

@@ -15,8 +15,8 @@ import type { Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { digestOf } from "../../storage/wal/wal-digest.ts";
 import { PATIENT } from "../api/call-limits.ts";
 import { ANONYMOUS } from "../api/caller.ts";
-import { BRANCH_ADVICE, DATA_LOST, OTHER_BRANCH } from "../api/data-lost.ts";
-import { ApiError, errors } from "../api/errors.ts";
+import { BRANCH_ADVICE, DATA_LOST, OTHER_BRANCH, SUPERSEDED, SUPERSEDED_ADVICE } from "../api/data-lost.ts";
+import { ApiError, errors, type Refusal } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { promised } from "../api/waiter.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
@@ -208,6 +208,11 @@ export class Replica {
     return this.role.role === "leader";
   }
 
+  /** Whether the member list names this member as one that serves clients without voting (--replica). */
+  get hasReplicaRole(): boolean {
+    return this.machine.cluster.member(this.memberId)?.isReplica === true;
+  }
+
   get isStopping(): boolean {
     return this.#isStopping;
   }
@@ -290,19 +295,19 @@ export class Replica {
    * Leaves the cluster until the next start. `reason` says how this log differs from the cluster's. Without it, the files of this
    * member are gone. The others see a member that is down. The applied state stays readable. Resolves when the connections are closed.
    */
-  withdraw(reason?: string): Promise<void> {
-    this.#withdrawing ??= this.#withdraw(reason);
+  withdraw(reason?: string, refusal = reason === undefined ? DATA_LOST : OTHER_BRANCH): Promise<void> {
+    this.#withdrawing ??= this.#withdraw(reason, refusal);
     return this.#withdrawing;
   }
 
-  async #withdraw(reason: string | undefined): Promise<void> {
-    const refusal = reason === undefined ? DATA_LOST : OTHER_BRANCH;
+  async #withdraw(reason: string | undefined, refusal: Refusal): Promise<void> {
+    const advice = refusal === SUPERSEDED ? SUPERSEDED_ADVICE : BRANCH_ADVICE;
     const text = refusal.message.replace("etcdserver: ", "");
-    if (reason !== undefined) this.log.error({ reason, advice: BRANCH_ADVICE }, `${text}; this member withdraws`);
+    if (reason !== undefined) this.log.error({ reason, advice }, `${text}; this member withdraws`);
     this.proposals.stop();
     // Not a Refusal: a call may have written before its read.
     this.reads.stop(new ApiError(refusal.code, refusal.message));
-    this.#deps.onWithdrawn?.(reason === undefined ? text : `${text}: ${reason}. ${BRANCH_ADVICE}`);
+    this.#deps.onWithdrawn?.(reason === undefined ? text : `${text}: ${reason}. ${advice}`);
     const disconnected = this.#disconnect();
     // After a start, the last writes of a branch are only in the log. A backup must have them.
     while (reason !== undefined && this.machine.appliedIndex < commitIndex(this.raft)) {

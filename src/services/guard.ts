@@ -1,7 +1,7 @@
 import type { MemberListRequest, RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { OTHER_BRANCH } from "../api/data-lost.ts";
+import { OTHER_BRANCH, SUPERSEDED } from "../api/data-lost.ts";
 import { type ApiError, errors, NotReady } from "../api/errors.ts";
 import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
 import type {
@@ -31,7 +31,7 @@ const servedByLearner = new Map<string, (request: unknown) => boolean>([
 function isServedWhileStarting(server: Server, path: string, request: unknown, context: CallContext): boolean {
   if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
   if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
-  if (server.withdrawn.reason === OTHER_BRANCH) return true;
+  if (server.withdrawn.reason === OTHER_BRANCH || server.withdrawn.reason === SUPERSEDED) return true;
   // The store may be old or of another history. A rebuild checks that, but a backup would not.
   if (context.metadata(REBUILD_METADATA) === undefined) return false;
   // Without a leader, this may be the last copy. With one, it is an old copy. A member that has never served has none.
@@ -59,7 +59,10 @@ const refusedWhenCorrupt: ReadonlySet<string> = new Set([
  */
 export function guardHandlers(server: Server, options: ServiceOptions, handlers: readonly AnyHandler[]): AnyHandler[] {
   const leaderGuard = new LeaderGuard(server, options);
-  const isLearner = (): boolean => server.state.cluster.member(server.memberId)?.isLearner ?? false;
+  const isLearner = (): boolean => {
+    const own = server.state.cluster.member(server.memberId);
+    return own?.isLearner === true && !own.isReplica;
+  };
 
   const { unaryRequests, streamRequests } = options.observer ?? {};
 

@@ -1,5 +1,6 @@
 import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { SUPERSEDED } from "../api/data-lost.ts";
 import type { AnyHandler, StreamHandler, UnaryHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { refuseStream, StreamLife } from "./stream-call.ts";
@@ -28,7 +29,9 @@ export function guardWithdrawal(
   const guardUnary = (handler: UnaryHandler): AnyHandler => {
     const { path } = handler.rpc;
     const unguarded = UNGUARDED.has(path) ? (plain.find(({ rpc }) => rpc.path === path) as UnaryHandler) : undefined;
-    const isLocalRead = (request: unknown) => path === rpcs.KVRange.path && (request as RangeRequest).serializable;
+    // Clients that still call the former site must go to its successor, even for reads that may be stale.
+    const isLocalRead = (request: unknown) =>
+      withdrawn.reason !== SUPERSEDED && path === rpcs.KVRange.path && (request as RangeRequest).serializable;
     return {
       ...handler,
       handle(request, context, reply) {

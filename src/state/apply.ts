@@ -252,6 +252,8 @@ function raftChange(change: MemberChange): ConfChange {
       return { kind: change.member.isLearner ? "addLearner" : "addVoter", node: change.member.id };
     case "promote":
       return { kind: "addVoter", node: change.id };
+    case "demote":
+      return { kind: "addLearner", node: change.id };
     case "remove":
       return { kind: "remove", node: change.id };
     case "update":

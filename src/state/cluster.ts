@@ -28,7 +28,7 @@ import { UnknownCommandError } from "./unknown-command.ts";
 /** The effect of a ConfChange entry on the member list, after the entry was found valid. */
 export type MemberChange =
   | { readonly kind: "add"; readonly member: ClusterMember }
-  | { readonly kind: "promote"; readonly id: bigint }
+  | { readonly kind: "promote" | "demote"; readonly id: bigint }
   | { readonly kind: "update"; readonly id: bigint; readonly peerURLs: readonly string[] }
   | { readonly kind: "remove"; readonly id: bigint };
 
@@ -43,6 +43,8 @@ const CHANGE_TYPES: ReadonlySet<number> = new Set([
   ConfChangeType.ConfChangeRemoveNode,
   ConfChangeType.ConfChangeUpdateNode,
   ConfChangeType.ConfChangeAddLearnerNode,
+  ConfChangeType.ConfChangeAddReplica,
+  ConfChangeType.ConfChangeDemote,
 ]);
 
 /** From this cluster version on, the store records the version of its format. */
@@ -112,10 +114,12 @@ export class ClusterState implements Cluster {
     const known = this.#members.get(id);
     switch (change.type) {
       case ConfChangeType.ConfChangeAddNode:
+      case ConfChangeType.ConfChangeAddReplica:
       case ConfChangeType.ConfChangeAddLearnerNode: {
         const context = parseContext(change);
         if (context === undefined) return unknown(change);
-        const asLearner = change.type === ConfChangeType.ConfChangeAddLearnerNode;
+        const asLearner = change.type !== ConfChangeType.ConfChangeAddNode;
+        const asReplica = change.type === ConfChangeType.ConfChangeAddReplica;
         if (context.isPromote) {
           if (known === undefined) return refused(errors.memberNotFound);
           if (!known.isLearner) return refused(errors.memberNotLearner);
@@ -123,17 +127,18 @@ export class ClusterState implements Cluster {
         }
         if (known !== undefined) return refused(errors.memberExists);
         const { member } = context;
-        if (member.isLearner !== asLearner) return unknown(change);
+        if (member.isLearner !== asLearner || (member.isReplica ?? false) !== asReplica) return unknown(change);
         if (this.#isPeerUrlOfOther(id, member.peerURLs)) return refused(errors.peerUrlExists);
-        if (asLearner && this.#learnerCount() >= (context.maxLearners ?? this.#maxLearners))
+        if (asLearner && !asReplica && this.#learnerCount() >= (context.maxLearners ?? this.#maxLearners))
           return refused(errors.tooManyLearners);
         return valid({ kind: "add", member });
       }
       case ConfChangeType.ConfChangeRemoveNode:
+      case ConfChangeType.ConfChangeDemote:
         if (known === undefined) return refused(errors.memberNotFound);
         // A cluster without voters could never commit anything again.
         if (!known.isLearner && this.#voterCount() === 1) return refused(errors.notEnoughStartedMembers);
-        return valid({ kind: "remove", id });
+        return valid({ kind: change.type === ConfChangeType.ConfChangeDemote ? "demote" : "remove", id });
       case ConfChangeType.ConfChangeUpdateNode: {
         if (known === undefined) return refused(errors.memberNotFound);
         const context = parseContext(change);
@@ -153,7 +158,10 @@ export class ClusterState implements Cluster {
         this.#store(change.member);
         break;
       case "promote":
-        this.#store({ ...this.#known(change.id), isLearner: false });
+        this.#store(promoted(this.#known(change.id)));
+        break;
+      case "demote":
+        this.#store(demoted(this.#known(change.id)));
         break;
       case "update":
         this.#store({ ...this.#known(change.id), peerURLs: change.peerURLs });
@@ -216,6 +224,7 @@ export class ClusterState implements Cluster {
     return this.members().some((member) => member.id !== id && member.peerURLs.some((url) => urls.includes(url)));
   }
 
+  /** Includes the replicas, as in versions that take them for learners. The proposer has added them to the limit. */
   #learnerCount(): number {
     return this.members().filter((member) => member.isLearner).length;
   }
@@ -223,6 +232,15 @@ export class ClusterState implements Cluster {
   #voterCount(): number {
     return this.#members.size - this.#learnerCount();
   }
+}
+
+function promoted({ isReplica, ...member }: ClusterMember): ClusterMember {
+  return { ...member, isLearner: false, ...(isReplica && { roleChanges: (member.roleChanges ?? 0) + 1 }) };
+}
+
+function demoted(member: ClusterMember): ClusterMember {
+  if (member.isReplica) return member;
+  return { ...member, isLearner: true, isReplica: true, roleChanges: (member.roleChanges ?? 0) + 1 };
 }
 
 function valid(change: MemberChange): MemberChangePlan {

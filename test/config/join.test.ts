@@ -43,7 +43,7 @@ test("a token is the same however an editor has saved it", () => {
   const tokenFile = join(directory, "token");
   const read = (content?: string | Buffer) => {
     if (content !== undefined) writeFileSync(tokenFile, content);
-    return readJoinToken({ founders: [], size: undefined, stopWaitMs: 0, tokenFile });
+    return readJoinToken({ founders: [], size: undefined, stopWaitMs: 0, asReplica: false, tokenFile });
   };
   expect(() => read()).toThrow("cannot read the file (ENOENT)");
   const token = "0123456789abcdef";

@@ -117,6 +117,7 @@ export class FakeServer {
       status: () => this.status,
       troubles: notAsked,
       measure: notAsked,
+      replicaLagMs: () => undefined,
       onLeaderChange: (callback) => {
         this.leaderCallbacks.add(callback);
         return () => this.leaderCallbacks.delete(callback);

@@ -31,8 +31,15 @@ describe("Cluster", () => {
     expect(fake.asked).toEqual([]);
     expect(local.header).toEqual(fullHeader(0));
     expect(local.members).toEqual([
-      { ID: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], isLearner: false },
-      { ID: 5n, name: "", peerURLs: ["http://p2", "http://p3"], clientURLs: [], isLearner: true },
+      {
+        ID: MEMBER_ID,
+        name: "one",
+        peerURLs: ["http://p1"],
+        clientURLs: ["http://c1"],
+        isLearner: false,
+        isReplica: false,
+      },
+      { ID: 5n, name: "", peerURLs: ["http://p2", "http://p3"], clientURLs: [], isLearner: true, isReplica: false },
     ]);
     fake.barrierError = errors.timeout;
     const linearizable = invoke(clusterService(fake.server), rpcs.ClusterMemberList, { linearizable: true });
@@ -41,8 +48,15 @@ describe("Cluster", () => {
 });
 
 describe("Cluster: changes", () => {
-  const one = { ID: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], isLearner: false };
-  const two = { ID: 5n, name: "", peerURLs: ["http://a:1"], clientURLs: [], isLearner: true };
+  const one = {
+    ID: MEMBER_ID,
+    name: "one",
+    peerURLs: ["http://p1"],
+    clientURLs: ["http://c1"],
+    isLearner: false,
+    isReplica: false,
+  };
+  const two = { ID: 5n, name: "", peerURLs: ["http://a:1"], clientURLs: [], isLearner: true, isReplica: false };
 
   it("H-3: the response has all members, after an addition also the new one, and no revision", async () => {
     const asked: unknown[] = [];

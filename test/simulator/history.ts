@@ -211,7 +211,7 @@ export interface LogEntry {
 }
 
 /** One entry of the member list. */
-export type ListedMember = Omit<pb.Member, "ID"> & { readonly id: bigint };
+export type ListedMember = Omit<pb.Member, "ID" | "isReplica"> & { readonly id: bigint };
 
 export type MembersRequest =
   | { readonly kind: "members"; readonly change: "list"; readonly linearizable: boolean }

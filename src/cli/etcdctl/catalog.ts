@@ -64,6 +64,7 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, readonly str
     heal: ["--config-file /etc/quorate.yaml"],
     rebuild: ["--data-dir /var/lib/quorate --endpoints http://10.0.0.2:2379"],
     "force-new-cluster": ["--config-file /etc/quorate.yaml"],
+    "set-voters": ["--voters b1,b2,b3 --config-file /etc/quorate.yaml"],
   },
   "Control access": {
     // certs.ts has the examples, next to the explanation of their syntax.
@@ -115,6 +116,7 @@ const OWN_COMMANDS: readonly Summary[] = Object.entries({
   heal: "repair a stopped member with data from the other members",
   rebuild: "repair a stopped member from a member that you choose",
   "force-new-cluster": "continue after most members have lost their data",
+  "set-voters": "make replicas the voters, as in a move to another site",
   certs: "create certificates and settings for a cluster",
   audit: "find out who changed or deleted a key",
   adopt: "check an etcd's data for adoption, or give it back to etcd",

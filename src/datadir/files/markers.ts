@@ -28,7 +28,11 @@ export const MARKS = {
 } as const;
 /** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
 const RESTORED_NOSPACE = "nospace-restored-";
-export type Mark = (typeof MARKS)[keyof typeof MARKS] | `${typeof RESTORED_NOSPACE}${string}`;
+/** The id of a history follows. Promoted replicas have superseded it, so its data must not serve clients again. */
+const SUPERSEDED = "superseded-";
+export type Mark = (typeof MARKS)[keyof typeof MARKS] | `${typeof RESTORED_NOSPACE | typeof SUPERSEDED}${string}`;
+
+export const supersededMark = (historyId: string): Mark => `${SUPERSEDED}${historyId}`;
 
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];

@@ -6,6 +6,7 @@ import { crc32c } from "../../../storage/crc32c.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { isHistoryId } from "../../peer/history-claim.ts";
+import { list } from "../../platform/json-shape.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
 
@@ -21,7 +22,12 @@ export interface History {
   readonly since: string;
   /** See descent.ts. */
   readonly descent?: string | undefined;
+  /** The ids of the histories whose replicas were promoted on the way to this one, the latest first. */
+  readonly supersedes?: readonly string[] | undefined;
 }
+
+/** The file has room for this many ids beside the descents. */
+export const MAX_SUPERSEDED = 16;
 
 export interface HistoryRecord {
   /** From a restore until the first start, which puts it into `candidate`. */
@@ -53,12 +59,14 @@ export async function writeHistoryFile(disk: Disk, memberDir: string, record: Hi
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a history. */
 export function asHistory(value: unknown): History | undefined {
-  const { id, origin: given, since, descent } = (value ?? {}) as Record<string, unknown>;
+  const { id, origin: given, since, descent, supersedes } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
-  return isHistoryId(id) && origin !== undefined && isTime ? { id, origin, since, ...ifDescent(descent) } : undefined;
+  if (!isHistoryId(id) || origin === undefined || !isTime) return undefined;
+  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes) };
 }
 
+const ifSupersedes = (value: unknown) => list(isHistoryId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {

@@ -43,7 +43,8 @@ function restoreCommand(config: Config, data: MemberData, before: number): strin
   const { memberId, machine, restored } = data;
   const earlier = confChangesIn(restored.entries).filter(({ index }) => index < before);
   // After `quorate force-new-cluster`, the members that the cluster had before the entry are lost.
-  const isForced = data.raiseMark !== undefined && data.ahead.cluster.members().length === 1;
+  const isForced =
+    data.raiseMark !== undefined && data.ahead.cluster.members().filter(({ isReplica }) => !isReplica).length === 1;
   const cluster = isForced ? data.ahead.cluster : membersAfter(machine.cluster, earlier, config.maxLearners);
   const voters = cluster.members().filter(({ isLearner }) => !isLearner);
   const own = voters.find(({ id }) => id === memberId);

@@ -24,6 +24,9 @@
  * list, they can depose it as soon as it is not the only voter.
  *
  * The flag keeps the revision, as in etcd. The command `quorate force-new-cluster` also raises it (forced-raise.ts).
+ *
+ * The command does not remove replicas. They stay in the member list, and fetch the new state when they meet this member
+ * (src/member/lifecycle/sites/README.md).
  */
 
 import { ConfChangeType } from "../../../proto/generated/raftpb.ts";
@@ -38,7 +41,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { memberDirOf } from "../files/state-files.ts";
 import { descentText, parseDescent } from "../history/descent.ts";
-import { writeHistoryFile } from "../history/history-file.ts";
+import { MAX_SUPERSEDED, writeHistoryFile } from "../history/history-file.ts";
 import { drawHistory, writeOwnHistory } from "../history/own-history.ts";
 import { entriesOf } from "../start/founding.ts";
 import { askMembers, type JoinDeps } from "../start/join.ts";
@@ -111,7 +114,9 @@ async function removeOthers(
         "the data of another member; quorate inspect DATA-DIR... shows which has the most recent data",
     );
   }
-  const others = cluster.members().filter(({ id }) => id !== memberId);
+  const former = opened.history.history;
+  const keepsReplicas = order ? former !== undefined : former?.supersedes !== undefined && !!tornEntry(config, opened);
+  const others = cluster.members().filter(({ id, isReplica }) => id !== memberId && !(isReplica && keepsReplicas));
   const end = restored.entries.at(-1) ?? restored.before;
   if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
@@ -130,11 +135,13 @@ async function removeOthers(
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
-  const former = opened.history.history;
   // The former history may not have reached the archive yet.
   const replaces = parseDescent(former?.descent)?.replaces ?? [];
   const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
-  const history = drawHistory(deps.env, "forced", descent);
+  const isPromotion = order !== undefined && [machine.cluster, cluster].some(hasReplicas);
+  const supersedes = former && isPromotion ? [former.id, ...(former.supersedes ?? [])] : former?.supersedes;
+  const drawn = drawHistory(deps.env, "forced", descent);
+  const history = supersedes ? { ...drawn, supersedes: supersedes.slice(0, MAX_SUPERSEDED) } : drawn;
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -160,6 +167,7 @@ async function removeOthers(
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
     history: { history },
     raiseMark,
+    isSuperseded: false,
     isFounding: false,
     forcedBehind: { index: end.index, term: end.term },
   };
@@ -199,6 +207,8 @@ export function tornEntry(config: Config, { memberId, machine, restored }: Membe
   }
   return undefined;
 }
+
+const hasReplicas = (cluster: Cluster): boolean => cluster.members().some(({ isReplica }) => isReplica);
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {
   const [first, ...others] = cluster.members();

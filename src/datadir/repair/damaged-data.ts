@@ -111,13 +111,17 @@ export async function replaceData(
   return former.directories;
 }
 
-/** Moves the data of a removed member to `removed-N`. The member then heals with a new id. */
-export function setRemovedAside(disk: Disk, dirs: DataDirs): Promise<readonly string[]> {
+/**
+ * Moves the data of a removed member to `removed-N`. The member then heals with a new id. With `successor`, it keeps its id, and
+ * heals only from that history.
+ */
+export function setRemovedAside(disk: Disk, dirs: DataDirs, successor?: History): Promise<readonly string[]> {
   return withDataLocks(disk, dirs, async () => {
     const former = await formerData(disk, dirs, "removed");
     await setMark(disk, dirs, MARKS.healing);
     await move(disk, ...former.moves);
     await former.copyHistory();
+    if (successor !== undefined) await writeOwnHistory(disk, dirs, { history: successor });
     return former.directories;
   });
 }

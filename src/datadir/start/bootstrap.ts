@@ -12,7 +12,7 @@ import type { StateMachine } from "../../state/machine.ts";
 import { lowerVersionRefusal, newerClusterRefusal } from "../etcd/etcd-version.ts";
 import { ensurePlaceholder } from "../etcd/placeholder.ts";
 import { isUndecided, mayBeUnfinishedRestore, settleState } from "../files/install.ts";
-import { hasMark, MARKS, openNospaceNote } from "../files/markers.ts";
+import { hasMark, MARKS, openNospaceNote, supersededMark } from "../files/markers.ts";
 import { reportEvery } from "../files/report-every.ts";
 import {
   createAndLock,
@@ -136,6 +136,8 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
   const { nodeID: memberId, clusterID: clusterId } = opened.wal.metadata;
   const { hardState, entries } = opened.restored;
   const committed = confChangesIn(entries).filter(({ index }) => index <= hardState.commit);
+  const raiseMark = await readRaiseMark(disk, config);
+  const history = await openHistory(deps, config, { memberId, machine, restored: opened.restored });
   const data: MemberData = {
     ...opened,
     memberId,
@@ -145,8 +147,9 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
     isFounding: isFounding(opened.restored),
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
     forcedBehind: undefined,
-    raiseMark: await readRaiseMark(disk, config),
-    history: await openHistory(deps, config, { memberId, machine, restored: opened.restored }),
+    raiseMark,
+    history,
+    isSuperseded: history.history !== undefined && (await hasMark(disk, config, supersededMark(history.history.id))),
     nospaceNote: await openNospaceNote(disk, memberDir),
     unlock: () => releaseAll(locks),
   };

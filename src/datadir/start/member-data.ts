@@ -44,6 +44,8 @@ export interface MemberData {
   readonly forcedBehind: (LogPoint & { readonly revision?: number }) | undefined;
   readonly raiseMark: RaiseMark | undefined;
   readonly history: HistoryRecord;
+  /** The member has met the promoted replicas of this history. */
+  readonly isSuperseded: boolean;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */
   readonly unlock: () => Promise<void>;

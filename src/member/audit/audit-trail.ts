@@ -192,6 +192,7 @@ function commandOf({ data }: Entry) {
 function memberOperationOf({ type, context }: ConfChange): string {
   if (type === ConfChangeType.ConfChangeRemoveNode) return "MemberRemove";
   if (type === ConfChangeType.ConfChangeUpdateNode) return "MemberUpdate";
+  if (type === ConfChangeType.ConfChangeDemote) return "MemberDemote";
   return parseObject(Buffer.from(context).toString())["isPromote"] ? "MemberPromote" : "MemberAdd";
 }
 

@@ -17,6 +17,7 @@ import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
 import { warnOfOtherLimit } from "./learner-limit.ts";
 import { Membership } from "./membership.ts";
+import { ReplicaLag } from "./replica-lag.ts";
 import { Resignation } from "./resignation.ts";
 import { VersionLog } from "./version-log.ts";
 import { versionsOf } from "./versions.ts";
@@ -28,6 +29,7 @@ export class ClusterKeeper implements Part {
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
+  readonly lag: ReplicaLag;
   readonly history: HistoryKeeper;
   readonly #replica: Replica;
   readonly #data: MemberData;
@@ -83,6 +85,7 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
       propose: (command) => replica.propose(command, versionGuard(replica)),
     });
+    this.lag = new ReplicaLag(replica);
     this.#versionLog = new VersionLog(replica);
     this.departure = new Departure(replica, onRemoved);
   }
@@ -110,6 +113,7 @@ export class ClusterKeeper implements Part {
 
   ticked(trouble: Trouble | undefined): void {
     this.resignation.check(trouble);
+    this.lag.check();
   }
 
   roleChanged({ role, term }: SoftState): void {
@@ -132,10 +136,11 @@ export class ClusterKeeper implements Part {
 
   #membersChanged(change: ConfChange): void {
     if (change.kind === "none") return;
-    const { log, memberId } = this.#replica;
+    const { log, memberId, machine } = this.#replica;
     const peer = { "local-member-id": hexId(memberId), "peer-id": hexId(change.node) };
     if (change.kind !== "remove") {
-      log.info({ ...peer, "is-learner": change.kind === "addLearner" }, "added member");
+      const role = machine.cluster.member(change.node)?.isReplica && { "is-replica": true };
+      log.info({ ...peer, "is-learner": change.kind === "addLearner", ...role }, "added member");
       return;
     }
     log.info(peer, "removed member");

@@ -7,6 +7,7 @@ import type { CallLimits } from "../../api/call-limits.ts";
 import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { addedMemberIdOf } from "../../api/ids.ts";
+import { MAX_REPLICAS } from "../../config/join.ts";
 import { PeerCallError, type PeerTransport } from "../../peer/transport.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
@@ -87,19 +88,22 @@ export class Membership {
       const { env } = this.#deps;
       const id = addedMemberIdOf(peerURLs, env.wallClock());
       const member = { id, name: "", peerURLs, clientURLs: [], isLearner };
-      const context = isLearner ? learnerJson(member, this.#deps.maxLearners) : memberJson(member);
+      const context = isLearner ? learnerJson(member, this.#learnerLimit) : memberJson(member);
       const { ConfChangeAddNode, ConfChangeAddLearnerNode } = ConfChangeType;
       const type = isLearner ? ConfChangeAddLearnerNode : ConfChangeAddNode;
       return this.#change(type, id, context, limits, (view) => refusalOfAdd(view, isLearner));
     });
   }
 
-  /** Adds a process with --join as a learner, and returns its id. It is known to run, so no majority is at risk. */
-  admit(name: string, peerURLs: readonly string[], limits: CallLimits): Promise<bigint> {
+  /** Adds a process with --join as a learner or a replica, and returns its id. It is known to run, so no majority is at risk. */
+  admit(name: string, peerURLs: readonly string[], isReplica: boolean, limits: CallLimits): Promise<bigint> {
     return this.#inTurn(limits, async () => {
       const id = addedMemberIdOf(peerURLs, this.#deps.env.wallClock());
-      const context = learnerJson({ id, name, peerURLs, clientURLs: [], isLearner: true }, this.#deps.maxLearners);
-      await this.#change(ConfChangeType.ConfChangeAddLearnerNode, id, context, limits, () => undefined);
+      const member = { id, name, peerURLs, clientURLs: [], isLearner: true, isReplica };
+      const context = isReplica ? memberJson(member) : learnerJson(member, this.#learnerLimit);
+      const type = isReplica ? ConfChangeType.ConfChangeAddReplica : ConfChangeType.ConfChangeAddLearnerNode;
+      if (isReplica && this.#replicaCount >= MAX_REPLICAS) throw errors.tooManyLearners;
+      await this.#change(type, id, context, limits, () => undefined);
       return id;
     });
   }
@@ -107,6 +111,11 @@ export class Membership {
   /** Promotes this member, which knows by itself that it keeps up. */
   promoteSelf(limits: CallLimits): Promise<readonly Member[]> {
     return this.#inTurn(limits, () => this.#proposePromotion(this.#deps.memberId, limits));
+  }
+
+  /** Makes a voter a replica. The caller has checked that the other voters have a majority. */
+  async demote(id: bigint, limits: CallLimits): Promise<void> {
+    await this.#inTurn(limits, () => this.#change(ConfChangeType.ConfChangeDemote, id, "", limits, () => undefined));
   }
 
   remove(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
@@ -162,6 +171,15 @@ export class Membership {
       }
       throw error;
     }
+  }
+
+  get #replicaCount(): number {
+    return this.#deps.cluster.members().filter(({ isReplica }) => isReplica).length;
+  }
+
+  /** The state machine counts replicas as learners, but --max-learners does not. */
+  get #learnerLimit(): number {
+    return this.#deps.maxLearners + this.#replicaCount;
   }
 
   #promote(id: bigint, limits: CallLimits): Promise<readonly Member[]> {

@@ -4,6 +4,7 @@
  */
 import { fail, must } from "../../../raft/assert.ts";
 import type { Action, DiskSituation, Situation } from "./decisions/actions.ts";
+import { withSuccessor } from "./decisions/follow-or-retire.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { withInitialCluster } from "./decisions/initial-cluster.ts";
 import { withData } from "./decisions/whether-data-runs.ts";
@@ -11,7 +12,7 @@ import { withDamage } from "./decisions/whether-to-heal.ts";
 import { withJoin } from "./decisions/which-cluster-to-join.ts";
 
 export function decide(situation: Situation): Action {
-  return decideFromDisk(situation) ?? decideWithPeers(situation);
+  return decideFromDisk(situation) ?? withSuccessor(situation) ?? decideWithPeers(situation);
 }
 
 /** False if `decide` does not look at the survey. The loop then skips the survey. */

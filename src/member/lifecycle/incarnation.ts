@@ -1,7 +1,8 @@
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
+import { SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
-import { MARKS, setMark } from "../../datadir/files/markers.ts";
+import { MARKS, setMark, supersededMark } from "../../datadir/files/markers.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { ForceOrder } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
@@ -12,6 +13,7 @@ import { durationText } from "../../platform/metrics/slow-steps.ts";
 import { withTimeout } from "../../replica/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
+import type { Follow, Retire } from "./decisions/actions.ts";
 import type { SuccessorCheck } from "./history/successor-check.ts";
 import type { AttachedPorts, LoopDeps } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
@@ -28,6 +30,7 @@ export interface RunOptions {
   isBehind?: boolean;
   /** The reason to leave Raft at once. */
   withdrawal?: string;
+  retire?: Retire;
   hasNewStore?: boolean;
   successorCheck?: SuccessorCheck | undefined;
 }
@@ -40,6 +43,7 @@ interface Restart {
   readonly isOutdated?: boolean;
   /** `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder;
+  readonly follow?: Follow;
 }
 
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
@@ -59,6 +63,7 @@ export class Incarnation {
   #isOpen = false;
   #isRestarting = false;
   #marking: Promise<void> | undefined;
+  #retiring: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
 
   constructor(deps: LoopDeps) {
@@ -105,6 +110,7 @@ export class Incarnation {
     if (this.#ended.signal.aborted) return void (await member.stop());
     this.member = member;
     if (options.withdrawal !== undefined) member.withdraw(options.withdrawal).catch(this.#exit);
+    if (options.retire !== undefined) this.#retire(data, options.retire);
     dataWatch?.start((path) => {
       const advice =
         "do not stop this process before `quorate backup` has saved its state, unless the other members have a leader";
@@ -137,6 +143,7 @@ export class Incarnation {
     const close = async (): Promise<void> => {
       // `run` has reported a port that could not be opened.
       await (await this.#ports?.catch(() => undefined))?.close(graceMs, isReplaced);
+      if (this.#retiring !== undefined) await this.#retiring;
       await member?.stop().finally(() => dataWatch?.stop());
     };
     const hangs = new Error(`the disk did not finish its work within ${END_MS} ms of the stop`);
@@ -169,6 +176,10 @@ export class Incarnation {
   #depsOf(data: MemberData, { successorCheck }: RunOptions, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
     const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", forceOrder: order });
+    const onSuperseded = (action: Follow | Retire): void => {
+      if (action.kind === "retire") this.#retire(data, action);
+      else this.#restart({ why: "to follow the promoted cluster", follow: action });
+    };
     return {
       ...this.#deps,
       entryDeaths: this.#entryDeaths,
@@ -186,7 +197,11 @@ export class Incarnation {
       onRemoved: () => this.#removed(data),
       ...(channel && {
         createAutopilot: (replica, cluster) => {
-          this.autopilot = new Autopilot(replica, cluster, channel, { onFatal: this.#deps.onFatal, onForce });
+          this.autopilot = new Autopilot(replica, cluster, channel, {
+            onFatal: this.#deps.onFatal,
+            onForce,
+            onSuperseded,
+          });
           return this.autopilot;
         },
       }),
@@ -222,6 +237,18 @@ export class Incarnation {
     await member.propose({ alarm }).catch((error: unknown) => {
       const advice = "if it stays, run etcdctl alarm disarm";
       this.#deps.log.warn({ error: String(error), advice }, "could not disarm the alarm CORRUPT");
+    });
+  }
+
+  /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is cut off. */
+  #retire(data: MemberData, { reason }: Retire): void {
+    const { disk, config, log, state } = this.#deps;
+    const historyId = this.autopilot?.view().historyId ?? data.history.history?.id;
+    if (this.member === undefined || historyId === undefined || state.name === "withdrawn") return;
+    this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
+    this.#retiring ??= setMark(disk, config, supersededMark(historyId)).catch((error: unknown) => {
+      const advice = "do not start it again with this data";
+      log.error({ error: String(error), advice }, "could not mark the data of this member as superseded");
     });
   }
 

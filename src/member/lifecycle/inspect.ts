@@ -28,9 +28,11 @@ export interface Intact extends Identity {
   readonly ids: WalMetadata;
   readonly members: readonly MemberRecord[];
   readonly isOnlyVoter: boolean;
-  /** The learners at the end of the log, and its voters together with all removed members. */
-  readonly learnerIds: readonly bigint[];
-  readonly voterIds: readonly bigint[];
+  /** The members and the removed members at the end of the log. */
+  readonly latestMembers: readonly MemberRecord[];
+  readonly removedIds: readonly bigint[];
+  /** The member has met the promoted replicas of its cluster. */
+  readonly isSuperseded: boolean;
   /** The alarm CORRUPT names this member. */
   readonly isNamedCorrupt: boolean;
   /** A crash has interrupted the forcing of a cluster: during the write of its entries at this index, or before it raised the revision. */
@@ -98,15 +100,15 @@ export function blockedByDamage(error: unknown): Finding & { readonly kind: "blo
 export function inspectOpenData(config: Config, data: MemberData): Inspection {
   const members = data.ahead.cluster.members();
   const latest = membersAfter(data.machine.cluster, data.restored.entries, config.maxLearners);
-  const { voters, learners } = confStateOf(latest.members());
   const finding: Intact = {
     kind: "intact",
     ids: data.wal.metadata,
     historyId: data.history.history?.id,
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
-    learnerIds: learners,
-    voterIds: [...voters, ...latest.removed()],
+    latestMembers: latest.members(),
+    removedIds: latest.removed(),
+    isSuperseded: data.isSuperseded,
     isNamedCorrupt: isNamedCorrupt(data),
     tornForceAt: tornEntry(config, data)?.index,
     isRaisePending: pendingRaise(data) !== undefined,

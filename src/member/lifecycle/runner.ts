@@ -18,7 +18,7 @@ import { CurrentState, type StateName, stateText } from "../../platform/member-s
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import type { Member } from "../member.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
-import type { Action, DiskSituation, Fetch, Situation } from "./decisions/actions.ts";
+import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
 import { Healing } from "./healing/healing.ts";
@@ -62,6 +62,7 @@ interface Attempt {
   readonly surveyor: Surveyor;
   readonly waiting: Waiting;
   readonly forceOrder: ForceOrder | undefined;
+  follow: Follow | undefined;
   hasTriedForce: boolean;
   repairs: number;
   hasNewStore: boolean;
@@ -171,6 +172,7 @@ export class MemberRunner {
         if (signal.aborted) break;
         const action = decide(situation);
         assertInvariants(action, situation);
+        this.#current.follow = undefined;
         await this.#execute(this.#healing?.unfinished ?? action, situation);
       }
     } catch (error) {
@@ -187,8 +189,8 @@ export class MemberRunner {
   }
 
   #diskSituation(finding: Finding): DiskSituation {
-    const { forceOrder, hasTriedForce } = this.#current;
-    return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, hasTriedForce };
+    const { forceOrder, follow, hasTriedForce } = this.#current;
+    return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
   }
 
   readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
@@ -230,6 +232,10 @@ export class MemberRunner {
       case "run":
         warnOfOtherClusters(situation, log);
         return await this.#run(action);
+      case "retire":
+        return await this.#run({ retire: action });
+      case "follow":
+        return await this.#follow(action);
       case "found":
         refuseUnprotectedFounding(config.protectionGaps);
         if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
@@ -314,6 +320,16 @@ export class MemberRunner {
     }
   }
 
+  async #follow({ successor, member }: Follow): Promise<void> {
+    const { config, disk, log } = this.#deps;
+    await this.#closeData();
+    const aside = await setRemovedAside(disk, config, successor);
+    this.#endpoint?.forget();
+    this.#endpoint?.hear(member);
+    const advice = "keep the former data until you know that the new cluster lacks none of its writes";
+    log.warn({ "history-id": successor.id, "former-data": aside, advice }, "this replica follows the promoted cluster");
+  }
+
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
   async #run(options: RunOptions): Promise<void> {
     const { incarnation, hasNewStore } = this.#current;
@@ -332,7 +348,7 @@ export class MemberRunner {
     await incarnation.end(RESTART_GRACE_MS, true);
     // The flag applies only to the first incarnation.
     this.#configure({ forceNewCluster: false });
-    this.#current = this.#prepare(restart.forceOrder);
+    this.#current = this.#prepare(restart.forceOrder, restart.follow);
     this.#inspection = restart.finding && { finding: restart.finding };
   }
 
@@ -389,13 +405,14 @@ export class MemberRunner {
     this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
   }
 
-  #prepare(forceOrder?: ForceOrder): Attempt {
+  #prepare(forceOrder?: ForceOrder, follow?: Follow): Attempt {
     const deps = this.#deps;
     return {
       incarnation: new Incarnation(deps),
       surveyor: new Surveyor(deps),
       waiting: new Waiting(deps),
       forceOrder,
+      follow,
       hasTriedForce: false,
       repairs: 0,
       hasNewStore: false,

@@ -112,6 +112,7 @@
 - join
 - join-token-file
 - key-file
+- leader-priority
 - listen-client-http-urls
 - listen-client-urls
 - listen-metrics-urls
@@ -156,6 +157,7 @@
 - quota-backend-bytes
 - raft-read-timeout
 - raft-write-timeout
+- replica
 - retry-interval
 - root-password-file
 - rpc-transport

@@ -4,11 +4,12 @@ import type { MemberRecord } from "../../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
+import type { History } from "../../../datadir/history/history-file.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import type { FirstStart } from "../../../datadir/start/founding.ts";
 import type { StateName } from "../../../platform/member-state.ts";
 import type { Finding } from "../inspect.ts";
-import type { JoinSurvey } from "../joining/messages.ts";
+import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import type { MemberList, Survey } from "../survey.ts";
 
 /** What a member knows without asking its peers. */
@@ -18,6 +19,8 @@ export interface DiskSituation {
   readonly mayHeal: boolean;
   /** Set if `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder | undefined;
+  /** Set if the last incarnation was a replica, and has met the cluster that it must follow. */
+  readonly follow?: Follow | undefined;
   /** The action `force` has been executed for the coming incarnation. */
   readonly hasTriedForce?: boolean;
 }
@@ -55,6 +58,8 @@ export type Action =
   | { readonly kind: "force"; readonly order?: ForceOrder }
   /** Starts an incarnation. With `isBehind`, it must hear from a leader before it can become one. With `withdrawal`, it only serves backups. */
   | { readonly kind: "run"; readonly isBehind: boolean; readonly withdrawal?: string }
+  | Retire
+  | Follow
   /** Creates the log of a founder, or the empty log of a member that was added. */
   | { readonly kind: "found" | "enter"; readonly start: FirstStart }
   /** Converts the data of an etcd. */
@@ -76,6 +81,19 @@ export type Action =
   | { readonly kind: "checkSuccessor"; readonly historyId: string; readonly reason?: string }
   /** Ends the process. */
   | { readonly kind: "refuse"; readonly error: Error };
+
+/** Starts an incarnation that only serves backups, and marks the data so that later starts do the same. */
+export interface Retire {
+  readonly kind: "retire";
+  readonly reason: string;
+}
+
+/** Moves the data of a replica to `removed-N`, so that it fetches the state of the promoted cluster. `member` belongs to that cluster. */
+export interface Follow {
+  readonly kind: "follow";
+  readonly successor: History;
+  readonly member: Presence;
+}
 
 /** Gets what is damaged or missing from the peers. `reasons` say why the other peers are no witnesses. */
 export interface Fetch {

@@ -1,5 +1,7 @@
 /** The decisions that need no answer of a peer: whether the data is opened, adopted, forced, salvaged or refused. */
 
+import { supersededMark } from "../../../datadir/files/markers.ts";
+import { memberDirOf } from "../../../datadir/files/state-files.ts";
 import { errorOf, type Obstacle } from "../../../datadir/start/obstacles.ts";
 import type { Intact } from "../inspect.ts";
 import type { Action, DiskSituation } from "./actions.ts";
@@ -26,13 +28,19 @@ export function decideFromDisk(situation: DiskSituation): Action | undefined {
     case "etcd":
       return { kind: "adopt" };
     case "unopened":
+      if (situation.follow !== undefined) return situation.follow;
       if (finding.isMarked && mayHeal)
         return { kind: "salvage", cause: "it found its data damaged or incomplete while it ran" };
       return { kind: "open" };
     case "blocked":
       return healOrRefuse(situation, finding.obstacle);
     case "intact":
-      return forceAtStart(situation, finding) ?? healCorruptStore(situation, finding) ?? forceOnOrder(situation);
+      return (
+        forceAtStart(situation, finding) ??
+        stayRetired(situation, finding) ??
+        healCorruptStore(situation, finding) ??
+        forceOnOrder(situation)
+      );
     default:
       return undefined;
   }
@@ -51,6 +59,12 @@ function forceAtStart(situation: DiskSituation, { tornForceAt, isRaisePending }:
   if (tornForceAt === undefined) return undefined;
   // A member with --join was forced by a command, and its flags never change. Any other member needs the flag again.
   return config.join ? { kind: "force" } : healOrRefuse(situation, { kind: "tornForce", index: tornForceAt });
+}
+
+function stayRetired({ config }: DiskSituation, { isSuperseded, historyId = "" }: Intact): Action | undefined {
+  if (!isSuperseded) return undefined;
+  const path = `${memberDirOf(config)}/${supersededMark(historyId)}`;
+  return { kind: "retire", reason: `its replicas were promoted, as the file ${path} shows` };
 }
 
 function healCorruptStore({ mayHeal }: DiskSituation, { isNamedCorrupt }: Intact): Action | undefined {

@@ -12,6 +12,8 @@ const ALLOWED_FINDINGS: Record<Action["kind"], readonly Finding["kind"][]> = {
   adopt: ["etcd"],
   salvage: ["unopened", "blocked", "intact"],
   run: ["intact"],
+  retire: ["intact"],
+  follow: ["unopened", "intact", "damaged", "removed"],
   force: ["intact"],
   distrust: ["intact"],
   checkSuccessor: ["intact"],
@@ -34,6 +36,8 @@ export function assertInvariants(action: Action, { config, finding, mayHeal }: D
   );
   if (action.kind === "salvage" || action.kind === "distrust")
     assert(mayHeal, "only a member that may heal gives up its data");
+  if (action.kind === "found" || action.kind === "restore")
+    assert(!config.join?.asReplica, "a replica creates no cluster");
   if (action.kind === "restore")
     assert(config.archive?.restores === true, "only --archive-restore restores the archive");
   if (action.kind === "fetch" && finding.ids !== undefined) {

@@ -1,5 +1,5 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
-import type { MemberRecord } from "../../../../storage/stored-json.ts";
+import { type MemberRecord, roleVersion } from "../../../../storage/stored-json.ts";
 import { hexId } from "../../../api/ids.ts";
 import { HEAL_ADVICE } from "../../../datadir/repair/damaged-data.ts";
 import type { Intact } from "../inspect.ts";
@@ -99,10 +99,12 @@ function isLeftBehind({ survey }: Situation, data: Intact): boolean {
   return isForcedOut || grownLists(survey, data).length > 0;
 }
 
-/** The member lists of the same history that show an addition or a promotion which this member's log lacks. */
-function grownLists({ lists }: Survey, { historyId, voterIds, learnerIds }: Intact): MemberList[] {
-  const isNew = ({ id, isLearner }: MemberRecord): boolean =>
-    !voterIds.includes(id) && !(isLearner && learnerIds.includes(id));
+/** The member lists of the same history that show an addition or a change of a role which this member's log lacks. */
+function grownLists({ lists }: Survey, { historyId, latestMembers, removedIds }: Intact): MemberList[] {
+  const isNew = (listed: MemberRecord): boolean => {
+    const known = latestMembers.find(({ id }) => id === listed.id);
+    return known === undefined ? !removedIds.includes(listed.id) : roleVersion(listed) > roleVersion(known);
+  };
   return lists.filter(({ claim, members }) => historyId && claim === historyId && members.some(isNew));
 }
 

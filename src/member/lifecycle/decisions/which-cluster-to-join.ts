@@ -8,6 +8,8 @@ import {
   isIntended,
   isSameCluster,
   isTwin,
+  KNOWS_NO_REPLICAS,
+  knowsReplicas,
   leaderlessText,
   objectionsToFounding,
   runningMembers,
@@ -66,6 +68,9 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
   }
   const twin = intended.find((other) => isTwin(own, other, view));
   if (twin !== undefined) return refuse(twinRefusal(twin));
+  // Such a member would add an ordinary learner, which then becomes a voter.
+  const unaware = situation.config.join?.asReplica && led.find((each) => each.url === url && !knowsReplicas(each));
+  if (unaware) return wait(finding, `${unaware.name} ${KNOWS_NO_REPLICAS}`);
   if (led.length > 0) return { kind: "apply", url };
   return enterAsSecondVoter(situation, own, url) ?? wait(finding, leaderlessText(url, view, answers));
 }
@@ -75,7 +80,7 @@ function enterAsSecondVoter({ config, finding, survey }: Situation, own: Presenc
   const { own: added, clusterId = 0n, members = [] } = survey.lists.find((list) => list.url === url) ?? {};
   const isFounder = own.urls.some((each) => memberIdOf([each], config.initialClusterToken) === added?.id);
   const isSecondVoter = added?.name === "" && !added.isLearner && !hasRun(added) && !isFounder && members.length === 2;
-  if (!isSecondVoter || finding.kind !== "empty") return undefined;
+  if (!isSecondVoter || finding.kind !== "empty" || config.join?.asReplica) return undefined;
   return { kind: "enter", start: { memberId: added.id, clusterId, entries: [], joined: members } };
 }
 
@@ -84,7 +89,8 @@ function foundIfAllAreEmpty({ config, finding }: Situation, join: JoinSurvey): A
   const objections = objectionsToFounding(own, answers);
   const rule = "no member with data answers, and a new cluster needs all founders to be empty";
   if (objections.length > 0) return wait(finding, `${rule}: ${objections.join("; ")}`);
-  if (!isAt(own, own.founders)) return wait(finding, "the founders have not founded the cluster yet");
+  if (!isAt(own, own.founders) || config.join?.asReplica)
+    return wait(finding, "the founders have not founded the cluster yet");
   return own.phase === "empty" ? withEmptyFounders(config, join) : wait(finding, rule);
 }
 

@@ -3,6 +3,7 @@ import { NONE } from "../../../../raft/types.ts";
 import { ApiError } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Replica } from "../../../replica/replica.ts";
+import { announcementOf } from "../../announcement.ts";
 
 /** The route is followed by `CLUSTER-ID/MEMBER-ID`, and by `/INDEX` if any state from that index on will do. */
 export const HEAL_PATH = "/quorate/heal/";
@@ -41,11 +42,9 @@ export class Donor {
     const refusal = this.#refusal(to) ?? (neededIndex === undefined ? this.#whyNoCommit(to) : undefined);
     if (refusal !== undefined) return { refusal };
     if (neededIndex !== undefined) return this.#send(to, neededIndex);
-    // The announcement changes nothing, every version of etcd knows it, and no alarm refuses it.
-    const memberAttributes = { name: replica.config.name, clientUrls: [...replica.config.advertiseClientUrls] };
     this.#committingFor.add(to);
     try {
-      await replica.propose({ clusterMemberAttrSet: { memberID: replica.memberId, memberAttributes } });
+      await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return { refusal: `it could not commit an entry (${error.message})` };

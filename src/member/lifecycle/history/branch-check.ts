@@ -1,6 +1,6 @@
 import { lastIndex, termAt } from "../../../../raft/log.ts";
 import { isMajority } from "../../../../raft/quorum.ts";
-import { hasRun } from "../../../../storage/stored-json.ts";
+import { hasRun, roleVersion } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { hexId } from "../../../api/ids.ts";
@@ -64,8 +64,13 @@ export class BranchCheck implements Part {
     if (!isOnlyVoter() || !isHistoryId(this.#known.claim) || peer === memberId) return;
     this.#start(peer, async () => {
       const report = await askForReport(replica, peer, 0, requestTimeoutMs(config));
-      const isUnexplained = () =>
-        !machine.cluster.isRemoved(peer) && (report?.voter === hexId(peer) || !machine.cluster.member(peer));
+      const isUnexplained = (): boolean => {
+        const listed = machine.cluster.member(peer);
+        if (listed === undefined) return !machine.cluster.isRemoved(peer);
+        // A peer that has missed its demotion also calls itself a voter.
+        const claimed = { isLearner: report?.voter !== hexId(peer), roleChanges: report?.roleChanges ?? 0 };
+        return roleVersion(claimed) > roleVersion(listed);
+      };
       if (report?.claim !== this.#known.claim || report.standing !== "has run" || !isUnexplained()) return;
       // The change may be in the log, and not applied yet.
       await replica.reads.barrier(PATIENT);

@@ -15,6 +15,7 @@ import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
 import { requestUnlessOnKeys } from "../../../state/entry.ts";
 import type { Applied } from "../../../state/machine.ts";
+import { announcementOf } from "../../announcement.ts";
 import { positionOf } from "../../upkeep/store-comparison.ts";
 import { BranchCheck } from "./branch-check.ts";
 import type { KnownHistory } from "./known-history.ts";
@@ -99,7 +100,7 @@ export class HistoryKeeper implements Part {
     if (mayName()) return await this.#name(term);
     this.#accept(undefined);
     if (!(await this.#known.save()) && !this.#hasRun) throw new Error("the history is not on disk");
-    await this.#replica.propose({ clusterMemberAttrSet: this.#announcement });
+    await this.#replica.propose({ clusterMemberAttrSet: announcementOf(this.#replica) });
     this.#inBackground(this.#nameRunningCluster());
   }
 
@@ -113,20 +114,17 @@ export class HistoryKeeper implements Part {
     const nearest = Math.min(Math.max(question.index, wal.firstIndex + 1), summary.index);
     const point = question.index === 0 ? undefined : await pointOf(this.#replica, this.#data.wal, nearest);
     const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
+    const roleChanges = machine.cluster.member(memberId)?.roleChanges;
     if (this.#timers.isStopped || !(await this.#known.save()))
       return { status: 503, body: "the history is not on disk\n" };
     const { hasSeenLeader } = this.firstElection;
-    const report: Report = { ...summary, standing, entries, point, voter, end: endOfLog(this.#replica), hasSeenLeader };
+    const end = endOfLog(this.#replica);
+    const report: Report = { ...summary, standing, entries, point, voter, roleChanges, end, hasSeenLeader };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 
   get #hasRun(): boolean {
     return hasRun(this.#replica.machine.cluster.member(this.#replica.memberId));
-  }
-
-  get #announcement() {
-    const { memberId, config } = this.#replica;
-    return { memberID: memberId, memberAttributes: { name: config.name, clientUrls: [...config.advertiseClientUrls] } };
   }
 
   #accept(history: History | undefined): void {
@@ -139,7 +137,7 @@ export class HistoryKeeper implements Part {
     this.#upgraded ??= drawHistory(this.#replica.env, "upgraded");
     const { descent = "", ...drawn } = this.#known.candidate ?? this.#upgraded;
     const history = { ...drawn, descent };
-    await this.#replica.propose({ clusterMemberAttrSet: this.#announcement, history }, (now) =>
+    await this.#replica.propose({ clusterMemberAttrSet: announcementOf(this.#replica), history }, (now) =>
       now.role === "leader" && now.term === term ? undefined : errors.notLeader,
     );
     await this.#known.save();

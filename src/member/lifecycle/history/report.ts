@@ -34,6 +34,8 @@ export interface Report extends Position {
   readonly point?: Restored["before"] | undefined;
   /** The id of the member, if it is a voter. */
   readonly voter?: string | undefined;
+  /** See MemberRecord. */
+  readonly roleChanges?: number | undefined;
   /** The last entry of the log. */
   readonly end?: LogPoint | undefined;
   /** Since the member has opened its data. */
@@ -100,12 +102,13 @@ export async function reportIn(response: Promise<PeerResponse>): Promise<Report 
 }
 
 function asReport(answer: Report): Report | undefined {
-  const { claim, standing, entries, index, revision, keys, point, voter, end, hasSeenLeader } = answer;
+  const { claim, standing, entries, index, revision, keys, point, voter, roleChanges, end, hasSeenLeader } = answer;
   const history = asHistory(answer.history);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
   const isValid =
     isClaim(claim) &&
+    Number.isSafeInteger(roleChanges ?? 0) &&
     history?.id === (isHistoryId(claim) ? claim : undefined) &&
     STANDINGS.includes(standing) &&
     Array.isArray(entries) &&
@@ -114,6 +117,6 @@ function asReport(answer: Report): Report | undefined {
     (end === undefined || [end?.term, end?.index].every(Number.isSafeInteger)) &&
     [[index, revision, keys], ...entries].every(isTriple);
   return isValid
-    ? { claim, history, standing, entries, index, revision, keys, point, voter, end, hasSeenLeader }
+    ? { claim, history, standing, entries, index, revision, keys, point, voter, roleChanges, end, hasSeenLeader }
     : undefined;
 }

@@ -24,6 +24,8 @@ export function isSameHistory(own: OwnFacts, peer: Report): boolean {
   if (peer.history?.origin === "forced" && !isListed) return false;
   const byLogs = compareLogs(own, peer);
   if (byLogs !== undefined) return byLogs;
+  // A promoted cluster lists the replicas of its former history, whose stores lack the raised revision.
+  if (peer.history?.supersedes !== undefined && own.candidate === undefined) return false;
   // A new member announces itself only after it has stored its history. So a history in which it has run is another one.
   if (own.candidate !== undefined) return !own.followsAnother && (standing === "not started" || standing === "removed");
   return own.hasRun ? standing === "has run" : isListed;

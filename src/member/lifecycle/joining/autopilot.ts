@@ -1,4 +1,5 @@
 import { must } from "../../../../raft/assert.ts";
+import { hasSilentLeader } from "../../../../raft/election.ts";
 import { lastTermOf } from "../../../../raft/raft.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
@@ -11,8 +12,13 @@ import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
+import type { Follow, Retire } from "../decisions/actions.ts";
+import { afterMeeting } from "../decisions/follow-or-retire.ts";
+import { VoterChange } from "../sites/voter-change.ts";
+import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
 import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
+import { withoutReplicas } from "./member-records.ts";
 import {
   type Application,
   type ForceRequest,
@@ -39,21 +45,28 @@ const SHRINK_MS = 15_000;
 /** A stopping member gives up waiting when no other member has been running for this long. The whole cluster may be shutting down. */
 const TURN_MS = 20_000;
 
-type Events = { readonly onFatal: (error: unknown) => void; readonly onForce: (order: ForceRequest) => void };
+interface Events {
+  readonly onFatal: (error: unknown) => void;
+  readonly onForce: (order: ForceRequest) => void;
+  /** This member has met the cluster to which its replicas were promoted. */
+  readonly onSuperseded: (action: Follow | Retire) => void;
+}
 
 /**
  * Makes the membership changes for a running member with --join, which an operator of etcd makes by hand. These tasks run side by side:
  *
- * - `#becomeVoter` promotes this member if it is a learner.
+ * - `#becomeVoter` promotes this member if it is a learner, and no replica.
  * - `#updateAddress` gets a new peer URL of this member into the member list.
- * - `#callMissing` tells members that have lost their data that the cluster exists.
+ * - `#callMissing` tells members that have lost their data that the cluster exists, and notices a promotion of the replicas.
  * - `#yieldToCopy` ends this process if a clone has taken its place.
  * - `Shrinking` removes the members beyond --cluster-size.
  * - `serve` admits other processes (join-handler.ts).
+ * - `voterChange` follows the orders of `quorate set-voters`.
  */
 export class Autopilot implements Part {
-  /** Resolves when this member is a voter. Rejects if it stops before. */
+  /** Resolves when this member is a voter or a replica. Rejects if it stops before. */
   readonly ready: Promise<void>;
+  readonly voterChange: VoterChange;
   phase: Phase = "starting";
   /**
    * Asks the other members to list this member at its own address. It is cleared once they do, so that the autopilot does not undo
@@ -75,6 +88,7 @@ export class Autopilot implements Part {
     this.#replica = replica;
     this.#cluster = cluster;
     this.#context = { replica, membership: cluster.membership, channel, ownView: this.view };
+    this.voterChange = new VoterChange(this.#context, cluster.leadership);
     this.#join = must(replica.config.join, "the flag --join");
     this.#events = events;
     this.#timers = new Timers(replica.env);
@@ -85,18 +99,29 @@ export class Autopilot implements Part {
 
   readonly view = (): View => {
     const { clusterId, memberId, machine, role, raft } = this.#replica;
+    const { history } = this.#cluster.history.summary;
     return {
       clusterId: hexId(clusterId),
-      historyId: this.#cluster.history.summary.history?.id,
+      historyId: history?.id,
       memberId: hexId(memberId),
-      leaderId: role.leader === NONE || this.#cluster.departure.isLeaving ? undefined : hexId(role.leader),
-      records: machine.cluster
-        .members()
-        .map(({ id, name, peerURLs: urls, isLearner }) => ({ id: hexId(id), name, urls, isLearner })),
+      leaderId:
+        role.leader === NONE || hasSilentLeader(raft) || this.#cluster.departure.isLeaving
+          ? undefined
+          : hexId(role.leader),
+      records: machine.cluster.members().map(({ id, name, peerURLs: urls, isLearner, isReplica, roleChanges }) => ({
+        id: hexId(id),
+        name,
+        urls,
+        isLearner,
+        isReplica,
+        roleChanges,
+      })),
       surplus: this.#shrinking?.surplus ?? [],
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replica.status().lastIndex,
       revision: machine.mvcc.currentRevision,
+      lagMs: this.#cluster.lag.ms,
+      promotion: history?.supersedes && history,
     };
   };
 
@@ -134,7 +159,7 @@ export class Autopilot implements Part {
   async waitForTurn(): Promise<void> {
     const { env, log, config } = this.#replica;
     const shrinking = this.#shrinking;
-    if (shrinking !== undefined && this.view().records.length > 1) {
+    if (shrinking !== undefined && !this.#replica.hasReplicaRole && withoutReplicas(this.view().records).length > 1) {
       const { stopWaitMs } = this.#join;
       const start = env.now();
       const leftMs = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS) - env.now();
@@ -170,6 +195,10 @@ export class Autopilot implements Part {
       };
       this.#repeatUntil("could not remove a member beyond --cluster-size yet", shrink).catch(this.#events.onFatal);
     }
+    if (this.#join.asReplica !== this.#replica.hasReplicaRole) {
+      const fields = { "is-replica": this.#replica.hasReplicaRole, advice: "`quorate set-voters` changes roles" };
+      this.#replica.log.info(fields, "this member keeps its role from the member list, whatever --replica says");
+    }
     await this.#becomeVoter();
     await this.#repeatUntil("", async () => env.now() >= waitsUntil);
     if (this.#timers.isStopped) throw errors.stopped;
@@ -181,8 +210,10 @@ export class Autopilot implements Part {
     let steadySince = env.now();
     let caughtUpAt = steadySince;
     await this.#repeatUntil("could not promote this learner yet", async () => {
-      if (replica.machine.cluster.member(replica.memberId)?.isLearner === false) return true;
+      if (replica.hasReplicaRole || replica.machine.cluster.member(replica.memberId)?.isLearner === false) return true;
       await replica.reads.barrier(timely(replica));
+      // An operator may have promoted and demoted it meanwhile.
+      if (replica.hasReplicaRole) return true;
       // The learner lags if catching up took more than an election timeout. The other half is the pause between two attempts.
       if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
         steadySince = env.now();
@@ -211,8 +242,20 @@ export class Autopilot implements Part {
     // that is not needed, because the other founders cannot found a cluster without it.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
-    this.#context.channel.survey(urls, CALL_ELECTIONS * this.#replica.config.electionMs).catch(this.#events.onFatal);
+    for (const url of [...new Set(urls)].slice(0, MAX_URLS)) this.#call(url).catch(this.#events.onFatal);
     return false;
+  }
+
+  async #call(url: string): Promise<void> {
+    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replica.config.electionMs);
+    if (reply instanceof NoReply || !this.#isMember) return;
+    const { historyId, memberId, records } = this.view();
+    if (!records.some(({ urls }) => urls.includes(url))) return;
+    const action = afterMeeting(
+      { historyId, replicaId: this.#replica.hasReplicaRole ? memberId : undefined },
+      reply.from,
+    );
+    if (action !== undefined) this.#events.onSuperseded(action);
   }
 
   /**

@@ -19,6 +19,8 @@ import {
   NoReply,
   type Presence,
   shortened,
+  type Verdict,
+  type VotersOrder,
 } from "./messages.ts";
 import { hasMemberData, isNameInUse } from "./presences.ts";
 
@@ -46,6 +48,7 @@ export class JoinEndpoint {
   #listensSince: number | undefined;
   /** Since the holder of its name last responded. */
   #appliesSince = Number.POSITIVE_INFINITY;
+  #orders = 0;
   #forceRefusal: string | undefined;
   #granted: JoinSurvey["granted"];
 
@@ -74,7 +77,7 @@ export class JoinEndpoint {
     const hasListened = this.#hasListened;
     const urls = [...this.#join.founders, ...members.flatMap(({ peerURLs }) => peerURLs), ...this.heardOf];
     const answers = await this.channel.surveyAll(urls, kind === "intact" ? ASK_MS.intact : ASK_MS.other);
-    for (const answer of answers.values()) if (isPresence(answer)) this.#hear(answer);
+    for (const answer of answers.values()) if (isPresence(answer)) this.hear(answer);
     for (const [url, answer] of answers) {
       if (answer instanceof NoReply || !this.#heard.has(url)) continue;
       this.#heard.set(url, !["empty", "waiting"].includes(answer.phase) || hasMemberData(answer));
@@ -113,8 +116,9 @@ export class JoinEndpoint {
 
   readonly #reply = async (request: JoinRequest): Promise<JoinReply> => {
     const { autopilot } = this.#progress();
-    const { from, force } = request;
-    if (from !== undefined && autopilot === undefined) this.#hear(from);
+    const { from, force, voters } = request;
+    if (voters !== undefined) return { ...(await this.#takeOrder(voters)), from: this.#presence() };
+    if (from !== undefined && autopilot === undefined) this.hear(from);
     const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force);
     if (isForced) this.#forceRefusal = undefined;
     const verdict =
@@ -127,7 +131,17 @@ export class JoinEndpoint {
     return refusal === undefined ? reply : { ...reply, refusal };
   };
 
-  #hear(from: Presence): void {
+  async #takeOrder({ processId, orders, names }: VotersOrder): Promise<Verdict> {
+    const { autopilot } = this.#progress();
+    if (autopilot === undefined || processId !== this.#processId || orders !== this.#orders) {
+      return { refusal: "the leader has restarted or taken another order meanwhile" };
+    }
+    this.#orders++;
+    return await autopilot.voterChange.step(names);
+  }
+
+  /** Remembers the members that this process knows, so that the next surveys ask them. */
+  hear(from: Presence): void {
     if (from.phase === "empty") return;
     for (const url of [...memberUrlsOf(from), ...(hasMemberData(from) ? from.urls : [])]) {
       if (!this.#heard.has(url) && this.#heard.size < MAX_URLS / 2) this.#heard.set(url, true);
@@ -142,10 +156,10 @@ export class JoinEndpoint {
 
   readonly #presence = (): Presence => {
     const { name, advertisePeerUrls: urls, electionMs, initialClusterToken } = this.#deps.config;
-    const { founders, size } = this.#join;
+    const { founders, size, asReplica } = this.#join;
     const { finding, autopilot, archive, archived } = this.#progress();
     const state = this.#deps.state.name;
-    const common = { processId: this.#processId, name, urls, founders };
+    const common = { processId: this.#processId, name, urls, founders, orders: this.#orders };
     if (autopilot !== undefined) {
       const view = shortened(autopilot.view());
       const foundedId = hexId(clusterIdOf(founders.map((url) => memberIdOf([url], initialClusterToken))));
@@ -156,11 +170,12 @@ export class JoinEndpoint {
     if (finding === undefined || !needsData(finding)) return { ...common, phase: "starting" };
     const memberId = finding.ids && hexId(finding.ids.nodeID);
     // Without a declared size, only a new start shows that a removed member is wanted again.
-    const limit = size ?? (finding.ids && (finding.kind === "removed" && finding.wasRunning ? 0 : founders.length));
+    const isUnwanted = finding.kind === "removed" && finding.wasRunning;
+    const limit = (asReplica ? undefined : size) ?? (finding.ids && (isUnwanted ? 0 : founders.length));
     const mayReplace = !memberId && this.#deps.env.now() - this.#appliesSince >= REPLACE_ELECTIONS * electionMs;
     const knowsData = finding.kind !== "empty" || state === "restoring" || [...this.#heard.values()].includes(true);
     const isRepairing = finding.kind === "damaged" && state !== "waiting" && state !== "joining";
     const phase = isRepairing ? "starting" : knowsData || !this.#hasListened ? "waiting" : "empty";
-    return { ...common, phase, archive, archived, application: { memberId, limit, mayReplace } };
+    return { ...common, phase, archive, archived, application: { memberId, limit, mayReplace, asReplica } };
   };
 }

@@ -5,10 +5,11 @@ import { memberUrls } from "../../../api/member-urls.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Membership } from "../../cluster/membership.ts";
+import { whoPreventsReplicas } from "../sites/replica-support.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
 import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";
-import { hasUrls, isSameCluster, presencesIn } from "./presences.ts";
+import { hasUrls, isSameCluster, KNOWS_NO_REPLICAS, knowsReplicas, presencesIn } from "./presences.ts";
 
 const MAX_APPLICANTS = 16;
 
@@ -67,6 +68,12 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   await replica.reads.barrier(timely(replica));
   const change = decideRecord(ownView().records, applicant, application, replica.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
+  if (!knowsReplicas(applicant) && ownView().records.some((record) => record.isReplica)) {
+    return { refusal: `the cluster has replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
+  }
+  const isReplica = (change.kind === "add" ? application.asReplica : change.record.isReplica) === true;
+  const refusal = isReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;
+  if (refusal !== undefined) return { refusal };
   if (change.kind === "keep") return { recordId: change.record.id };
   if (change.kind !== "add") {
     const record = change.kind === "vacate" ? (former ?? change.record) : change.record;
@@ -84,7 +91,7 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
     await membership.remove(idOf(record.id), timely(replica));
     replica.log.warn(fields, "removed a member whose name an empty one at another address has taken");
   }
-  return { recordId: hexId(await membership.admit(name, urls, timely(replica))) };
+  return { recordId: hexId(await membership.admit(name, urls, isReplica, timely(replica))) };
 }
 
 /** A record needs a URL, so it keeps one that leads nowhere until its member tells the new address. The applicant asks again. */

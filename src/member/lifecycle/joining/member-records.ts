@@ -1,5 +1,6 @@
 /** Decides which record an applicant gets, and which members leave. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
+import { MAX_REPLICAS } from "../../../config/join.ts";
 import type { Application, MemberRecord, Phase, Presence } from "./messages.ts";
 import { hasUrls, isAt, labelOf } from "./presences.ts";
 
@@ -13,17 +14,25 @@ export type RecordChange =
 
 const refuse = (reason: string): RecordChange => ({ kind: "refuse", reason });
 
+/** The members that count for --cluster-size. */
+export const withoutReplicas = (records: readonly MemberRecord[]) => records.filter(({ isReplica }) => !isReplica);
+
 /** `records` must be current, and the applicant must have answered at its URLs. */
 export function decideRecord(
   records: readonly MemberRecord[],
   { name, urls }: Pick<Presence, "name" | "urls">,
-  { memberId, limit, mayReplace }: Application,
+  { memberId, limit, mayReplace, asReplica }: Application,
   maxLearners: number,
 ): RecordChange {
   const own = records.find(({ id }) => id === memberId);
   const here = records.find((record) => record !== own && isAt(record, urls));
   const namesake = records.find((record) => record.name === name);
   if (here !== undefined) {
+    if (own === undefined && here.name === "" && asReplica) {
+      return refuse(
+        `member ${here.id} at its peer URL is meant to vote: remove that member, or start without --replica`,
+      );
+    }
     if (own === undefined && [name, ""].includes(here.name)) return { kind: "keep", record: here };
     if (own !== undefined || (namesake !== undefined && mayReplace)) return { kind: "vacate", record: here };
     const advice = `use that --name or another URL. Remove member ${here.id} only if it is gone for good`;
@@ -33,14 +42,22 @@ export function decideRecord(
   if (namesake !== undefined && !mayReplace) {
     return refuse(`the member ${name} has another address, ${namesake.urls.join()}, and may only be restarting`);
   }
-  if (namesake === undefined && limit !== undefined && records.length >= limit) {
+  // A replacement has the role of the member that it replaces, whatever its settings say.
+  if (namesake?.isReplica) return { kind: "replace", record: namesake };
+  const counted = withoutReplicas(records);
+  if (namesake === undefined && asReplica) {
+    if (limit === 0) return refuse("it was removed from the cluster: stop it, or restart it to join again");
+    const isFull = records.length - counted.length >= MAX_REPLICAS;
+    return isFull ? refuse(`a cluster has at most ${MAX_REPLICAS} replicas: remove one`) : { kind: "add" };
+  }
+  if (namesake === undefined && limit !== undefined && counted.length >= limit) {
     return refuse(
       memberId === undefined
-        ? `the cluster has ${records.length} members, and --cluster-size is ${limit}: raise it, or remove a member`
-        : `it was removed from the cluster: stop it, or start it with --cluster-size ${records.length + 1} to join again`,
+        ? `the cluster has ${counted.length} members, and --cluster-size is ${limit}: raise it, or remove a member`
+        : `it was removed from the cluster: stop it, or start it with --cluster-size ${counted.length + 1} to join again`,
     );
   }
-  const learners = records.filter((record) => record.isLearner && record !== namesake);
+  const learners = counted.filter((record) => record.isLearner && record !== namesake);
   if (learners.length >= maxLearners) {
     const first = learners.map((record) => `${labelOf(record)} (${record.id})`).join(", ");
     return refuse(`--max-learners is ${maxLearners}${first && `, and ${first} must first be promoted or removed`}`);
@@ -57,6 +74,8 @@ function byName(a: MemberRecord, b: MemberRecord): number {
 
 /** The ids of the members beyond the declared size, the last one first. Founders stay, because new members ask them. */
 export function surplusOf(records: readonly MemberRecord[], founders: readonly string[], size: number): string[] {
+  // `quorate set-voters` promotes a replica before it demotes a voter, and may have been interrupted between the two.
+  if (records.length === size + 1 && records.some(({ roleChanges }) => roleChanges)) return [];
   const ranked = records.toSorted((a, b) => Number(isAt(b, founders)) - Number(isAt(a, founders)) || byName(a, b));
   return ranked
     .slice(size)

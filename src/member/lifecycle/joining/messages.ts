@@ -1,5 +1,6 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
+import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { type Check, count, flag, list, optional, shape, text } from "../../../platform/json-shape.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
@@ -10,6 +11,8 @@ export interface MemberRecord {
   readonly name: string;
   readonly urls: readonly string[];
   readonly isLearner: boolean;
+  readonly isReplica?: boolean | undefined;
+  readonly roleChanges?: number | undefined;
 }
 
 /** The cluster, as one member knows it. */
@@ -26,6 +29,10 @@ export interface View {
   readonly lastIndex: number;
   /** Missing in the releases that cannot raise the revision of a forced cluster. */
   readonly revision?: number | undefined;
+  /** Of a replica: it has every write that was acknowledged this long ago. */
+  readonly lagMs?: number | undefined;
+  /** The history, if it supersedes others. */
+  readonly promotion?: History | undefined;
 }
 
 /**
@@ -54,6 +61,8 @@ export interface Presence {
   readonly archive?: ArchiveFinding | undefined;
   /** The id of the archive and its newest states. Founders compare this text. */
   readonly archived?: string | undefined;
+  /** How many orders of `quorate set-voters` it has taken. Missing in the releases without replicas. */
+  readonly orders?: number | undefined;
 }
 
 /** Whether the archive has a history. */
@@ -66,6 +75,8 @@ export interface Application {
   readonly limit?: number | undefined;
   /** It has waited long enough to take the name of a member that is down at another address. */
   readonly mayReplace: boolean;
+  /** --replica */
+  readonly asReplica?: boolean | undefined;
 }
 
 export interface JoinRequest {
@@ -74,6 +85,14 @@ export interface JoinRequest {
   /** Asks the receiver to call the sender back, and to grant the application in that reply. So a recorded request is useless. */
   readonly applies?: boolean;
   readonly force?: ForceRequest;
+  readonly voters?: VotersOrder;
+}
+
+/** Asks the leader for one step towards these voters. The other fields repeat its presence, so a recorded order is useless. */
+export interface VotersOrder {
+  readonly processId: string;
+  readonly orders: number;
+  readonly names: readonly string[];
 }
 
 /** Asks this process to continue alone, if its log still ends there. */
@@ -87,6 +106,10 @@ export interface Verdict {
   readonly recordId?: string;
   /** Why the request was not granted. */
   readonly refusal?: string;
+  /** For a VotersOrder: what the leader has done, whether nothing was left to do, and whether the refusal will stay. */
+  readonly step?: string;
+  readonly isComplete?: boolean;
+  readonly isFinal?: boolean;
 }
 
 export type JoinReply = Verdict & { readonly from: Presence };
@@ -147,6 +170,7 @@ const presence = shape<Presence>({
   heardOf: optional(list(text)),
   archive: optional(text),
   archived: optional(text),
+  orders: optional(count),
   view: optional(
     shape<View>({
       clusterId: id,
@@ -154,19 +178,33 @@ const presence = shape<Presence>({
       memberId: id,
       leaderId: optional(id),
       // `member add` accepts URLs that cannot be dialled.
-      records: list(shape<MemberRecord>({ id, name: text, urls: list(text), isLearner: flag })),
+      records: list(
+        shape<MemberRecord>({
+          id,
+          name: text,
+          urls: list(text),
+          isLearner: flag,
+          isReplica: optional(flag),
+          roleChanges: optional(count),
+        }),
+      ),
       surplus: list(id),
       lastTerm: count,
       lastIndex: count,
       revision: optional(count),
+      lagMs: optional(count),
+      promotion: optional((value) => asHistory(value) !== undefined),
     }),
   ),
-  application: optional(shape<Application>({ memberId: optional(id), limit: optional(count), mayReplace: flag })),
+  application: optional(
+    shape<Application>({ memberId: optional(id), limit: optional(count), mayReplace: flag, asReplica: optional(flag) }),
+  ),
 });
 
 export const isJoinRequest = shape<JoinRequest>({
   from: optional(presence),
   applies: optional(flag),
+  voters: optional(shape<VotersOrder>({ processId: text, orders: count, names: list(text) })),
   force: optional(
     shape<ForceRequest>({
       processId: text,
@@ -177,4 +215,11 @@ export const isJoinRequest = shape<JoinRequest>({
   ),
 });
 
-export const isJoinReply = shape<JoinReply>({ from: presence, recordId: optional(id), refusal: optional(text) });
+export const isJoinReply = shape<JoinReply>({
+  from: presence,
+  recordId: optional(id),
+  refusal: optional(text),
+  step: optional(text),
+  isComplete: optional(flag),
+  isFinal: optional(flag),
+});

@@ -29,7 +29,11 @@ export function hasUrls({ urls }: Pick<MemberRecord, "urls">, others: readonly s
 
 export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): string => name || urls.join();
 
-type Running = Presence & { readonly url: string; readonly view: View };
+export const knowsReplicas = ({ orders }: Presence): boolean => orders !== undefined;
+/** Continues a sentence that begins with a name. */
+export const KNOWS_NO_REPLICAS = "runs a release without replicas: upgrade all members to Quorate 0.5 or later first";
+
+export type Running = Presence & { readonly url: string; readonly view: View };
 
 /** The members that take part in Raft with more than the founding entries. The one with the latest log is first. */
 export function runningMembers(answers: Answers = new Map()): Running[] {
@@ -37,8 +41,17 @@ export function runningMembers(answers: Answers = new Map()): Running[] {
     .flatMap(([url, each]) =>
       isPresence(each) && each.view && each.phase !== "empty" ? { ...each, view: each.view, url } : [],
     )
-    .sort((a, b) => byLatestLog(a.view, b.view) || (a.view.memberId < b.view.memberId ? -1 : 1));
+    .sort(
+      (a, b) =>
+        byLatestLog(a.view, b.view) ||
+        Number(isReplica(a)) - Number(isReplica(b)) ||
+        (a.view.memberId < b.view.memberId ? -1 : 1),
+    );
 }
+
+/** Whether the member list of this process names it as a replica. */
+export const isReplica = ({ view }: Presence): boolean =>
+  view?.records.some((record) => record.id === view.memberId && record.isReplica) === true;
 
 /** The founding entries alone do not count. */
 export const hasMemberData = ({ phase, application }: Presence): boolean =>
@@ -113,6 +126,7 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
   if (own.urls.includes(url) && !isOwn) return "leads to another process than this one";
   if (other.phase !== "empty" && !isOwn) return "has just started, has remains of data, or knows of a member with data";
   if (!own.founders.includes(url)) return undefined;
+  if (other.application?.asReplica) return "has --replica, and a replica only joins a cluster that runs";
   if (!hasUrls({ urls: other.founders }, own.founders)) return `has another --join, ${other.founders.join()}`;
   const isNamesake = (founder: string): boolean => {
     const answer = answers.get(founder);
@@ -129,6 +143,12 @@ export function withdrawnAdvice(answers: Answers): string[] {
       ? `${url} has withdrawn: save its data first, as its log says.`
       : [],
   );
+}
+
+export function answersText(answers: Answers): string {
+  return [...answers]
+    .map(([url, each]) => `${url} ${each instanceof NoReply ? each.text : `is ${each.phase}`}`)
+    .join("; ");
 }
 
 export function leaderlessText(url: string, view: View, answers: Answers): string {

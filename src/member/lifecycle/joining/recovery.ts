@@ -11,13 +11,33 @@ import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts"
 import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
 import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
+import {
+  ageText,
+  areOnlyReplicasLeft,
+  CUT_OFF_WARNING,
+  hasReplicas,
+  newVoters,
+  silentReplicas,
+} from "../sites/promotion.ts";
+import { commandFor, setVoters } from "../sites/set-voters.ts";
 import type { Channel } from "./channel.ts";
 import { type Answers, NoReply, type View } from "./messages.ts";
-import { attendanceOf, isSameCluster, labelOf, presencesIn, runningMembers, withdrawnAdvice } from "./presences.ts";
+import {
+  answersText,
+  attendanceOf,
+  isReplica,
+  isSameCluster,
+  labelOf,
+  presencesIn,
+  runningMembers,
+  withdrawnAdvice,
+} from "./presences.ts";
 
 const POLL_MS = 500;
 /** An overloaded member takes many seconds to accept a connection and to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
+/** The first survey of a promotion. The chosen member asks the voters again, and any that runs on stops when it meets that member. */
+const STANDBY_ANSWER_MS = 1_000;
 /** A member that heals also says that it is starting, and does so until there is a majority. */
 const OPENING_MS = 20_000;
 /** The member reads its data again. */
@@ -31,6 +51,8 @@ export interface Recovery {
   readonly isLossConfirmed: boolean;
   /** New writes reuse the revisions of the lost ones, as in etcd. */
   readonly keepsRevision?: boolean;
+  /** The names of the new voters. */
+  readonly voters?: readonly string[] | undefined;
   readonly archive?: Archive | undefined;
   readonly say: (line: string) => void;
 }
@@ -40,9 +62,11 @@ type Survivor = ReturnType<typeof chooseSurvivor>["chosen"];
 /** Throws ConfigError. */
 export async function recover(recovery: Recovery): Promise<void> {
   const { isLossConfirmed, keepsRevision, say } = recovery;
-  const answers = await surveyPatiently(recovery);
+  const { answers, askedAt } = (await surveyStandby(recovery)) ?? (await surveyPatiently(recovery));
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
+  const [latest] = runningMembers(answers);
+  if (latest && isReplica(latest) && latest.view.leaderId === undefined) say(ageText(latest, answers, askedAt));
   const { chosen, others } = chooseSurvivor(answers, isLossConfirmed);
   const { name, view } = chosen;
   if (view.revision === undefined && !keepsRevision) {
@@ -51,15 +75,29 @@ export async function recover(recovery: Recovery): Promise<void> {
         "with revisions and fencing tokens that clients may have seen before, add --keep-revision",
     );
   }
+  const voters = newVoters(chosen, answers, recovery.voters);
+  if (typeof voters === "string") throw refusal(voters);
   const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
   const knownRevision = Math.max(...revisions, await checkArchive(recovery, view));
+  if (hasReplicas(view)) say(`Warning: ${CUT_OFF_WARNING}.`);
+  for (const silent of silentReplicas(view, answers)) {
+    say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
+  }
   say(
-    `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only member.`,
+    `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
-  const { revision = 0 } = await restartAlone(recovery, chosen, { keepsRevision, knownRevision });
+  const forced = await restartAlone(recovery, chosen, { keepsRevision, knownRevision });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
-  if (keepsRevision) return;
+  if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);
+  if (voters === undefined) return;
+  say(
+    `The replicas now fetch the state of ${name}. If this command is interrupted, continue with ${commandFor(voters)}.`,
+  );
+  await setVoters({ ...recovery, names: voters }, { ...chosen, view: forced });
+}
+
+function reportRaise({ say }: Recovery, name: string, { revision = 0 }: View, knownRevision: number): void {
   // Another command may have been first, or the member may have restarted with an earlier release.
   if (revision < knownRevision + LEAST_RAISE) {
     throw new ConfigError(
@@ -70,13 +108,28 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(`The revision is now ${revision}, and all former ones are compacted. Watchers must read their keys again.`);
 }
 
+/** `askedAt` is a time of the wall clock before the first answer. */
+type Survey = { readonly answers: Answers; readonly askedAt: number };
+
+const openingIn = (answers: Answers) =>
+  presencesIn(answers).find(({ phase, view }) => phase === "starting" && view === undefined);
+
+/** A lost site does not even refuse connections. So if the operator has confirmed the loss, only the replicas are awaited. */
+async function surveyStandby({ env, channel, urls, isLossConfirmed }: Recovery): Promise<Survey | undefined> {
+  if (!isLossConfirmed) return undefined;
+  const askedAt = env.wallClock();
+  const answers = await channel.surveyAll(urls, STANDBY_ANSWER_MS);
+  return areOnlyReplicasLeft(answers) && openingIn(answers) === undefined ? { answers, askedAt } : undefined;
+}
+
 /** Waits for members that are still reading their data, because one of them may have the latest log. */
-async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<Answers> {
+async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<Survey> {
   const end = env.now() + OPENING_MS;
   for (let round = 0; ; round++) {
+    const askedAt = env.wallClock();
     const answers = await channel.surveyAll(urls, ANSWER_MS);
-    const opening = presencesIn(answers).find(({ phase, view }) => phase === "starting" && view === undefined);
-    if (opening === undefined || env.now() >= end) return answers;
+    const opening = openingIn(answers);
+    if (opening === undefined || env.now() >= end) return { answers, askedAt };
     if (round === 0) say(`Waiting for ${opening.name}, which is starting.`);
     await sleep(env, POLL_MS);
   }
@@ -143,11 +196,13 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
   const survivors = runningMembers(answers);
   const [chosen] = survivors;
   if (chosen === undefined) {
-    const all = [...answers].map(([url, each]) => `${url} ${each instanceof NoReply ? each.text : `is ${each.phase}`}`);
-    throw refusal(`no member with data answers (${all.join("; ")}): start one, or restore a backup`);
+    throw refusal(`no member with data answers (${answersText(answers)}): start one, or restore a backup`);
   }
   const led = survivors.find(({ view }) => view.leaderId !== undefined);
-  if (led !== undefined) throw refusal(`the majority is not lost: ${led.name} has a leader`);
+  if (led !== undefined) {
+    const advice = hasReplicas(led.view) ? ". To make replicas voters, run `quorate set-voters`" : "";
+    throw refusal(`the majority is not lost: ${led.name} has a leader${advice}`);
+  }
   const rival = survivors.find(({ view }) => !isSameCluster(view, chosen.view));
   if (rival !== undefined)
     throw refusal(`${chosen.name} and ${rival.name} have different histories: stop the unwanted one`);
@@ -160,8 +215,15 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
   if (silent.length > 0 && !isLossConfirmed) {
     throw refusal(
       `${silent.map(labelOf).join(", ")} may still have data, or run behind a broken network. Start them, or make sure that ` +
-        "they never start with their data again and add --confirm-lost",
+        `they never start with their data again and add --confirm-lost${hasReplicas(chosen.view) ? `. ${CUT_OFF_WARNING}` : ""}`,
     );
   }
-  return { chosen, others: [...new Set(survivors.map(({ name }) => name))].filter((name) => name !== chosen.name) };
+  const replicas = silentReplicas(chosen.view, answers).map(labelOf).join(", ");
+  if (replicas !== "" && !isLossConfirmed) {
+    throw refusal(
+      `these replicas do not answer, and may have later writes: ${replicas}. Start them, or add --confirm-lost`,
+    );
+  }
+  const leftOut = survivors.filter((each) => each.name !== chosen.name && !isReplica(each));
+  return { chosen, others: [...new Set(leftOut.map(({ name }) => name))] };
 }

@@ -1,6 +1,6 @@
 import { type JoinContext, timely } from "./join-handler.ts";
-import { type Condition, isNeeded, nextToRemove, surplusOf } from "./member-records.ts";
-import { idOf, isSilent, type MemberRecord, type Presence } from "./messages.ts";
+import { type Condition, isNeeded, nextToRemove, surplusOf, withoutReplicas } from "./member-records.ts";
+import { idOf, isSilent, type MemberRecord, type Presence, type View } from "./messages.ts";
 import { isAt, isSameCluster, presencesIn } from "./presences.ts";
 
 /** A member is down after this many election timeouts without an answer. */
@@ -25,12 +25,12 @@ export class Shrinking {
   constructor(context: JoinContext, founders: readonly string[], size: number) {
     this.#context = context;
     this.#size = size;
-    this.surplus = surplusOf(context.ownView().records, founders, size);
+    this.surplus = context.replica.hasReplicaRole ? [] : surplusOf(this.#view.records, founders, size);
   }
 
   /** Notes the phase of a member that has called. That phase counts if this member cannot reach the caller at its URL. */
   heard({ phase, view }: Presence): void {
-    const record = this.#context.ownView().records.find(({ id }) => id === view?.memberId);
+    const record = this.#view.records.find(({ id }) => id === view?.memberId);
     // A caller without a leader may be unable to receive, so the others cannot count on it.
     if (record && (view?.leaderId || phase === "stopping"))
       this.#calls.set(record.id, { at: this.#context.replica.env.now(), phase });
@@ -38,7 +38,7 @@ export class Shrinking {
 
   /** Returns whether the shrinking is over: the cluster has the wanted size, or all surplus members have left. */
   finish(): boolean {
-    const { records } = this.#context.ownView();
+    const { records } = this.#view;
     if (records.length <= this.#size || !records.some(({ id }) => this.surplus.includes(id))) this.surplus = [];
     return this.surplus.length === 0;
   }
@@ -48,7 +48,7 @@ export class Shrinking {
     const { replica, membership } = this.#context;
     const { conditionOf } = await this.#look();
     await replica.reads.barrier(timely(replica));
-    const view = this.#context.ownView();
+    const view = this.#view;
     const leaving = nextToRemove(view.records, { ...view, size: this.#size }, conditionOf);
     if (leaving === undefined) {
       return view.records.every((record) => !this.surplus.includes(record.id) || conditionOf(record) === "running");
@@ -62,16 +62,21 @@ export class Shrinking {
   /** Whether this member should delay its stop, because the others need its vote or are about to remove it. */
   async isNeeded(): Promise<boolean> {
     const { conditionOf, presences } = await this.#look();
-    const { records, memberId } = this.#context.ownView();
+    const { records, memberId } = this.#view;
     const own = records.find(({ id }) => id === memberId);
     const isSurplus = presences.some(({ view }) => view?.surplus.includes(memberId));
     return own !== undefined && isNeeded(records, own, isSurplus, conditionOf);
   }
 
+  get #view(): View {
+    const view = this.#context.ownView();
+    return { ...view, records: withoutReplicas(view.records) };
+  }
+
   /** Asks the other members, and returns the condition of each. */
   async #look() {
     const { env, config, transport } = this.#context.replica;
-    const view = this.#context.ownView();
+    const view = this.#view;
     const others = view.records.filter(({ id }) => id !== view.memberId);
     const askedAt = env.now();
     const answers = await this.#context.channel.survey(others.flatMap(({ urls }) => urls));

@@ -1,0 +1,63 @@
+/** What `quorate force-new-cluster` decides and says in a cluster with replicas. Pure. */
+import type { Answers, MemberRecord, View } from "../joining/messages.ts";
+import { attendanceOf, isAt, isReplica, presencesIn, type Running, runningMembers } from "../joining/presences.ts";
+import { mistakeIn } from "./next-role-change.ts";
+
+export const CUT_OFF_WARNING =
+  "A site that is only cut off goes on serving its clients, and its writes and locks then conflict with those of the new cluster. " +
+  "It stops by itself only when it reaches the new cluster, so you have to stop it";
+
+export const hasReplicas = ({ records }: View): boolean => records.some((record) => record.isReplica);
+
+/** The replicas that have not said whether they have data. One of them may have the latest log. */
+export function silentReplicas({ records }: View, answers: Answers): MemberRecord[] {
+  const hasAnswered = (record: MemberRecord): boolean =>
+    presencesIn(answers).some(({ view, urls, phase }) =>
+      view ? view.memberId === record.id : isAt(record, urls) && phase !== "starting",
+    );
+  return records.filter((record) => record.isReplica && !hasAnswered(record));
+}
+
+/** Whether all replicas have answered, and no other member with data. */
+export function areOnlyReplicasLeft(answers: Answers): boolean {
+  const running = runningMembers(answers);
+  return (
+    running.length > 0 && running.every((each) => isReplica(each) && silentReplicas(each.view, answers).length === 0)
+  );
+}
+
+/**
+ * The voters of the new cluster. Without `named`, these are the replicas that have answered. But if the machine of a voter has
+ * answered, the voters will join again, and the roles stay. A string says why the operator has to name others.
+ */
+export function newVoters(
+  chosen: Running,
+  answers: Answers,
+  named: readonly string[] | undefined,
+): readonly string[] | string | undefined {
+  const { records, memberId } = chosen.view;
+  const staying = records.filter((record) => record.isReplica || record.id === memberId);
+  const silent = silentReplicas(chosen.view, answers);
+  const present = staying.filter((record) => !silent.includes(record));
+  const names = present.map(({ name }) => name).sort();
+  if (named !== undefined) {
+    return mistakeIn(named, present) === undefined
+      ? named
+      : `--voters must name some of ${names.join(", ")}, each once`;
+  }
+  const voters = attendanceOf(chosen.view, answers);
+  if (!isReplica(chosen) || voters.running.length + voters.lost.length > 0) return undefined;
+  if (names.length <= voters.silent.length) return names;
+  return `there are more replicas than the cluster had voters: choose among ${names.join(", ")} with --voters NAME,NAME,...`;
+}
+
+/** Says how old the state of a replica is. It has the latest log, so the smallest lag of all replicas also holds for it. */
+export function ageText({ name, view }: Running, answers: Answers, surveyedAt: number): string {
+  const lagMs = Math.min(...runningMembers(answers).map((each) => each.view.lagMs ?? Number.POSITIVE_INFINITY));
+  const state = `The state of ${name} is at revision ${view.revision}`;
+  if (!(lagMs >= 0 && lagMs <= surveyedAt)) {
+    return `${state}. Its age is unknown, because no replica has been up to date since its start.`;
+  }
+  const time = new Date(surveyedAt - lagMs).toISOString().replace(/\.\d+/, "");
+  return `${state}, and at most ${Math.ceil(lagMs / 1_000)} s old: it has all writes until ${time}.`;
+}

@@ -1,0 +1,86 @@
+import { ApiError } from "../../../api/errors.ts";
+import type { Leadership } from "../../../replica/leadership.ts";
+import { sleep } from "../../../replica/timers.ts";
+import { announcementOf } from "../../announcement.ts";
+import { type JoinContext, timely } from "../joining/join-handler.ts";
+import { idOf, type MemberRecord, type Verdict } from "../joining/messages.ts";
+import { labelOf } from "../joining/presences.ts";
+import { mistakeIn, nextRoleChange, type RoleChange } from "./next-role-change.ts";
+import { whoPreventsReplicas } from "./replica-support.ts";
+
+/** The leader's side of `quorate set-voters`. Only the leader knows which members have its latest entries. */
+export class VoterChange {
+  readonly #context: JoinContext;
+  readonly #leadership: Pick<Leadership, "moveTo">;
+  #isBusy = false;
+
+  constructor(context: JoinContext, leadership: Pick<Leadership, "moveTo">) {
+    this.#context = context;
+    this.#leadership = leadership;
+  }
+
+  /** Makes at most one change towards the voters with these names. */
+  async step(names: readonly string[]): Promise<Verdict> {
+    const { replica, ownView } = this.#context;
+    const { config } = replica;
+    if (this.#isBusy) return { refusal: `${config.name} is busy with an earlier step` };
+    this.#isBusy = true;
+    try {
+      const index = await this.#commitProbe();
+      const mistake = mistakeIn(names, ownView().records, config.join?.size);
+      if (mistake !== undefined) return { refusal: mistake, isFinal: true };
+      const demotes = ownView().records.some(({ name, isLearner }) => !isLearner && !names.includes(name));
+      const refusal = demotes ? await whoPreventsReplicas(this.#context) : undefined;
+      return refusal === undefined ? await this.#perform(await this.#choose(names, index)) : { refusal };
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      return { refusal: `${config.name} could not change the member list (${error.message})` };
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /** Commits an entry that changes nothing, and returns its index. In an idle cluster, only this shows whose disk works. */
+  async #commitProbe(): Promise<number> {
+    const { replica } = this.#context;
+    await replica.confirmLeadership();
+    await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });
+    return replica.machine.appliedIndex;
+  }
+
+  /** A member is current if it has the entry at `index` on its disk within an election timeout. */
+  async #choose(names: readonly string[], index: number): Promise<RoleChange> {
+    const { replica, ownView } = this.#context;
+    const { env, config } = replica;
+    const isCurrent = ({ id }: MemberRecord): boolean =>
+      replica.status().progress.some((each) => each.id === idOf(id) && each.match >= index);
+    for (const end = env.now() + config.electionMs; ; await sleep(env, config.heartbeatMs / 4)) {
+      const view = ownView();
+      // A member may have been removed or renamed meanwhile.
+      const reason = replica.isLeader ? mistakeIn(names, view.records) : `${config.name} no longer leads`;
+      if (reason !== undefined) return { kind: "wait", reason };
+      const change = nextRoleChange(view, names, isCurrent);
+      const isSettled = view.records.every((record) => record.isLearner || isCurrent(record));
+      if ((change.kind !== "wait" && isSettled) || env.now() >= end) return change;
+    }
+  }
+
+  async #perform(change: RoleChange): Promise<Verdict> {
+    const { replica, membership } = this.#context;
+    if (change.kind === "none") return { isComplete: true };
+    if (change.kind === "wait") return { refusal: change.reason };
+    const id = idOf(change.record.id);
+    const name = labelOf(change.record);
+    switch (change.kind) {
+      case "promote":
+        await membership.promoteHere(id, timely(replica));
+        return { step: `${name} is a voter.` };
+      case "demote":
+        await membership.demote(id, timely(replica));
+        return { step: `${name} is a replica.` };
+      case "handOver":
+        await this.#leadership.moveTo(id);
+        return { step: `${name} leads.` };
+    }
+  }
+}
