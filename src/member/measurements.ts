@@ -26,6 +26,7 @@ export function measure(
   return {
     isLeader: replica.isLeader,
     isFitToLead: replica.stalls.isFit,
+    leaderPriority: replica.config.leaderPriority,
     raft: replica.status(),
     pendingProposals: proposals.waitingCount,
     /** Changes that are applied and not yet in the state store. */

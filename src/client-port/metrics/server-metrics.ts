@@ -1,6 +1,7 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
-import { DATA_LOST } from "../../api/data-lost.ts";
+import { DATA_LOST, SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
+import { roleOf } from "../../api/member-role.ts";
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
@@ -76,8 +77,27 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   addHealth(page, observer);
   const id = { server_id: hexId(memberId) };
   page.gauge("etcd_server_id", "The id of this member as a label.", () => [{ labels: id, value: 1 }]);
-  page.gauge("quorate_member_info", "The id and the name of each member of the cluster as labels.", () =>
-    state.cluster.members().map(({ id, name }) => ({ labels: { server_id: hexId(id), name }, value: 1 })),
+  addRoles(page, server);
+}
+
+function addRoles(page: MetricPage, server: Server): void {
+  const { state, memberId } = server;
+  page.gauge("quorate_member_info", "The id, the name and the role of each member of the cluster as labels.", () =>
+    state.cluster.members().map((member) => ({
+      labels: { server_id: hexId(member.id), name: member.name, role: roleOf(member) },
+      value: 1,
+    })),
+  );
+  page.gauge("quorate_is_replica", "1 if this member is a replica, otherwise 0.", () =>
+    state.cluster.member(memberId)?.isReplica ? 1 : 0,
+  );
+  page.gauge("quorate_leader_priority", "The --leader-priority of this member.", () => server.measure().leaderPriority);
+  page.gauge("quorate_replica_lag_seconds", "The age of this replica's state, at most; missing while unknown.", () => {
+    const lagMs = server.replicaLagMs();
+    return lagMs === undefined ? [] : lagMs / 1_000;
+  });
+  page.gauge("quorate_superseded", "1 if promoted replicas have continued without this member, otherwise 0.", () =>
+    server.withdrawn.reason === SUPERSEDED ? 1 : 0,
   );
 }
 
