@@ -226,17 +226,23 @@ export async function createNodeHost(
   };
 }
 
-type PeerAccess = Pick<Host, "askPeer" | "joinToken"> & { readonly closeConnections: () => void };
+type PeerAccess = Pick<Host, "askPeer" | "probePeer" | "joinToken"> & { readonly closeConnections: () => void };
 
 /** How a process calls peer ports outside of Raft. Throws ConfigError. */
 export function peerAccess(config: Config, env: Env, tls: TlsFiles): PeerAccess {
-  const client = new SurveyClient(env, new PeerDialer(new NameLookup(env), tls, config.ownAddress));
+  const dialer = new PeerDialer(new NameLookup(env), tls, config.ownAddress);
+  const client = new SurveyClient(env, dialer);
   return {
     joinToken: readJoinToken(config.join),
     askPeer: async (url, path, timeoutMs, body) => {
       const method = path === JOIN_PATH ? "POST" : "GET";
       const request = { method, path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
       return await client.call(url, body ? { ...request, body } : request);
+    },
+    probePeer: async (url, timeoutMs) => {
+      const probe = new SurveyClient(env, dialer);
+      const request = { method: "GET", path: "/version", timeoutMs: forDistance(timeoutMs, config.electionMs) };
+      await probe.call(url, request).finally(() => probe.closeConnections());
     },
     closeConnections: () => client.closeConnections(),
   };

@@ -10,7 +10,7 @@ export interface RestartDeps {
   /** Checks the settings and files that a start would read now. */
   readonly checkNextStart?: ((place: Place) => Promise<Obstacle[]>) | undefined;
   /** Sends a request over a new connection. */
-  readonly askPeer?: (url: string, path: string, timeoutMs: number) => Promise<unknown>;
+  readonly probePeer?: (url: string, timeoutMs: number) => Promise<unknown>;
 }
 
 interface Check {
@@ -75,7 +75,7 @@ export class RestartCheck {
     const failures: string[] = [];
     for (const url of urls) {
       try {
-        await this.#deps.askPeer?.(url, "/version", CONNECT_MS);
+        await this.#deps.probePeer?.(url, CONNECT_MS);
         return [];
       } catch (error) {
         // OpenSSL adds its thread and its source file.
