@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import v8 from "node:v8";
-import { Script } from "node:vm";
+import vm, { Script } from "node:vm";
 
 const thisFile = fileURLToPath(import.meta.url);
 /**
@@ -49,6 +49,9 @@ async function freeUrls(count) {
 async function runMember(folder, data) {
   // A cache is valid for the flags with which it is written, and a member reads it before it sets any.
   v8.setFlagsFromString = () => undefined;
+  // Without its flag there is no function `gc`, which the member asks for when it has been idle for a second.
+  const { runInNewContext } = vm;
+  vm.runInNewContext = (code, ...rest) => (code === "gc" ? () => undefined : runInNewContext(code, ...rest));
   const cache = join(folder, "serve.cache");
   // The cache keeps this name for stack traces, and the log finds its callers by it.
   const options = { filename: "program/serve.js", cachedData: readFileSync(cache) };
