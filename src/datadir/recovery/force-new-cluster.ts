@@ -115,8 +115,8 @@ async function removeOthers(
     );
   }
   const former = opened.history.history;
-  const keepsReplicas = order ? former !== undefined : former?.supersedes !== undefined && !!tornEntry(config, opened);
-  const others = cluster.members().filter(({ id, isReplica }) => id !== memberId && !(isReplica && keepsReplicas));
+  const supersedes = supersededIds(config, opened, cluster, order);
+  const others = cluster.members().filter(({ id, isReplica }) => id !== memberId && !(isReplica && supersedes));
   const end = restored.entries.at(-1) ?? restored.before;
   if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
@@ -138,10 +138,8 @@ async function removeOthers(
   // The former history may not have reached the archive yet.
   const replaces = parseDescent(former?.descent)?.replaces ?? [];
   const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
-  const isPromotion = order !== undefined && [machine.cluster, cluster].some(hasReplicas);
-  const supersedes = former && isPromotion ? [former.id, ...(former.supersedes ?? [])] : former?.supersedes;
   const drawn = drawHistory(deps.env, "forced", descent);
-  const history = supersedes ? { ...drawn, supersedes: supersedes.slice(0, MAX_SUPERSEDED) } : drawn;
+  const history = supersedes ? { ...drawn, supersedes } : drawn;
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -208,7 +206,17 @@ export function tornEntry(config: Config, { memberId, machine, restored }: Membe
   return undefined;
 }
 
-const hasReplicas = (cluster: Cluster): boolean => cluster.members().some(({ isReplica }) => isReplica);
+/** The histories whose members must stop when they meet the forced cluster. Undefined unless this is a promotion. */
+function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: ForceOrder | undefined) {
+  const former = opened.history.history;
+  // The first attempt has stored its history before the torn entries.
+  if (order === undefined) return tornEntry(config, opened) && former?.supersedes;
+  // At another address, this member may be a copy in a drill, which must not take the replicas of its original.
+  const isInPlace = cluster.member(opened.memberId)?.peerURLs.some((url) => config.advertisePeerUrls.includes(url));
+  const usesReplicas = cluster.members().some(({ isReplica, roleChanges }) => isReplica || roleChanges);
+  if (former === undefined || !isInPlace || !(usesReplicas || former.supersedes)) return undefined;
+  return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
+}
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {
   const [first, ...others] = cluster.members();

@@ -84,10 +84,11 @@ export async function replaceData(
   places: RepairPlaces,
   known: { ids: WalMetadata; hardState: HardState | undefined; history?: History | undefined },
   point: LogPoint,
+  kind: AsideKind = "damaged",
 ): Promise<readonly string[]> {
   const { ids, hardState, history } = known;
   const [incoming, newLog] = [incomingDirOf(places), `${places.walDir}/${INCOMING}`];
-  const former = await formerData(disk, places, "damaged");
+  const former = await formerData(disk, places, kind);
   // Not the whole directory: it also has the staged store if --wal-dir is the data directory.
   for (const name of await logFilesIn(disk, newLog)) await disk.remove(`${newLog}/${name}`);
   try {
@@ -111,17 +112,13 @@ export async function replaceData(
   return former.directories;
 }
 
-/**
- * Moves the data of a removed member to `removed-N`. The member then heals with a new id. With `successor`, it keeps its id, and
- * heals only from that history.
- */
-export function setRemovedAside(disk: Disk, dirs: DataDirs, successor?: History): Promise<readonly string[]> {
+/** Moves the data of a removed member to `removed-N`. The member then heals with a new id. */
+export function setRemovedAside(disk: Disk, dirs: DataDirs): Promise<readonly string[]> {
   return withDataLocks(disk, dirs, async () => {
     const former = await formerData(disk, dirs, "removed");
     await setMark(disk, dirs, MARKS.healing);
     await move(disk, ...former.moves);
     await former.copyHistory();
-    if (successor !== undefined) await writeOwnHistory(disk, dirs, { history: successor });
     return former.directories;
   });
 }

@@ -49,6 +49,8 @@ export interface RepairDeps {
   /** Opens the member's own store, if possible also with lost rows. Undefined if there is none. */
   readonly openStore: (path: string) => Promise<Backend | undefined>;
   readonly signal: AbortSignal;
+  /** Only the ids are kept, and all else is replaced by a state of this history. The former data moves to `removed-N`. */
+  readonly newHistory?: History | undefined;
 }
 
 export interface Installed {
@@ -108,6 +110,11 @@ export class Repair {
     const log = look?.damage === undefined ? look?.content : undefined;
     ({ metadata: this.ids, hardState: this.hardState } = log ?? (await knownOfWal(disk, walDir)));
     await refuseForeignLog(disk, places);
+    if (this.#deps.newHistory !== undefined) {
+      this.history = { history: this.#deps.newHistory };
+      this.hardState = undefined;
+      return;
+    }
     this.history = await readOwnHistory(disk, places);
     if (log !== undefined) await settleState(disk, places, { segmentBytes });
     await this.#openStore();
@@ -239,7 +246,8 @@ export class Repair {
     if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point, storeAside);
     const history = this.history.history ?? this.donorHistory;
     const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history };
-    return { startsAnew: true, aside: await replaceData(this.#deps.disk, this.#places, known, point) };
+    const kind = this.#deps.newHistory ? "removed" : "damaged";
+    return { startsAnew: true, aside: await replaceData(this.#deps.disk, this.#places, known, point, kind) };
   }
 
   /** The former store returns if this fails. */

@@ -7,6 +7,7 @@ import type { Config } from "../../config/config.ts";
 import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
+import type { History } from "../../datadir/history/history-file.ts";
 import { tornEntry } from "../../datadir/recovery/force-new-cluster.ts";
 import { pendingRaise } from "../../datadir/recovery/forced-raise.ts";
 import { isDamage } from "../../datadir/repair/damaged-data.ts";
@@ -18,6 +19,8 @@ import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
 export interface Identity {
   readonly ids?: WalMetadata | undefined;
   readonly historyId?: string | undefined;
+  /** The history, if it supersedes others. */
+  readonly promotion?: History | undefined;
   readonly members?: readonly MemberRecord[];
   /** The member has run, but its data is older than history ids. */
   readonly isUnnamed?: boolean;
@@ -47,6 +50,8 @@ export interface Damaged extends Identity {
   readonly formerCopies: number;
   /** A repair was tried. Some damage of a log needs no other member. */
   readonly isTried: boolean;
+  /** The data may be intact, but waits to be replaced by that of a promoted cluster. `historyId` is that cluster's. */
+  readonly isFollowing?: boolean;
 }
 
 export type Finding =
@@ -104,6 +109,7 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     kind: "intact",
     ids: data.wal.metadata,
     historyId: data.history.history?.id,
+    promotion: data.history.history?.supersedes && data.history.history,
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
     latestMembers: latest.members(),

@@ -7,6 +7,7 @@ import { refuseUnprotectedFounding } from "../../config/protection.ts";
 import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
 import { MARKS, setMark } from "../../datadir/files/markers.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
+import type { History } from "../../datadir/history/history-file.ts";
 import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
 import { setRemovedAside } from "../../datadir/repair/damaged-data.ts";
 import type { Source } from "../../datadir/start/bootstrap.ts";
@@ -193,9 +194,9 @@ export class MemberRunner {
     return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
   }
 
-  readonly #salvage = async (cause: string, isRequested = false): Promise<Inspection> => {
+  readonly #salvage = async (cause: string, isRequested = false, newHistory?: History): Promise<Inspection> => {
     const { surveyor, waiting } = this.#current;
-    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested });
+    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested, newHistory });
     return { finding: await this.#healing.open() };
   };
 
@@ -236,6 +237,9 @@ export class MemberRunner {
         return await this.#run({ retire: action });
       case "follow":
         return await this.#follow(action);
+      case "reopen":
+        await this.#wait(this.#state.name === "removed" ? "removed" : "waiting", action.reason);
+        return await this.#closeData();
       case "found":
         refuseUnprotectedFounding(config.protectionGaps);
         if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
@@ -321,13 +325,13 @@ export class MemberRunner {
   }
 
   async #follow({ successor, member }: Follow): Promise<void> {
-    const { config, disk, log } = this.#deps;
     await this.#closeData();
-    const aside = await setRemovedAside(disk, config, successor);
     this.#endpoint?.forget();
     this.#endpoint?.hear(member);
-    const advice = "keep the former data until you know that the new cluster lacks none of its writes";
-    log.warn({ "history-id": successor.id, "former-data": aside, advice }, "this replica follows the promoted cluster");
+    const advice =
+      "its data moves to removed-N. Keep that until you know that the new cluster lacks none of its writes";
+    this.#deps.log.warn({ "history-id": successor.id, advice }, "this replica follows the promoted cluster");
+    this.#inspection = await this.#salvage("it follows the promoted cluster", false, successor);
   }
 
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */

@@ -60,6 +60,8 @@ export type Action =
   | { readonly kind: "run"; readonly isBehind: boolean; readonly withdrawal?: string }
   | Retire
   | Follow
+  /** Gives up following, and looks at the unchanged data again. */
+  | { readonly kind: "reopen"; readonly reason: string }
   /** Creates the log of a founder, or the empty log of a member that was added. */
   | { readonly kind: "found" | "enter"; readonly start: FirstStart }
   /** Converts the data of an etcd. */
@@ -88,7 +90,7 @@ export interface Retire {
   readonly reason: string;
 }
 
-/** Moves the data of a replica to `removed-N`, so that it fetches the state of the promoted cluster. `member` belongs to that cluster. */
+/** Begins to fetch the state of the promoted cluster. The data stays until that state has arrived. `member` belongs to that cluster. */
 export interface Follow {
   readonly kind: "follow";
   readonly successor: History;

@@ -1,45 +1,63 @@
 /** What a member does when it meets the cluster to which its replicas were promoted. ../sites/README.md has the reasons. */
 import { hexId } from "../../../api/ids.ts";
-import { asHistory } from "../../../datadir/history/history-file.ts";
+import { asHistory, type History } from "../../../datadir/history/history-file.ts";
+import type { Identity } from "../inspect.ts";
 import type { Presence } from "../joining/messages.ts";
 import { isAt, runningMembers } from "../joining/presences.ts";
-import type { Follow, Retire, Situation } from "./actions.ts";
+import type { Action, Follow, Retire, Situation } from "./actions.ts";
+import { fromPeers } from "./which-peer-heals.ts";
 
-interface Own {
-  readonly historyId: string | undefined;
+interface Own extends Pick<Identity, "historyId" | "promotion"> {
   /** Undefined unless its own data names it as a replica. */
   readonly replicaId: string | undefined;
+  readonly urls: readonly string[];
 }
 
 /** `member` must have answered at an address from the own member list. A copy of the cluster at other addresses is no successor. */
-export function afterMeeting({ historyId, replicaId }: Own, member: Presence): Follow | Retire | undefined {
+export function afterMeeting(own: Own, member: Presence): Follow | Retire | undefined {
   const { name, view } = member;
   const successor = asHistory(view?.promotion);
-  if (view === undefined || historyId === undefined || !successor?.supersedes?.includes(historyId)) return undefined;
-  if (!view.records.some(({ id }) => id === replicaId)) {
+  if (view === undefined || successor === undefined || !isSupersededBy(own, successor)) return undefined;
+  if (!view.records.some((record) => record.id === own.replicaId && isAt(record, own.urls))) {
     return { kind: "retire", reason: `its replicas were promoted, and ${name} has the new history ${successor.id}` };
   }
-  // Without a leader, the successor could give no state for the one that moves aside.
+  // Without a leader, the successor can give no state.
   return view.leaderId === undefined ? undefined : { kind: "follow", successor, member };
 }
 
-export function withSuccessor({ config, finding, join }: Situation): Follow | Retire | undefined {
-  const { historyId, ids, members = [] } = finding;
+/** Of two promotions from one history, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
+function isSupersededBy({ historyId, promotion }: Own, { id, since, supersedes = [] }: History): boolean {
+  if (historyId !== undefined && supersedes.includes(historyId)) return true;
+  if (promotion?.supersedes === undefined || promotion.supersedes.includes(id)) return false;
+  const isRival = promotion.supersedes.some((former) => supersedes.includes(former));
+  return isRival && `${since} ${id}` > `${promotion.since} ${promotion.id}`;
+}
+
+export function withSuccessor(situation: Situation): Action | undefined {
+  const { config, finding, join } = situation;
+  if (finding.kind === "damaged" && finding.isFollowing) return fetchOrReopen(situation);
+  const { historyId, promotion, ids, members = [] } = finding;
+  const own = { historyId, promotion, urls: config.advertisePeerUrls };
+  const known = finding.kind === "intact" ? [...members, ...finding.latestMembers] : members;
   const running = runningMembers(join?.answers);
+  const listed = running.filter(({ url }) => known.some(({ peerURLs }) => peerURLs.includes(url)));
   if (finding.kind === "intact") {
-    const known = [...members, ...finding.latestMembers];
     const isReplica = known.some((each) => each.id === finding.ids.nodeID && each.isReplica);
-    const own = { historyId, replicaId: isReplica ? hexId(finding.ids.nodeID) : undefined };
-    const listed = running.filter(({ url }) => known.some(({ peerURLs }) => peerURLs.includes(url)));
-    return listed.flatMap((member) => afterMeeting(own, member) ?? [])[0];
+    const replicaId = isReplica ? hexId(finding.ids.nodeID) : undefined;
+    return listed.flatMap((member) => afterMeeting({ ...own, replicaId }, member) ?? [])[0];
   }
-  // Damaged data may have no member list, as after a crash in the action `follow`. It heals from its own history if it can.
+  // Damaged data heals from its own history if it can. It may have no member list, as after a crash while it was being replaced.
   if (running.some(({ view }) => view.historyId === historyId && view.leaderId !== undefined)) return undefined;
-  const actions = running.map((member) => {
-    const record = member.view.records.find((each) =>
-      ids ? each.id === hexId(ids.nodeID) : each.name === config.name && isAt(each, config.advertisePeerUrls),
-    );
-    return afterMeeting({ historyId, replicaId: record?.id }, member);
+  const actions = (known.length > 0 ? listed : running).map((member) => {
+    const record = member.view.records.find(({ id, name }) => (ids ? id === hexId(ids.nodeID) : name === config.name));
+    return afterMeeting({ ...own, replicaId: record?.id }, member);
   });
   return actions.find((action) => action?.kind === "follow");
+}
+
+/** If the promoted member is lost before its state has arrived, this replica may have the last copy, and must run with it again. */
+function fetchOrReopen(situation: Situation): Action {
+  const action = fromPeers(situation);
+  if (action.kind === "fetch" && action.witnesses.length > 0) return action;
+  return { kind: "reopen", reason: "no member of the promoted cluster answers" };
 }

@@ -10,6 +10,7 @@ import { hexId } from "../../../api/ids.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
 import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/files/state-files.ts";
+import type { History } from "../../../datadir/history/history-file.ts";
 import { asideNumbers, incomingDirOf } from "../../../datadir/repair/damaged-data.ts";
 import { Repair } from "../../../datadir/repair/repair.ts";
 import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
@@ -39,6 +40,8 @@ export interface HealingDeps extends LoopDeps {
   readonly cause: string;
   /** An operator has called `quorate heal`. */
   readonly isRequested: boolean;
+  /** This member is a replica that follows the promoted cluster with this history. */
+  readonly newHistory?: History | undefined;
 }
 
 /** Only damaged parts were replaced; the store was replaced; or nothing was, because the store may have the last copy of some data. */
@@ -68,7 +71,13 @@ export class Healing {
   #promisedTransfers = 0;
 
   constructor(deps: HealingDeps) {
-    this.finding = { kind: "damaged", cause: deps.cause, formerCopies: 0, isTried: false };
+    this.finding = {
+      kind: "damaged",
+      cause: deps.cause,
+      formerCopies: 0,
+      isTried: false,
+      isFollowing: deps.newHistory !== undefined,
+    };
     this.#deps = deps;
     this.#cutsAt = deps.env.now() + CUT_PATIENCE * deps.config.electionMs;
   }
@@ -82,11 +91,11 @@ export class Healing {
     return this.finding;
   }
 
-  /** Operators alert on this line, so a member that only joins does not log it. */
+  /** Operators alert on this line, so a member that only joins or follows does not log it. */
   announce(): void {
     const { log, cause, urls, isRequested } = this.#deps;
     const { dataDir, join } = this.#deps.config;
-    if (this.#isAnnounced) return;
+    if (this.#isAnnounced || this.finding.isFollowing) return;
     this.#isAnnounced = true;
     log.warn({ cause, "data-dir": dataDir }, "healing this member");
     if (urls.size > 0 || isRequested || !join || join.size === 1) return;
@@ -143,10 +152,11 @@ export class Healing {
   }
 
   async #examine(): Promise<void> {
-    const { config, disk, stopSignal: signal, openBackend } = this.#deps;
+    const { config, disk, stopSignal: signal, openBackend, newHistory } = this.#deps;
     await this.disconnect();
     await this.#repair?.close();
-    const repair = await Repair.open(config, { disk, signal, openStore: (path) => openBackend(path, undefined, true) });
+    const openStore = (path: string) => openBackend(path, undefined, true);
+    const repair = await Repair.open(config, { disk, signal, openStore, newHistory });
     this.#repair = repair;
     // Data without visible damage may be an older copy.
     if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
@@ -154,7 +164,16 @@ export class Healing {
     const { ids, members, history, hardState } = repair;
     const own = members.find(({ id, name }) => (ids === undefined ? name === config.name : id === ids.nodeID));
     const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !history.history && !history.candidate;
-    this.finding = { ...this.finding, ids, members, historyId: history.history?.id, isUnnamed, isTried: false };
+    const promotion = history.history?.supersedes && history.history;
+    this.finding = {
+      ...this.finding,
+      ids,
+      members,
+      promotion,
+      historyId: history.history?.id,
+      isUnnamed,
+      isTried: false,
+    };
   }
 
   async #connect(repair: Repair, ids: WalMetadata): Promise<Session> {
@@ -176,7 +195,9 @@ export class Healing {
       await this.#lock(true);
       await deps.disk.makeDirectory(repair.receivingDir);
     };
-    const intake = new Intake({ ...deps, repair, copies, prepare, onEnded: deps.waiting.wake });
+    // No peer of the new history may repair itself with the data of the former one.
+    const given = deps.newHistory ? { handle: async () => undefined } : copies;
+    const intake = new Intake({ ...deps, repair, copies: given, prepare, onEnded: deps.waiting.wake });
     const identity = {
       memberId,
       clusterId,

@@ -249,12 +249,11 @@ export class Autopilot implements Part {
   async #call(url: string): Promise<void> {
     const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replica.config.electionMs);
     if (reply instanceof NoReply || !this.#isMember) return;
-    const { historyId, memberId, records } = this.view();
+    const { historyId, promotion, memberId, records } = this.view();
     if (!records.some(({ urls }) => urls.includes(url))) return;
-    const action = afterMeeting(
-      { historyId, replicaId: this.#replica.hasReplicaRole ? memberId : undefined },
-      reply.from,
-    );
+    const { hasReplicaRole, config } = this.#replica;
+    const replicaId = hasReplicaRole ? memberId : undefined;
+    const action = afterMeeting({ historyId, promotion, replicaId, urls: config.advertisePeerUrls }, reply.from);
     if (action !== undefined) this.#events.onSuperseded(action);
   }
 
@@ -292,13 +291,14 @@ export class Autopilot implements Part {
     }
     const listed = view.records.flatMap(({ urls }) => urls);
     const answers = await channel.surveyAll([...this.#join.founders, ...listed, ...config.advertisePeerUrls]);
+    const isAlone = withoutReplicas(view.records).every((each) => each === record);
     const handlers = new Map<string, string>();
     for (const [url, answer] of answers) {
       if (answer instanceof NoReply || answer.view === undefined || !isSameCluster(answer.view, view)) continue;
       if (answer.view.memberId === view.memberId && !hasUrls(answer, config.advertisePeerUrls)) {
         throw new ConfigError(twinRefusal(answer));
       }
-      if (answer.view.memberId !== view.memberId || view.records.length === 1) handlers.set(answer.view.memberId, url);
+      if (answer.view.memberId !== view.memberId || isAlone) handlers.set(answer.view.memberId, url);
     }
     for (const [id, url] of handlers) this.#replica.reroute(idOf(id), [url]);
     const replies = await Promise.all(

@@ -52,7 +52,8 @@ export class Channel {
     try {
       response = await this.#host.askPeer(url, JOIN_PATH, timeoutMs, sent);
     } catch (error) {
-      if (error instanceof PeerCallError) return new NoReply("silent", `does not answer (${error.message})`);
+      if (error instanceof PeerCallError)
+        return new NoReply("silent", `does not answer (${error.message})`, error.connected);
       throw error;
     }
     const reply = response.status === 200 ? this.#open(macOf(sent), response.body) : undefined;

@@ -68,8 +68,8 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   await replica.reads.barrier(timely(replica));
   const change = decideRecord(ownView().records, applicant, application, replica.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
-  if (!knowsReplicas(applicant) && ownView().records.some((record) => record.isReplica)) {
-    return { refusal: `the cluster has replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
+  if (!knowsReplicas(applicant) && ownView().records.some((record) => record.isReplica || record.roleChanges)) {
+    return { refusal: `the cluster uses replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
   }
   const isReplica = (change.kind === "add" ? application.asReplica : change.record.isReplica) === true;
   const refusal = isReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;

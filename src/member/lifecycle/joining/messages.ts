@@ -120,8 +120,11 @@ export class NoReply {
   readonly kind: "silent" | "withdrawn" | "unusable";
   /** For the operator. It continues a sentence that begins with the URL. */
   readonly text: string;
+  /** The machine has accepted the connection. */
+  readonly isConnected: boolean;
 
-  constructor(kind: NoReply["kind"], text: string) {
+  constructor(kind: NoReply["kind"], text: string, isConnected = kind !== "silent") {
+    this.isConnected = isConnected;
     this.kind = kind;
     this.text = text;
   }

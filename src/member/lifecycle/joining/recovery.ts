@@ -90,11 +90,35 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
   if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);
-  if (voters === undefined) return;
+  if (hasReplicas(view)) await promoteReplicas(recovery, { ...chosen, view: forced }, voters);
+}
+
+async function promoteReplicas(
+  recovery: Recovery,
+  leader: Survivor,
+  wanted: readonly string[] | undefined,
+): Promise<void> {
+  const { say } = recovery;
+  const { name, view } = leader;
+  if (view.promotion === undefined) {
+    return say(
+      `Warning: ${name} has another address than the member list had for it, so the other members take it for a copy. None of ` +
+        "them stops or follows by itself. Restart the replicas with empty data directories, and then run `quorate set-voters`.",
+    );
+  }
+  // The end of the log may have made a replica a voter, and all other voters are removed.
+  const names = wanted?.filter((each) => view.records.some((record) => record.name === each)) ?? [];
+  const removed = wanted?.filter((each) => !names.includes(each)) ?? [];
+  if (removed.length > 0) say(`To let ${removed.join(", ")} join, restart each with an empty data directory.`);
+  if (names.length === 0) {
+    return say(
+      `${name} is the only voter for now. When the members have joined, choose the voters with \`quorate set-voters\`.`,
+    );
+  }
   say(
-    `The replicas now fetch the state of ${name}. If this command is interrupted, continue with ${commandFor(voters)}.`,
+    `The replicas now fetch the state of ${name}. If this command is interrupted, continue with ${commandFor(names)}.`,
   );
-  await setVoters({ ...recovery, names: voters }, { ...chosen, view: forced });
+  await setVoters({ ...recovery, names }, leader);
 }
 
 function reportRaise({ say }: Recovery, name: string, { revision = 0 }: View, knownRevision: number): void {

@@ -1,5 +1,5 @@
 /** What `quorate force-new-cluster` decides and says in a cluster with replicas. Pure. */
-import type { Answers, MemberRecord, View } from "../joining/messages.ts";
+import { type Answers, type MemberRecord, NoReply, type View } from "../joining/messages.ts";
 import { attendanceOf, isAt, isReplica, presencesIn, type Running, runningMembers } from "../joining/presences.ts";
 import { mistakeIn } from "./next-role-change.ts";
 
@@ -18,8 +18,9 @@ export function silentReplicas({ records }: View, answers: Answers): MemberRecor
   return records.filter((record) => record.isReplica && !hasAnswered(record));
 }
 
-/** Whether all replicas have answered, and no other member with data. */
+/** Whether all replicas have answered, and no other member with data. A member that has accepted the connection may only be slow. */
 export function areOnlyReplicasLeft(answers: Answers): boolean {
+  if ([...answers.values()].some((answer) => answer instanceof NoReply && answer.isConnected)) return false;
   const running = runningMembers(answers);
   return (
     running.length > 0 && running.every((each) => isReplica(each) && silentReplicas(each.view, answers).length === 0)
@@ -28,7 +29,7 @@ export function areOnlyReplicasLeft(answers: Answers): boolean {
 
 /**
  * The voters of the new cluster. Without `named`, these are the replicas that have answered. But if the machine of a voter has
- * answered, the voters will join again, and the roles stay. A string says why the operator has to name others.
+ * answered, the voters will join again, and the result is undefined. A string says why the operator has to name others.
  */
 export function newVoters(
   chosen: Running,

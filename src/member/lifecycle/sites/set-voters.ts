@@ -4,12 +4,20 @@ import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replica/timers.ts";
 import { type Channel, memberUrlsOf } from "../joining/channel.ts";
 import { NoReply, type Verdict } from "../joining/messages.ts";
-import { answersText, isSameCluster, KNOWS_NO_REPLICAS, type Running, runningMembers } from "../joining/presences.ts";
+import {
+  answersText,
+  isSameCluster,
+  KNOWS_NO_REPLICAS,
+  presencesIn,
+  type Running,
+  runningMembers,
+} from "../joining/presences.ts";
 
 const POLL_MS = 200;
 const STEP_MS = 30_000;
-/** The command gives up after this time without a step. */
+/** The command gives up after this time without a step. It waits longer for a member that reads or fetches a large state. */
 const PATIENCE_MS = 60_000;
+const LOADING_MS = 1_800_000;
 /** A shorter wait, as for an election, is not worth a line. */
 const QUIET_MS = 2_000;
 /** Two commands with different names would undo each other's steps without end. */
@@ -42,7 +50,9 @@ export async function setVoters(move: VoterMove, known?: Running): Promise<void>
       continue;
     }
     const waitedMs = env.now() - steppedAt;
-    if (waitedMs >= PATIENCE_MS) throw new ConfigError(`${refusal}. To continue later, run ${commandFor(names)}`);
+    const givesUp =
+      waitedMs >= LOADING_MS || (waitedMs >= PATIENCE_MS && !(leader && (await isAnyLoading(move, leader))));
+    if (givesUp) throw new ConfigError(`${refusal}. To continue later, run ${commandFor(names)}`);
     if (waitedMs >= QUIET_MS && refusal !== toldReason) {
       say(`Waiting (${refusal}).`);
       toldReason = refusal;
@@ -73,6 +83,14 @@ async function findLeader({ channel }: VoterMove, known: Running): Promise<Runni
   const leads = ({ view }: Running): boolean => view.leaderId === view.memberId && isSameCluster(view, known.view);
   const same = runningMembers(await channel.survey([known.url])).find(leads);
   return same ?? runningMembers(await channel.surveyAll(memberUrlsOf(known))).find(leads);
+}
+
+/** Whether all future voters answer, and one of them has not caught up since its start. */
+async function isAnyLoading({ channel, names }: VoterMove, { view }: Running): Promise<boolean> {
+  const urls = view.records.flatMap((record) => (names.includes(record.name) ? record.urls : []));
+  const presences = presencesIn(await channel.survey(urls));
+  const haveAllAnswered = names.every((name) => presences.some((each) => each.name === name));
+  return haveAllAnswered && presences.some(({ phase }) => phase === "starting");
 }
 
 async function askForStep({ channel, names }: VoterMove, { url, name, processId, orders }: Running): Promise<Verdict> {
