@@ -76,7 +76,7 @@ export function createServer(parts: MemberParts): Server {
     awaitReadBarrier: reads.wait,
     readBarrier,
     membership: cluster.membership,
-    moveLeader: (target, limits) => withLimits(env, cluster.leadership.moveTo(target), limits),
+    moveLeader: (target, limits) => withLimits(env, cluster.priorities.moveAndHold(target), limits),
     nextLeaseId: () => {
       for (;;) {
         const id = (BigInt(env.random(2 ** 26)) << 26n) | BigInt(env.random(2 ** 26));

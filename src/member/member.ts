@@ -141,7 +141,8 @@ function createParts(
 ): MemberParts {
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
-  const replica: Replica = new Replica(config, data, deps, transport, () => upkeep.corruptionAlarm.isCorrupt);
+  const isCorrupt = (): boolean => upkeep.corruptionAlarm.isCorrupt;
+  const replica: Replica = new Replica(config, data, deps, transport, isCorrupt);
   const lostDiskCheck = createLostDiskCheck(replica, data, onFatal);
   const limitsOfWatches = watchLimits(config.limits, config.maxRequestBytes);
   const rootSetup = deps.rootPassword && new RootSetup(replica, deps.passwords, deps.rootPassword);
@@ -159,7 +160,7 @@ function createParts(
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const history: HistoryKeeper = new HistoryKeeper(replica, data, known, () => cluster.departure.leave("refused"));
-  const cluster = new ClusterKeeper(replica, data, lostDiskCheck, history, rootSetup, deps.onRemoved);
+  const cluster = new ClusterKeeper(replica, data, lostDiskCheck, history, rootSetup, deps.onRemoved, isCorrupt);
   const roles = new RoleListeners();
   const copies = createCopies(replica, upkeep, deps);
   const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
@@ -177,7 +178,7 @@ function createParts(
           freeHeapBytes: () => upkeep.memory.quotaBytes * (1 - upkeep.memory.share),
           wal: data.wal,
           databases: upkeep.databases,
-          isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
+          isCorrupt,
           stopIfOutdated: deps.stopIfOutdated,
           history: () => known.history,
           ready: cluster.ready,
@@ -225,6 +226,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     cluster.history.branches,
     cluster.history.firstElection,
     cluster,
+    cluster.priorities,
     roles,
     parts.scrubber,
     new CountedChanges(replica.observer),
@@ -241,7 +243,10 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
   const ready = replica.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.then(
-    () => logMissingProtections(replica),
+    () => {
+      cluster.priorities.ready();
+      logMissingProtections(replica);
+    },
     () => undefined,
   );
   return {
@@ -253,6 +258,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     expireLeases: () => leases.clock.expire(),
     handOver: async () => {
       upkeep.stopCompacting();
+      cluster.priorities.stop();
       if (!replica.isLeader) return;
       await cluster.leadership.handOver("before stopping");
       if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
@@ -348,6 +354,7 @@ function routesOf(
     readBarrier: () => replica.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     history: (question) => cluster.history.answer(question),
+    standing: (request) => cluster.priorities.standings.answer(request),
     stalls: () => stallsText(replica),
     receivedFiles: () => replica.snapshotReceiver.receivedFiles,
     position: () => positionOf(replica.machine),

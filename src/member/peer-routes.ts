@@ -21,6 +21,7 @@ import { withAnnounced } from "../replica/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-format.ts";
 import type { Cluster } from "../state/machine.ts";
 import { promotionFailure } from "./cluster/membership.ts";
+import { STANDING_PATH, type Standing } from "./cluster/priorities/standing.ts";
 import { STALLS_PATH } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
@@ -42,6 +43,7 @@ export interface PeerRouteDeps {
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
+  readonly standing: (request: Buffer) => Standing | undefined;
   readonly stalls: () => string;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -104,6 +106,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
   return [
     post(RENEWALS_PATH, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
     get(HISTORY_PATH, ({ body }) => deps.history(body)),
+    post(STANDING_PATH, ({ body }) => standingAnswer(deps.standing(body))),
     get(STALLS_PATH, () => text(200, deps.stalls())),
     get(SNAPSHOT_FORMAT_PATH, () => formatAnswer(deps.receivedFiles())),
     get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),
@@ -132,6 +135,10 @@ function json(body: string, headers: Record<string, string> = {}): PeerHttpAnswe
 
 function wrongMethod(allow: string): PeerHttpAnswer {
   return { ...text(405, "Method Not Allowed"), headers: { Allow: allow } };
+}
+
+function standingAnswer(own: Standing | undefined): PeerHttpAnswer {
+  return own === undefined ? text(400, "the request is not the priority of another voter") : json(JSON.stringify(own));
 }
 
 function membersAnswer({ cluster, announcements, clusterId }: PeerRouteDeps): PeerHttpAnswer {

@@ -9,6 +9,8 @@ import { sleep } from "./timers.ts";
 export interface LeadershipDeps extends Pick<Replica, "env" | "log" | "memberId" | "raft" | "enqueue"> {
   readonly transport: Pick<PeerTransport, "activeSince" | "roundTripMs">;
   readonly softState: () => SoftState;
+  /** A voter with a higher rank is a better successor. */
+  readonly rankOf: (id: bigint) => number;
   /** Raft gives up a transfer after this time. */
   readonly electionMs: number;
 }
@@ -26,18 +28,18 @@ export class Leadership {
   }
 
   /**
-   * If this member leads, transfers the leadership to the voter that has been connected the longest, if there is one.
-   * Voters that lack committed entries come last, because their disks may be slow.
+   * If this member leads, transfers the leadership to the connected voter with the highest rank, if there is one. Among equals, it
+   * chooses the longest connection, and voters that lack committed entries come last, because their disks may be slow.
    */
   async handOver(why: string): Promise<void> {
-    const { raft, memberId, transport, softState, log } = this.#deps;
+    const { raft, memberId, transport, softState, log, rankOf } = this.#deps;
     if (softState().role !== "leader") return;
     const { progress, commit } = status(raft);
     const target = progress
       .filter((peer) => peer.id !== memberId && !peer.learner)
       .map((peer) => ({ id: peer.id, isBehind: peer.match < commit, since: transport.activeSince(peer.id) }))
       .flatMap((peer) => (peer.since === undefined ? [] : [{ ...peer, since: peer.since }]))
-      .sort((a, b) => Number(a.isBehind) - Number(b.isBehind) || a.since - b.since)[0];
+      .sort((a, b) => rankOf(b.id) - rankOf(a.id) || Number(a.isBehind) - Number(b.isBehind) || a.since - b.since)[0];
     if (target === undefined) return;
     log.info({ to: hexId(target.id) }, `handing leadership over ${why}`);
     await this.#transfer(memberId, target.id);

@@ -17,6 +17,7 @@ import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
 import { warnOfOtherLimit } from "./learner-limit.ts";
 import { Membership } from "./membership.ts";
+import { Priorities } from "./priorities/priorities.ts";
 import { ReplicaLag } from "./replica-lag.ts";
 import { Resignation } from "./resignation.ts";
 import { VersionLog } from "./version-log.ts";
@@ -26,6 +27,7 @@ import { versionsOf } from "./versions.ts";
 export class ClusterKeeper implements Part {
   readonly leadership: Leadership;
   readonly resignation: Resignation;
+  readonly priorities: Priorities;
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
@@ -50,6 +52,7 @@ export class ClusterKeeper implements Part {
     history: HistoryKeeper,
     rootSetup: RootSetup | undefined,
     onRemoved: () => void,
+    isCorrupt: () => boolean,
   ) {
     const { config, env, log, machine, memberId, raft, transport } = replica;
     const { cluster } = machine;
@@ -60,13 +63,16 @@ export class ClusterKeeper implements Part {
     this.history = history;
     this.#lostDiskCheck = lostDiskCheck;
     this.#rootSetup = rootSetup;
+    const rankOf = (id: bigint): number => this.priorities.rankOf(id);
     this.leadership = new Leadership({
       ...common,
+      rankOf,
       enqueue: replica.enqueue,
       electionMs: config.electionMs,
     });
     const { leadership } = this;
-    this.resignation = new Resignation({ env, log, replica, leadership, electionMs: config.electionMs });
+    this.priorities = new Priorities(replica, leadership, isCorrupt);
+    this.resignation = new Resignation({ env, log, replica, leadership, rankOf, electionMs: config.electionMs });
     this.membership = new Membership({
       ...common,
       observer: replica.observer,

@@ -9,6 +9,8 @@ import type { Trouble } from "../../replica/stall-detector.ts";
 export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly replica: Replica;
   readonly leadership: Leadership;
+  /** A voter with a higher rank is a better successor. */
+  readonly rankOf: (id: bigint) => number;
   readonly electionMs: number;
 }
 
@@ -63,7 +65,7 @@ export class Resignation {
   }
 
   async #resign({ cause, ms }: Trouble): Promise<void> {
-    const { log, replica, leadership } = this.#deps;
+    const { log, replica, leadership, rankOf } = this.#deps;
     const { term } = replica.role;
     const stillLeads = (): boolean => replica.isLeader && replica.role.term === term && !replica.isStopping;
     const better = await this.#betterMajority(ms);
@@ -72,7 +74,7 @@ export class Resignation {
     const [successor] = replica
       .status()
       .progress.filter(({ id }) => better.includes(id))
-      .sort((a, b) => b.match - a.match);
+      .sort((a, b) => rankOf(b.id) - rankOf(a.id) || b.match - a.match);
     if (successor === undefined) {
       if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES[cause]}: no majority is better`);
       this.#hasWarned = true;

@@ -242,6 +242,7 @@ describe("a leader transfers the leadership before its removal", () => {
         roundTripMs: () => roundTripMs,
       },
       softState,
+      rankOf: () => 1,
       enqueue: (input) => void enqueued.push(input),
       electionMs: 1_000,
     });

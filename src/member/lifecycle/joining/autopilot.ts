@@ -88,7 +88,7 @@ export class Autopilot implements Part {
     this.#replica = replica;
     this.#cluster = cluster;
     this.#context = { replica, membership: cluster.membership, channel, ownView: this.view };
-    this.voterChange = new VoterChange(this.#context, cluster.leadership);
+    this.voterChange = new VoterChange(this.#context, cluster.priorities);
     this.#join = must(replica.config.join, "the flag --join");
     this.#events = events;
     this.#timers = new Timers(replica.env);

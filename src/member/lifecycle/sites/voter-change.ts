@@ -1,7 +1,7 @@
 import { ApiError } from "../../../api/errors.ts";
-import type { Leadership } from "../../../replica/leadership.ts";
 import { sleep } from "../../../replica/timers.ts";
 import { announcementOf } from "../../announcement.ts";
+import type { Priorities } from "../../cluster/priorities/priorities.ts";
 import { type JoinContext, timely } from "../joining/join-handler.ts";
 import { idOf, type MemberRecord, type Verdict } from "../joining/messages.ts";
 import { labelOf } from "../joining/presences.ts";
@@ -11,12 +11,12 @@ import { whoPreventsReplicas } from "./replica-support.ts";
 /** The leader's side of `quorate set-voters`. Only the leader knows which members have its latest entries. */
 export class VoterChange {
   readonly #context: JoinContext;
-  readonly #leadership: Pick<Leadership, "moveTo">;
+  readonly #priorities: Pick<Priorities, "moveBeforeDemotion">;
   #isBusy = false;
 
-  constructor(context: JoinContext, leadership: Pick<Leadership, "moveTo">) {
+  constructor(context: JoinContext, priorities: Pick<Priorities, "moveBeforeDemotion">) {
     this.#context = context;
-    this.#leadership = leadership;
+    this.#priorities = priorities;
   }
 
   /** Makes at most one change towards the voters with these names. */
@@ -79,7 +79,7 @@ export class VoterChange {
         await membership.demote(id, timely(replica));
         return { step: `${name} is a replica.` };
       case "handOver":
-        await this.#leadership.moveTo(id);
+        await this.#priorities.moveBeforeDemotion(id);
         return { step: `${name} leads.` };
     }
   }

@@ -1,0 +1,90 @@
+import { hexId } from "../../../api/ids.ts";
+import { PeerCallError } from "../../../peer/transport.ts";
+import type { Replica } from "../../../replica/replica.ts";
+import {
+  assumedStanding,
+  DEFAULT_PRIORITY,
+  MAX_STANDING_BYTES,
+  parseStanding,
+  STANDING_PATH,
+  type Standing,
+} from "./standing.ts";
+
+/** Both are in election timeouts. A member that restarts with the default priority says nothing, so its standing must expire. */
+const VALID_FOR = 3;
+const TIMEOUT = 2;
+
+export interface StandingsDeps {
+  readonly ownFor: (receiver: bigint) => Standing;
+  readonly onHeard: (standing: Standing) => void;
+}
+
+/** Exchanges standings with the other voters, and keeps the last one of each. A cluster without priorities exchanges none. */
+export class Standings {
+  /** Whether this member, or a voter that it has heard since its start, has another priority than the default. */
+  hasSeenPriorities: boolean;
+  readonly #replica: Replica;
+  readonly #deps: StandingsDeps;
+  readonly #heard = new Map<bigint, { readonly standing: Standing; readonly at: number }>();
+
+  constructor(replica: Replica, deps: StandingsDeps) {
+    this.#replica = replica;
+    this.#deps = deps;
+    this.hasSeenPriorities = replica.config.leaderPriority !== DEFAULT_PRIORITY;
+  }
+
+  of(id: bigint): Standing | undefined {
+    return this.#heard.get(id)?.standing;
+  }
+
+  forgetOld(): void {
+    const { env, config } = this.#replica;
+    for (const [id, { at }] of this.#heard) if (env.now() - at > VALID_FOR * config.electionMs) this.#heard.delete(id);
+  }
+
+  /** Only a voter with another priority than the default announces itself. */
+  announce(): void {
+    const { config, raft, memberId, transport, isStopping } = this.#replica;
+    if (config.leaderPriority === DEFAULT_PRIORITY || !raft.voters.includes(memberId) || isStopping) return;
+    for (const id of raft.voters)
+      if (id !== memberId && transport.activeSince(id) !== undefined) void this.exchange(id);
+  }
+
+  /** Resolves with whether the voter has given a valid answer. */
+  async exchange(id: bigint): Promise<boolean> {
+    const { config, log, transport } = this.#replica;
+    try {
+      const { status, body } = await transport.request(id, {
+        method: "POST",
+        path: STANDING_PATH,
+        body: Buffer.from(JSON.stringify(this.#deps.ownFor(id))),
+        timeoutMs: TIMEOUT * config.electionMs,
+        maxResponseBytes: MAX_STANDING_BYTES,
+      });
+      const standing = status === 404 ? assumedStanding(hexId(id)) : parseStanding(body);
+      if (standing?.member !== hexId(id)) throw new PeerCallError(`invalid answer with the status ${status}`, true);
+      this.#accept(id, standing);
+      return true;
+    } catch (error) {
+      if (!(error instanceof PeerCallError)) throw error;
+      log.debug({ "remote-peer-id": hexId(id), error: error.message }, "could not get the priority of a member");
+      return false;
+    }
+  }
+
+  /** Serves STANDING_PATH. Returns undefined unless the request is the standing of another voter. */
+  answer(request: Buffer): Standing | undefined {
+    const { raft, memberId } = this.#replica;
+    const standing = parseStanding(request);
+    const id = raft.voters.find((voter) => voter !== memberId && hexId(voter) === standing?.member);
+    if (standing === undefined || id === undefined) return undefined;
+    this.#accept(id, standing);
+    return this.#deps.ownFor(id);
+  }
+
+  #accept(id: bigint, standing: Standing): void {
+    this.#heard.set(id, { standing, at: this.#replica.env.now() });
+    if (standing.priority !== DEFAULT_PRIORITY) this.hasSeenPriorities = true;
+    this.#deps.onHeard(standing);
+  }
+}
