@@ -8,6 +8,8 @@ export class Relay {
   readonly #sockets = new Set<net.Socket>();
   /** Connections that lose all data, by the first bytes that their caller has sent. */
   isCut: (request: string) => boolean = () => false;
+  /** All connections lose their data, and neither side learns that the other has closed or refused one. */
+  isSilent = false;
   /** May be raised at any time. Lowering it would change the order of the data. */
   delayMs: number;
 
@@ -29,6 +31,7 @@ export class Relay {
   /** Ends all connections, and passes on the data of new ones. */
   reset(): void {
     this.isCut = () => false;
+    this.isSilent = false;
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -39,12 +42,15 @@ export class Relay {
 
   #pass(from: net.Socket, to: net.Socket, isCut: () => boolean): void {
     this.#sockets.add(from);
-    from.on("data", (data) => isCut() || setTimeout(() => to.destroyed || to.write(data), this.delayMs));
+    from.on(
+      "data",
+      (data) => this.isSilent || isCut() || setTimeout(() => to.destroyed || to.write(data), this.delayMs),
+    );
     // The other side learns of an error by the end of its connection.
     from.on("error", () => from.destroy());
     from.on("close", () => {
       this.#sockets.delete(from);
-      setTimeout(() => to.destroy(), this.delayMs);
+      if (!this.isSilent) setTimeout(() => to.destroy(), this.delayMs);
     });
   }
 }
