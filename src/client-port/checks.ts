@@ -23,7 +23,7 @@ export function createHealthChecks(server: Server, observer: Observer) {
     await serializableRead(limits);
   };
   const dataCorruption: Check = async () => {
-    if (alarms.isActive(AlarmType.CORRUPT)) throw new Error("alarm activated: CORRUPT");
+    if (alarms.isActive(AlarmType.CORRUPT, server.memberId)) throw new Error("alarm activated: CORRUPT");
   };
   const nonLearner: Check = async () => {
     const own = cluster.member(server.memberId);
@@ -49,7 +49,7 @@ export function createHealthChecks(server: Server, observer: Observer) {
   };
 
   async function problemOf({ serializable, exclude }: HealthOptions, limits: CallLimits): Promise<string> {
-    for (const { alarm } of alarms.list(AlarmType.NONE)) {
+    for (const { alarm } of alarms.list(AlarmType.NONE, server.memberId)) {
       const name = alarmName(alarm);
       if (!exclude.has(name)) return `ALARM ${name}`;
     }

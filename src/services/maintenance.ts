@@ -10,6 +10,7 @@ import { type AnyHandler, unary } from "../api/rpc.ts";
 import { validateAlarm } from "../api/validate.ts";
 import { compareVersions } from "../api/versions.ts";
 import type { Server } from "../member/server.ts";
+import { alarmProposal } from "../state/alarms.ts";
 import type { ServiceOptions } from "./options.ts";
 import { sendDatabase } from "./snapshot.ts";
 import { stoppableStream } from "./stream-call.ts";
@@ -39,7 +40,7 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
         errors: [
           ...errors,
           ...(isCatchingUp ? ["etcdserver: the member is starting"] : []),
-          ...alarms.list(AlarmType.NONE).map(alarmText),
+          ...alarms.list(AlarmType.NONE, server.memberId).map(alarmText),
         ],
         ...status,
       };
@@ -84,9 +85,17 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
       const isRaised = request.action === AlarmRequestAlarmAction.ACTIVATE;
       if (isRaised && alarms.list(AlarmType.NONE).length >= MAX_ALARMS) throw tooManyAlarms;
       // A request that only lists alarms also goes through the log, so the response includes earlier changes (N-10).
-      return (await server.propose({ alarm: request }, context)) as AlarmResponse;
+      const response = (await server.propose({ alarm: alarmProposal(request, cluster) }, context)) as AlarmResponse;
+      if (request.action !== AlarmRequestAlarmAction.GET) return response;
+      return { ...response, alarms: response.alarms.filter((alarm) => concerns(server, alarm)) };
     }),
   ];
+}
+
+/** `etcdctl endpoint health` fails at a member that lists any alarm, so only a replica itself lists its alarms. */
+function concerns({ state, memberId }: Server, { alarm, memberID }: AlarmMember): boolean {
+  if (!state.cluster.member(memberID)?.isReplica) return true;
+  return state.alarms.list(alarm, memberId).some((each) => each.memberID === memberID);
 }
 
 const alarmNames = new Map<number, string>(Object.entries(AlarmType).map(([name, number]) => [number, name]));

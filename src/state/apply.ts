@@ -228,6 +228,8 @@ export class Machine implements StateMachine {
       effect = failed(plan.error);
     } else {
       this.cluster.perform(plan.change);
+      const { kind } = plan.change;
+      if (kind !== "add" && kind !== "update") this.alarms.roleChanged(kind, change.nodeId);
       confChange = raftChange(plan.change);
       const confState = nextConfState(this.#point.confState, confChange);
       this.#point = { ...this.#point, confState };

@@ -160,9 +160,13 @@ export interface Auth {
 }
 
 export interface Alarms {
-  /** In ascending order of type, then member. AlarmType.NONE selects all types. */
-  list(type: number): readonly AlarmMember[];
-  isActive(type: number): boolean;
+  /**
+   * In ascending order of type, then member. AlarmType.NONE selects all types. With `seenBy`, it leaves out the alarms that
+   * concern only another member, which is a replica.
+   */
+  list(type: number, seenBy?: bigint): readonly AlarmMember[];
+  /** Whether an alarm concerns the whole cluster, or the member `seenBy`. */
+  isActive(type: number, seenBy?: bigint): boolean;
 }
 
 export type ClusterMember = MemberRecord;

@@ -30,14 +30,15 @@ export function openStateMachine(
   answerBytes?: number,
 ): StateMachine {
   const of = (bucket: Bucket) => must(rows[bucket], `the rows of bucket ${bucket} were not read`);
+  const cluster = new ClusterState(backend, maxLearners, of("members"), of("members_removed"));
   return new Machine(
     backend,
     {
       mvcc,
       answerBytes,
       lessor: new Lessor(backend, of("lease"), leased),
-      cluster: new ClusterState(backend, maxLearners, of("members"), of("members_removed")),
-      alarms: new AlarmList(backend, of("alarm")),
+      cluster,
+      alarms: new AlarmList(backend, cluster, of("alarm")),
       auth: new AuthState(backend, of("auth"), of("authUsers"), of("authRoles")),
     },
     { ...storedPoint(backend), confState: storedConfState(backend) },

@@ -135,7 +135,7 @@ export class Repair {
     try {
       const { cluster, alarms } = checkRowsBesideKeys(rows);
       this.members = cluster.members();
-      this.isDisputed = alarms.isActive(AlarmType.CORRUPT);
+      this.isDisputed = alarms.list(AlarmType.CORRUPT).length > 0;
     } catch {
       // The check only reads memory, so the rows are invalid in spite of their checksum.
       return await this.#closeStore();

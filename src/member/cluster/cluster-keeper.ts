@@ -1,3 +1,4 @@
+import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import type { ConfChange, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { promised } from "../../api/waiter.ts";
@@ -81,6 +82,7 @@ export class ClusterKeeper implements Part {
       propose: (change, callLimits) =>
         promised((waiter) => replica.proposals.proposeConfChange(change, callLimits, waiter)),
       maxLearners: config.maxLearners,
+      hasAlarm: (id) => machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === id),
       strict: config.strictReconfigCheck,
       requestTimeoutMs: requestTimeoutMs(config),
     });

@@ -27,6 +27,7 @@ export interface MembershipDeps extends Pick<Replica, "env" | "memberId" | "raft
   readonly leadership: Pick<Leadership, "handOver" | "askForLeadership">;
   readonly propose: (change: Omit<ConfChange, "id">, limits: CallLimits) => Promise<Applied>;
   readonly maxLearners: number;
+  readonly hasAlarm: (id: bigint) => boolean;
   /** --strict-reconfig-check */
   readonly strict: boolean;
   readonly requestTimeoutMs: number;
@@ -36,6 +37,11 @@ export interface MembershipDeps extends Pick<Replica, "env" | "memberId" | "raft
 const ACTIVE_MS = 5_000;
 /** The part of the leader's log that a learner must have to be promoted. */
 const READY_PART = 0.9;
+const REPLICA_HAS_ALARM = new ApiError(
+  Code.FailedPrecondition,
+  "quorate: the replica has an alarm, which would stop the writes of the cluster if it became a voter",
+);
+
 /** Changes that may wait or be in progress. */
 const MAX_WAITING = 64;
 const RETRY_MS = 50;
@@ -49,6 +55,7 @@ type Refusal = (view: View) => ApiError | undefined;
 const promotionErrors: readonly ApiError[] = [
   errors.memberNotFound,
   errors.learnerNotReady,
+  REPLICA_HAS_ALARM,
   errors.memberNotLearner,
   errors.notEnoughStartedMembers,
   errors.timeoutWaitApplied,
@@ -187,6 +194,7 @@ export class Membership {
       const { env, raft, appliedIndex } = this.#deps;
       await waitUntilApplied(env, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
+      if (this.#deps.cluster.member(id)?.isReplica && this.#deps.hasAlarm(id)) throw REPLICA_HAS_ALARM;
       return await this.#proposePromotion(id, limits);
     });
   }

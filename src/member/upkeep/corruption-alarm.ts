@@ -50,7 +50,7 @@ export class CorruptionAlarm {
   }
 
   #isAlarmed(): boolean {
-    if (!this.#alarms.isActive(AlarmType.CORRUPT)) return false;
+    if (!this.#alarms.isActive(AlarmType.CORRUPT, this.#memberId)) return false;
     return this.#alarms
       .list(AlarmType.CORRUPT)
       .some(({ memberID }) => memberID === this.#memberId || memberID === NONE);

@@ -7,7 +7,7 @@ import type { PeerTransport } from "../../peer/transport.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { sleep, Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
-import type { Alarms, Cluster } from "../../state/machine.ts";
+import type { Alarms, Cluster, ClusterMember } from "../../state/machine.ts";
 import type { KvHash } from "./kv-hashes.ts";
 import {
   type Answer,
@@ -53,7 +53,7 @@ interface Reply {
 interface Comparison {
   /** One for each member. This member's is the first. */
   readonly answers: readonly Answer[];
-  /** Whether the hashes of all members could be compared, and are equal. */
+  /** Whether the hashes of all members could be compared, and are equal. Replicas may lack a hash. */
   readonly isUnanimous: boolean;
 }
 
@@ -67,8 +67,9 @@ interface Comparison {
  * - If members differ, the leader asks again before it raises an alarm.
  * - A majority of all members is right, unless another store has more data (store-comparison.ts). Otherwise the alarm is
  *   for all members (NONE, as in etcd). An example is a cluster of three with one member down, whose other two members differ.
+ * - Replicas are compared, but do not count for that majority.
  *
- * The alarm CORRUPT stops all writes. The member that it names also refuses reads (guard.ts).
+ * The alarm CORRUPT stops all writes, unless it names a replica. The member that it names also refuses reads (guard.ts).
  */
 export class CorruptionCheck {
   readonly #deps: CorruptionCheckDeps;
@@ -162,7 +163,7 @@ export class CorruptionCheck {
    * compaction has left is compared instead.
    */
   async #checkCompactions(): Promise<void> {
-    const { storedHashes, finishedCompaction, position, cluster, memberId, transport } = this.#deps;
+    const { storedHashes, finishedCompaction, position, transport } = this.#deps;
     const unchecked = storedHashes().filter(({ hashRevision }) => hashRevision > this.#checkedCompaction);
     for (const { hashRevision } of unchecked.toReversed()) {
       if ((await this.#compare(hashRevision, false)).isUnanimous) this.#noteChecked(hashRevision);
@@ -171,10 +172,17 @@ export class CorruptionCheck {
     // A compaction that has finished during the loop has its turn at the next check.
     const isNewer = storedHashes().at(-1)?.hashRevision === last && unchecked.at(-1)?.hashRevision !== last;
     if (last === undefined || last <= Math.max(this.#checkedCompaction, this.#triedCompaction) || isNewer) return;
-    if (cluster.members().some(({ id }) => id !== memberId && transport.activeSince(id) === undefined)) return;
+    if (this.#peers.some(({ id }) => transport.activeSince(id) === undefined)) return;
     this.#triedCompaction = last;
-    const isAlone = cluster.members().length === 1;
+    const isAlone = this.#peers.length === 0;
     if (isAlone || (await this.#compare(position().revision, true)).isUnanimous) this.#noteChecked(last);
+  }
+
+  /** A replica that is down must not delay the comparison of the others. */
+  get #peers(): readonly ClusterMember[] {
+    const { cluster, memberId, transport } = this.#deps;
+    const others = cluster.members().filter(({ id }) => id !== memberId);
+    return others.filter(({ id, isReplica }) => !isReplica || transport.activeSince(id) !== undefined);
   }
 
   #noteChecked(revision: number): void {
@@ -191,7 +199,7 @@ export class CorruptionCheck {
   /** Returns the last comparison, and the members whose stores were wrong twice. */
   async #askTwice(revision: number, isFresh: boolean, timeoutMs: number): Promise<[Comparison, readonly Blame[]]> {
     const first = await this.#ask(revision, isFresh, timeoutMs);
-    const members = this.#deps.cluster.members().length;
+    const members = this.#deps.cluster.members().filter(({ isReplica }) => !isReplica).length;
     const suspects = blamed(first.answers, members);
     if (suspects.length === 0) return [first, []];
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
@@ -211,24 +219,31 @@ export class CorruptionCheck {
     const { env, cluster, memberId, position, hashKv } = this.#deps;
     const startedAt = env.now();
     const own = await hashKv(revision, isFresh).finally(() => (this.#hashingMs += env.now() - startedAt));
-    const others = cluster.members().filter(({ id }) => id !== memberId);
+    const isReplica = cluster.member(memberId)?.isReplica;
     const before = position();
     const replies = await Promise.all(
-      others.map(async ({ id }): Promise<Answer> => {
+      this.#peers.map(async ({ id, isReplica }): Promise<Answer> => {
         const reply = await this.#replyOf(id, revision, isFresh, timeoutMs, before);
         const { hash } = reply;
         const isComparable = hash?.compactRevision === own.compactRevision && hash.hashRevision === revision;
         const content = contentOf(reply, before, position());
-        return { ...reply, id, hash: isComparable ? hash.hash : undefined, content };
+        return { ...reply, id, isReplica, hash: isComparable ? hash.hash : undefined, content };
       }),
     );
     const answers: Answer[] = [
-      { id: memberId, hash: own.hash, revision: before.revision, position: before, content: "same or unknown" },
+      {
+        id: memberId,
+        isReplica,
+        hash: own.hash,
+        revision: before.revision,
+        position: before,
+        content: "same or unknown",
+      },
       ...replies,
     ];
-    const isUnanimous = answers.every(
-      ({ hash, content }) => hash === own.hash && content !== "more" && content !== "fewer",
-    );
+    const isUnanimous = answers
+      .filter((each) => !each.isReplica || each.hash !== undefined)
+      .every(({ hash, content }) => hash === own.hash && content !== "more" && content !== "fewer");
     return { answers, isUnanimous };
   }
 
@@ -280,6 +295,8 @@ export class CorruptionCheck {
     const { id, hash, others, fuller } = blame;
     const { log, alarms, cluster } = this.#deps;
     if (alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === id)) return;
+    // The member was removed during the comparison. Its alarm would stop the cluster, and no healing would clear it.
+    if (id !== NONE && cluster.member(id) === undefined) return;
     log.error(
       {
         "corrupt-member-id": hexId(id),

@@ -33,9 +33,9 @@ export class NospaceAlarm {
     this.#wasOwnActive = this.isOwnActive;
   }
 
-  /** Whether any member has the alarm. The cluster then refuses writes. */
+  /** Whether this member has the alarm, or a member whose alarm stops the writes of the cluster. */
   get isActive(): boolean {
-    return this.#deps.alarms.isActive(AlarmType.NOSPACE);
+    return this.#deps.alarms.isActive(AlarmType.NOSPACE, this.#deps.memberId);
   }
 
   get isOwnActive(): boolean {

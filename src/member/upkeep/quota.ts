@@ -44,7 +44,8 @@ const REMOVAL_CHECK_MS = 20;
  * The disk quota counts the files of the store, except those that wait for deletion, and the applied changes that are not
  * flushed. For a new request, it also counts the proposals that are not applied.
  *
- * The alarm NOSPACE stops the writes of the whole cluster. So a member that seems to be full first does what it can:
+ * The alarm NOSPACE stops the writes of the whole cluster, unless it is that of a replica. So a member that seems to be full first
+ * does what it can:
  *
  * 1. It flushes the store, because the changes that are not flushed count uncompressed.
  * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.

@@ -33,6 +33,7 @@ export function hasMoreRevisions(a: Position, b: Position): boolean {
 
 export interface Answer {
   readonly id: bigint;
+  readonly isReplica?: boolean | undefined;
   /** Undefined if it cannot be compared with the hash of the member that asks. */
   readonly hash: number | undefined;
   /** The current revision of the member, if it has said so. */
@@ -56,13 +57,34 @@ export interface Blame {
 }
 
 /**
- * Returns the members that differ from a majority of all `members`. The first answer is that of the member that asks.
+ * Returns the members whose stores are wrong. The first answer is that of the member that asks. `members` does not count replicas,
+ * because they have no say: a replica is wrong if it differs from a majority of the other members.
+ */
+export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
+  const [own] = answers;
+  if (own === undefined) return [];
+  const deciding = answers.filter(({ isReplica }) => !isReplica);
+  const differs = ({ hash, content }: Answer): boolean =>
+    content === "more" || content === "fewer" || (hash !== undefined && hash !== own.hash);
+  const ifMajority = ({ id, hash }: Answer, others: readonly Answer[]): Blame[] =>
+    2 * others.length > members ? [{ id, hash, others, fuller: [] }] : [];
+  if (own.isReplica) return ifMajority(own, deciding.filter(differs));
+
+  const blames = blamedAmong(deciding, members);
+  if (blames.some(({ id }) => id === NONE)) return blames;
+  const agreeing = deciding.filter((each) => each.hash !== undefined && !differs(each));
+  const replicas = answers.filter((each) => each.isReplica && differs(each));
+  return [...blames, ...replicas.flatMap((replica) => ifMajority(replica, agreeing))];
+}
+
+/**
+ * Returns the members that differ from a majority of all `members`.
  *
  * A majority never outvotes a store with more keys or more revisions, because that may be the last copy of some data. The
  * result is NONE in that case, and if there is no majority. Revisions alone do not show which store has more: a transaction
  * can succeed on members that lack a key, and fail on the one that has it.
  */
-export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
+function blamedAmong(answers: readonly Answer[], members: number): readonly Blame[] {
   const blames = outvoted(answers, members);
   const withMostKeys = answers.filter(
     (each) => answers.some((other) => hasMoreKeys(each, other)) && !answers.some((other) => hasMoreKeys(other, each)),

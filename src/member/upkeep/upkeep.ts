@@ -7,6 +7,7 @@ import type { Distribution } from "../../platform/metrics/distribution.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { Databases } from "../../replica/snapshots/databases.ts";
+import { alarmProposal } from "../../state/alarms.ts";
 import type { Command } from "../../state/command.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import { Compactor } from "./compactor.ts";
@@ -181,7 +182,8 @@ function commonDeps(replica: Replica) {
     quotaBytes: config.quotaBytes,
     requestTimeoutMs: requestTimeoutMs(config),
     isLeader: () => replica.isLeader,
-    propose: (command: Command) => replica.propose(command),
+    propose: (command: Command) =>
+      replica.propose(command.alarm ? { alarm: alarmProposal(command.alarm, machine.cluster) } : command),
   };
 }
 
@@ -213,7 +215,7 @@ function createDefragmenter(replica: Replica, removed: () => Promise<void>): Def
     size: () => backend.size(),
     hasSnapshots: () => backend.hasSnapshots,
     droppedBytes: () => backend.droppedBytes,
-    isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE),
+    isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE, replica.memberId),
     removed,
     defragment: async (minShare) => {
       const startedAt = env.now();

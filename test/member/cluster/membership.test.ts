@@ -68,6 +68,7 @@ function open(deps: Partial<MembershipDeps> = {}): Membership {
       askForLeadership: async (from) => void transfers.push(`take over from ${from}`),
     },
     maxLearners: 4,
+    hasAlarm: () => false,
     propose: (change) =>
       new Promise<Applied>((resolve) => {
         const response: MemberAddResponse = { header: undefined, member: undefined, members: AFTER };
@@ -360,7 +361,7 @@ describe("promotion", () => {
   test("a follower asks the leader, and returns its response", async () => {
     peerAnswer = say(200, '[{"id":9,"peerURLs":["http://a:1"],"name":"n","clientURLs":["http://c:1"]}]\n');
     expect(await promote()).toEqual([
-      { ID: 9n, name: "n", peerURLs: ["http://a:1"], clientURLs: ["http://c:1"], isLearner: false },
+      { ID: 9n, name: "n", peerURLs: ["http://a:1"], clientURLs: ["http://c:1"], isLearner: false, isReplica: false },
     ]);
     expect(requests[0]).toMatchObject({ to: 2n, method: "POST", path: "/members/promote/4" });
     for (const [status, text, error] of [

@@ -30,6 +30,7 @@ let messages: string[];
 /** The time that this member needs for a hash. */
 let hashMs: number;
 const INDEX = 100;
+const REPLICA = 20n;
 
 const hash = (value: number, compactRevision = -1, hashRevision = revision): KvHash => ({
   hash: value,
@@ -51,7 +52,7 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
     env,
     log,
     memberId: 1n,
-    cluster: clusterOf(() => [...hashes.keys()].map((id) => memberOf(id))),
+    cluster: clusterOf(() => [...hashes.keys()].map((id) => memberOf(id, { isReplica: id === REPLICA }))),
     alarms: { list: () => alarms, isActive: () => alarms.length > 0 },
     transport: {
       activeSince: (id) => (hashes.get(id)?.(0, false) instanceof Error ? undefined : 0),
@@ -406,4 +407,20 @@ test("N-13: a member knows when the alarm CORRUPT applies to it", () => {
   active = [];
   corruptionAlarm.applied();
   expect(corruptionAlarm.isCorrupt).toBe(false);
+});
+
+test("a replica that is down does not prevent the comparison after a compaction", async () => {
+  hashes.set(REPLICA, () => new Error("down")).set(3n, () => hash(78));
+  finishedCompaction = 5;
+  await checkCompactions(70_000);
+  expect(named()).toEqual([3n]);
+});
+
+test("a replica that is removed during the comparison gets no alarm", async () => {
+  hashes.set(REPLICA, () => {
+    if (asked.filter((each) => each.startsWith(`${REPLICA} `)).length === 2) hashes.delete(REPLICA);
+    return hash(78);
+  });
+  await checkStores(70_000);
+  expect([hashes.has(REPLICA), named()]).toEqual([false, []]);
 });
