@@ -282,8 +282,9 @@ async function openTlsFiles(config: TlsConfig, log: Logger): Promise<TlsFiles> {
 }
 
 /** Divides the connections that the limit of open files allows. Throws if that is too low for a member. */
-function roomForConnections({ limits }: Config, log: Logger): ConnectionRoom {
-  const { connections: peers, callSockets: calls } = DEFAULT_PEER_LIMITS;
+function roomForConnections({ limits, join }: Config, log: Logger): ConnectionRoom {
+  const { connections: peers, callSockets, replicaCallSockets } = DEFAULT_PEER_LIMITS;
+  const calls = join?.asReplica ? replicaCallSockets : callSockets;
   const wanted = { clients: limits.clientConnections, peers, calls };
   const openFiles = openFilesLimit();
   const room = connectionRoom(openFiles, wanted);

@@ -47,10 +47,12 @@ const defaults = {
   writeWindowCost: 1_088 << 10,
   /** A leader that has been behind with applying for this long takes no proposals until it has caught up. */
   applyLagMs: 50,
-  /** Snapshots that a leader sends at a time. Each reads the whole store. Another follower has to wait. */
+  /** Snapshots that a leader sends at a time, and as many again to replicas. Each reads the whole store. */
   outgoingSnapshots: 2,
   /** Longest time that the log behind a sent snapshot is kept for its receiver. */
   snapshotHoldMs: 300_000,
+  /** The most log that is kept for replicas behind their snapshots. The size of the store applies if that is larger. */
+  replicaLogBytes: 1 << 30,
   /** Delay before the next attempt to send a snapshot after a failure. */
   snapshotRetryMs: 3_000,
   /** The scrub reads the default quota in 35 minutes, with about half a percent of a core. */

@@ -145,6 +145,12 @@ class HttpPeerTransport implements PeerTransport {
         this.#peers.set(id, new Peer(this.#context, id, urls));
       } else peer.urls.update(urls);
     }
+    const { streamQueueBytes, replicaQueues } = this.#context.limits;
+    const replicas = peers.filter(({ isReplica }) => isReplica).map(({ id }) => id);
+    for (const [id, peer] of this.#peers) {
+      const share = replicas.includes(id) ? Math.min(1, replicaQueues / replicas.length) : 1;
+      peer.queueBytes = share * streamQueueBytes;
+    }
   }
 
   activeSince(id: NodeId): number | undefined {

@@ -20,6 +20,8 @@ export const DEFAULT_PEER_LIMITS = {
   streamQueueMessages: 4_096,
   /** Size of these messages, or of those that wait for a POST. A single larger message is accepted if the queue is empty. */
   streamQueueBytes: LARGEST_SHARES.peerQueueBytes,
+  /** All replicas share this many times that size. Slow ones would otherwise fill the memory of the leader. */
+  replicaQueues: 2,
   /** Size of one write. It must be possible within the write timeout. */
   writeChunkBytes: MIB,
   pipelineQueueMessages: 64,
@@ -53,6 +55,8 @@ export const DEFAULT_PEER_LIMITS = {
    * single renewals per second with a latency of 50 ms, and the leader can accept as many from six other members.
    */
   callSockets: 128,
+  /** The same with --replica. The calls of 16 replicas must leave the leader enough `connections` for the voters. */
+  replicaCallSockets: 24,
   /**
    * How long such a connection waits for its first response, although its call has timed out. Node accepts one connection
    * in each turn of its event loop, even a closed one. If each timeout led to another connection, the accept queue of an

@@ -43,6 +43,8 @@ export class Peer {
   readonly reachability: Reachability;
   /** Measured by the last probe. */
   roundTripMs: number | undefined;
+  /** The size of the messages that may wait in each of its queues. */
+  queueBytes: number;
   readonly #context: PeerContext;
   readonly #id: NodeId;
   readonly #quietLog: QuietLog;
@@ -58,6 +60,7 @@ export class Peer {
   constructor(context: PeerContext, id: NodeId, urls: readonly string[]) {
     this.#context = context;
     this.#id = id;
+    this.queueBytes = context.limits.streamQueueBytes;
     this.urls = new UrlPicker(urls);
     this.reachability = new Reachability(context.env, context.logger, formatId(id));
     this.#quietLog = new QuietLog(context.env, context.logger);
@@ -85,7 +88,7 @@ export class Peer {
    */
   send(message: Message): boolean {
     const channel = this.#writers.get(message.type === "MsgApp" ? "msgapp" : "message") ?? this.#pipeline;
-    const queued = channel.enqueue(message);
+    const queued = channel.enqueue(message, this.queueBytes);
     if (!queued) this.#counts.sentFailures++;
     return queued;
   }

@@ -32,15 +32,15 @@ export class Pipeline {
   }
 
   /** Returns false if the message was dropped. */
-  enqueue(message: Message): boolean {
+  enqueue(message: Message, queueBytes = this.#options.limits.streamQueueBytes): boolean {
     if (this.#closed) return false;
     if (this.#inFlight < this.#options.limits.pipelineInFlight) {
       this.#inFlight++;
       void this.#sendFrom(message);
       return true;
     }
-    const { pipelineQueueMessages, streamQueueBytes } = this.#options.limits;
-    if (this.#queue.length >= pipelineQueueMessages || this.#queuedBytes >= streamQueueBytes) return false;
+    const { pipelineQueueMessages } = this.#options.limits;
+    if (this.#queue.length >= pipelineQueueMessages || this.#queuedBytes >= queueBytes) return false;
     this.#queuedBytes += messageBytes(message);
     this.#queue.push(message);
     return true;

@@ -60,11 +60,11 @@ export class StreamWriter {
   }
 
   /** Returns false if the message was dropped. */
-  enqueue(message: Message): boolean {
+  enqueue(message: Message, queueBytes: number): boolean {
     const bytes = messageBytes(message);
     const full =
       this.#queue.length >= this.#limits.streamQueueMessages ||
-      (this.#queue.length > 0 && this.#queuedBytes + bytes > this.#limits.streamQueueBytes);
+      (this.#queue.length > 0 && this.#queuedBytes + bytes > queueBytes);
     if (this.#closed || this.#finishing || full) return false;
     this.#queue.push(message);
     this.#queuedBytes += bytes;

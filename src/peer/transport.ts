@@ -27,6 +27,7 @@ export interface PeerHistory {
 export interface PeerAddress {
   readonly id: NodeId;
   readonly urls: readonly string[];
+  readonly isReplica?: boolean | undefined;
 }
 
 export type HttpHeaders = Readonly<Record<string, string | readonly string[] | undefined>>;

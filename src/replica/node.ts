@@ -1,6 +1,16 @@
 import { assert } from "../../raft/assert.ts";
 import { bindsProposals, canPropose, isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
-import type { Digest, Input, LogRead, Message, Persist, ReadPoint, Ready, SoftState } from "../../raft/types.ts";
+import type {
+  Digest,
+  Input,
+  LogRead,
+  Message,
+  NodeId,
+  Persist,
+  ReadPoint,
+  Ready,
+  SoftState,
+} from "../../raft/types.ts";
 import { entryBytes } from "../../raft/types.ts";
 import { type Wal, WalDamagedError } from "../../storage/wal/wal.ts";
 import { digestAfter, readDigest } from "../../storage/wal/wal-digest.ts";
@@ -14,6 +24,7 @@ import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
 import type { Proposals } from "./proposals.ts";
+import { ReplicaBatches } from "./replica-batches.ts";
 import { SpareFollowers } from "./spare-followers.ts";
 
 /**
@@ -86,6 +97,7 @@ export class Node {
   readonly #commitNews: CommitNews;
   readonly #applier: Applier;
   readonly #spare: SpareFollowers;
+  readonly #replicaBatches: ReplicaBatches;
   #inputs: Input[] = [];
   #scheduled = false;
   #soft: SoftState = { role: "follower", term: 0, leader: 0n };
@@ -135,6 +147,7 @@ export class Node {
       failed: (error) => this.#hasTurns && this.#fail(error),
     });
     this.#spare = new SpareFollowers(env, deps.raft, deps.send);
+    this.#replicaBatches = new ReplicaBatches(env, deps.raft, deps.send);
     this.#commitNews = new CommitNews({
       env,
       withinMs: options.limits.commitNewsMs,
@@ -214,6 +227,7 @@ export class Node {
     this.#flusher.end();
     this.#commitNews.end();
     this.#spare.release();
+    this.#replicaBatches.release();
   }
 
   get #hasTurns(): boolean {
@@ -275,7 +289,7 @@ export class Node {
       } else if (input.kind !== "message") step(raft, input);
       else if (!refuses?.(input.message)) {
         step(raft, input);
-        this.#spare.received(input.message);
+        if (!this.#isReplica(input.message.from)) this.#spare.received(input.message);
       }
     }
     this.#drainReady();
@@ -355,7 +369,13 @@ export class Node {
     const snapshots = messages.filter((message) => message.type === "MsgSnap");
     for (const message of snapshots) this.#deps.sendSnapshot(message);
     const others = snapshots.length === 0 ? messages : messages.filter((message) => message.type !== "MsgSnap");
-    if (others.length > 0) this.#spare.send(others);
+    this.#spare.send(others.filter(({ to }) => !this.#isReplica(to)));
+    for (const message of others) if (this.#isReplica(message.to)) this.#replicaBatches.send(message);
+  }
+
+  #isReplica(id: NodeId): boolean {
+    const { raft, machine } = this.#deps;
+    return raft.learners.length > 0 && machine.cluster.member(id)?.isReplica === true;
   }
 
   #persist(persist: Persist): void {

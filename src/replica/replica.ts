@@ -174,6 +174,7 @@ export class Replica {
       isCorrupt,
       limits,
       electionMs,
+      extraLogBytes: () => (wal.segmentCount - config.keepSegments) * config.walSegmentBytes,
       matchOf: (to) => matchOf(raft, to),
       report: (to, ok, index) => this.enqueue({ kind: "snapshotReport", to, ok, index }),
     });
@@ -392,7 +393,9 @@ export class Replica {
       else this.#routes.delete(id);
     }
     peers.delete(this.memberId);
-    this.transport.setPeers([...peers.values()]);
+    this.transport.setPeers(
+      [...peers.values()].map((peer) => ({ ...peer, isReplica: cluster.member(peer.id)?.isReplica })),
+    );
   }
 }
 

@@ -201,6 +201,17 @@ describe("a message that cannot be sent", () => {
     expect(indexes(b.received)).toEqual([0]);
   });
 
+  it("is dropped earlier for one of many replicas, until that replica is promoted", async () => {
+    const [a, b] = await pair({ limits: { streamQueueBytes: 100_000 } });
+    const urls = [`http://127.0.0.1:${b.port}`];
+    const others = [3n, 4n, 5n].map((id) => ({ id, urls, isReplica: true }));
+    for (const isReplica of [true, false]) {
+      a.transport.setPeers([{ id: 2n, urls, isReplica }, ...others]);
+      a.transport.send(range(2).map((i) => append(1n, 2n, i, 1, 30_000)));
+      expect(a.transport.traffic(2n)?.sentFailures).toBe(1);
+    }
+  });
+
   it("is dropped if the queue has too many empty entries, with a stream and without", async () => {
     const limits = { streamQueueBytes: 10_000 };
     const appends = range(7).map((i) => append(1n, 2n, 40 * i, 40, 0));

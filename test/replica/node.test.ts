@@ -71,6 +71,7 @@ async function begin(restored: Partial<Restored>, limits = DEFAULT_LIMITS): Prom
     read: (...range: Parameters<Wal["read"]>) => readLog(...range),
   } as unknown as Wal;
   const machine = {
+    cluster: { member: () => undefined },
     get appliedIndex() {
       return applied.at(-1) ?? restored.applied ?? 0;
     },

@@ -25,6 +25,8 @@ export interface SnapshotSenderDeps {
   readonly matchOf: (to: NodeId) => number | undefined;
   /** Entries above this index are in memory. */
   readonly windowStart: () => number;
+  /** The size of the log files beyond those that are always kept. */
+  readonly extraLogBytes: () => number;
   /** Tells Raft whether the snapshot was sent, and the index of the state that was sent. */
   readonly report: (to: NodeId, ok: boolean, index: number) => void;
   readonly limits: Limits;
@@ -39,7 +41,7 @@ export interface SnapshotSenderDeps {
  *
  * The log after the snapshot is kept (`floor`) until the receiver has caught up with the entries in memory, but only for a
  * limited time. An acknowledged snapshot is not enough: under heavy load, the log can be cut while the receiver restarts,
- * and it would need one snapshot after another.
+ * and it would need one snapshot after another. For a replica, the size of that log is limited too.
  *
  * A failure is reported to Raft with a delay, because the next attempt may read the whole store again.
  */
@@ -48,7 +50,8 @@ export class SnapshotSender {
   readonly #stopping = new AbortController();
   /** Snapshots that are being sent or were sent recently. The log after them is kept. */
   readonly #held = new Set<{ readonly to: NodeId; readonly index: number }>();
-  readonly #running = new Set<Promise<void>>();
+  /** The transfers, with their receivers. */
+  readonly #running = new Map<Promise<void>, NodeId>();
   readonly #timers: Timers;
 
   constructor(deps: SnapshotSenderDeps) {
@@ -62,22 +65,34 @@ export class SnapshotSender {
     for (const held of this.#held) {
       const match = this.#deps.matchOf(held.to) ?? 0;
       if (match >= held.index && match >= this.#deps.windowStart()) this.#held.delete(held);
+      else if (this.#isReplica(held.to) && this.#isLogTooLong) this.#held.delete(held);
       else floor = Math.min(floor, Math.max(held.index, match));
     }
     return floor;
   }
 
+  get #isLogTooLong(): boolean {
+    const { extraLogBytes, limits, backend } = this.#deps;
+    return extraLogBytes() > Math.max(limits.replicaLogBytes, backend.inUseBytes);
+  }
+
+  #isReplica(id: NodeId): boolean {
+    return this.#deps.machine.cluster.member(id)?.isReplica === true;
+  }
+
   /** Starts to send a snapshot. Must be called between the apply of two entries. Never throws; `report` gets the result. */
   send(message: SnapshotMessage): void {
     if (this.#stopping.signal.aborted) return;
-    if (this.#running.size >= this.#deps.limits.outgoingSnapshots || this.#deps.isCorrupt()) {
+    // The majority may need a voter, so it must not wait for slow replicas.
+    const rivals = [...this.#running.values()].filter((to) => this.#isReplica(to) === this.#isReplica(message.to));
+    if (rivals.length >= this.#deps.limits.outgoingSnapshots || this.#deps.isCorrupt()) {
       this.#failed(message.to);
       return;
     }
     const sending = this.#send(message).then(() => {
       this.#running.delete(sending);
     });
-    this.#running.add(sending);
+    this.#running.set(sending, message.to);
   }
 
   /** Never rejects. */
@@ -154,6 +169,6 @@ export class SnapshotSender {
   async stop(): Promise<void> {
     this.#stopping.abort(new Error("the member stops"));
     this.#timers.stop();
-    await Promise.all(this.#running);
+    await Promise.all(this.#running.keys());
   }
 }

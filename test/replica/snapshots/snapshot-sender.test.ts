@@ -30,6 +30,8 @@ let reports: { readonly to: bigint; readonly ok: boolean; readonly index: number
 /** The last entry that the receiver is known to have, and the start of the entries in memory. */
 let match: number | undefined;
 let windowStart: number;
+let extraLogBytes: number;
+const REPLICAS = [11n, 12n, 13n];
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -42,6 +44,7 @@ beforeEach(() => {
   reports = [];
   match = undefined;
   windowStart = 5;
+  extraLogBytes = 0;
   sender = new SnapshotSender({
     env,
     observer,
@@ -51,7 +54,11 @@ beforeEach(() => {
       appliedIndex: 7,
       appliedTerm: 3,
       confState: message.snapshot.metadata.confState,
-      cluster: { members: () => [], removed: () => [] } as unknown as Cluster,
+      cluster: {
+        members: () => [],
+        removed: () => [],
+        member: (id: bigint) => ({ isReplica: REPLICAS.includes(id) }),
+      } as unknown as Cluster,
     },
     transport: {
       async sendSnapshot(_to, { file, hasSegments }) {
@@ -66,6 +73,7 @@ beforeEach(() => {
     },
     electionMs: 1_000,
     isCorrupt: () => isCorrupt,
+    extraLogBytes: () => extraLogBytes,
     matchOf: () => match,
     windowStart: () => windowStart,
     report: (to, ok, index) => reports.push({ to, ok, index }),
@@ -170,4 +178,21 @@ test("keeps the log only for a limited time if the receiver does not catch up", 
   expect(sender.floor).toBe(7);
   await env.advance(2);
   expect(sender.floor).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("a voter does not wait for the snapshots of replicas", async () => {
+  for (const to of [...REPLICAS, 2n]) sender.send({ ...message, to });
+  await env.settle();
+  expect(reports.filter(({ ok }) => ok).map(({ to }) => to)).toEqual([11n, 12n, 2n]);
+});
+
+test.each([
+  ["a voter", 2n, 7],
+  ["a replica", 11n, Infinity],
+])("a long log is kept only for voters: %s", async (_, to, floor) => {
+  sender.send({ ...message, to });
+  expect(sender.floor).toBe(7);
+  extraLogBytes = DEFAULT_LIMITS.replicaLogBytes + 1;
+  expect(sender.floor).toBe(floor);
+  await env.settle();
 });

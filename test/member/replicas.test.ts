@@ -1,0 +1,122 @@
+/** What a replica in trouble does to the others. Whole members run in the simulator. */
+import { expect, test, vi } from "vitest";
+import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
+import { PATIENT } from "../../src/api/call-limits.ts";
+import { errors } from "../../src/api/errors.ts";
+import { createHealthChecks } from "../../src/client-port/checks.ts";
+import type { Membership } from "../../src/member/cluster/membership.ts";
+import { Observer } from "../../src/platform/metrics/observer.ts";
+import { SpareFollowers } from "../../src/replica/spare-followers.ts";
+import { alarmProposal } from "../../src/state/alarms.ts";
+import { type Stage, until } from "../simulator/joining/stage.ts";
+import { joining, tryPut } from "../simulator/schedules/steps.ts";
+import { type Host, type Hosts, play } from "./lifecycle/history/branch-scene.ts";
+
+const { NONE, NOSPACE, CORRUPT } = AlarmType;
+
+/** The first host is the only voter, and the second one a replica with these flags. The third one is not started. */
+function withReplica(flags: readonly string[], script: (hosts: Hosts, stage: Stage) => Promise<void>) {
+  return play(joining(1), async (hosts, stage) => {
+    hosts[0].start();
+    await hosts[0].serves();
+    hosts[1].start("--replica", ...flags);
+    await hosts[1].serves();
+    await script(hosts, stage);
+  });
+}
+
+function healthOf({ server }: Host): Promise<string> {
+  return createHealthChecks(server, new Observer()).health({ serializable: false, exclude: new Set() }, PATIENT);
+}
+
+function activation({ server }: Host, memberID: bigint, alarm: number) {
+  return { alarm: alarmProposal({ action: AlarmRequestAlarmAction.ACTIVATE, memberID, alarm }, server.state.cluster) };
+}
+
+const alarmsAt = ({ server }: Host) => server.state.alarms.list(NONE);
+
+test("a full replica refuses only its own clients, is not promoted, and leaves no alarm behind", () =>
+  withReplica(["--quota-backend-bytes=1"], async ([voter, replica], stage) => {
+    const { memberId } = replica.server;
+    await voter.put("before", 1);
+    await until(stage, "the alarm", () => alarmsAt(replica).length > 0);
+    await voter.put("during", 3);
+    await expect(replica.put("refused", 1)).rejects.toBe(errors.noSpace);
+    await replica.serves();
+    expect(replica.count("during")).toBe(3);
+    expect([await healthOf(voter), await healthOf(replica)]).toEqual(["", "ALARM NOSPACE"]);
+    for (const { server } of [voter, replica]) {
+      await expect(server.membership.promote(memberId, PATIENT)).rejects.toThrow(/^quorate: the replica has an alarm/);
+    }
+
+    const late = activation(voter, memberId, CORRUPT);
+    replica.kill();
+    await voter.server.membership.remove(memberId, PATIENT);
+    await voter.server.propose(late, PATIENT);
+    expect(alarmsAt(voter)).toEqual([]);
+    expect(await tryPut(voter, "after")).toBe("acknowledged");
+  }));
+
+test("a replica clears its alarm when it has room again", () =>
+  withReplica(["--quota-backend-bytes=1"], async ([voter, replica], stage) => {
+    await voter.put("key", 1);
+    await until(stage, "the alarm", () => alarmsAt(voter).length > 0);
+    replica.kill();
+    replica.start();
+    await until(stage, "the alarm is gone", () => alarmsAt(voter).length === 0);
+  }));
+
+test("the cluster writes while a replica has the alarm CORRUPT, and the replica heals", () =>
+  withReplica([], async ([voter, replica], stage) => {
+    replica.links("cut");
+    await voter.server.propose(activation(voter, replica.server.memberId, CORRUPT), PATIENT);
+    await voter.put("key", 3);
+    expect(await healthOf(voter)).toBe("");
+    replica.links("mend");
+    await replica.logs("healing this member");
+    await until(stage, "the alarm is gone", () => alarmsAt(voter).length === 0);
+    await replica.serves();
+    expect(replica.count("key")).toBe(3);
+  }));
+
+test("the alarm of a voter stops the cluster until that voter becomes a replica", () =>
+  withReplica([], async ([voter, , other]) => {
+    other.start();
+    await other.serves();
+    const { memberId } = other.server;
+    await voter.server.propose(activation(voter, memberId, NOSPACE), PATIENT);
+    expect(await tryPut(voter, "key")).toBe("failed");
+    await (voter.server.membership as Membership).demote(memberId, PATIENT);
+    expect(await tryPut(voter, "key")).toBe("acknowledged");
+    expect(alarmsAt(voter)).toEqual([{ memberID: memberId, alarm: NOSPACE }]);
+  }));
+
+test("a replica is unhealthy while it is cut off, and while it is far behind", () =>
+  withReplica([], async ([voter, replica], stage) => {
+    replica.links("cut");
+    await until(stage, "the replica has no leader", () => replica.server.status().leader === 0n);
+    expect(await healthOf(replica)).toBe("RAFT NO LEADER");
+    replica.links("mend");
+    await until(stage, "the replica is healthy", async () => (await healthOf(replica)) === "");
+    replica.pod.diskState.stalledUntil = Infinity;
+    await voter.put("key", 3);
+    expect(await healthOf(replica)).toBe(`RANGE ERROR:${errors.timeout.message}`);
+  }));
+
+test("a dead replica does not prevent a learner, and does not count as one", () =>
+  withReplica([], async ([{ server }, replica]) => {
+    replica.kill();
+    await server.membership.add(["http://first:2380"], true, PATIENT);
+    await expect(server.membership.add(["http://second:2380"], true, PATIENT)).rejects.toBe(errors.tooManyLearners);
+  }));
+
+test("the requests of a replica do not end the batching for voters", ({ onTestFinished }) => {
+  const received = vi.spyOn(SpareFollowers.prototype, "received");
+  onTestFinished(() => received.mockRestore());
+  return withReplica([], async ([voter, replica]) => {
+    received.mockClear();
+    await replica.put("key", 1);
+    await replica.serves();
+    expect(new Set(received.mock.calls.map(([{ from }]) => from))).toEqual(new Set([voter.server.memberId]));
+  });
+});
