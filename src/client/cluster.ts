@@ -14,6 +14,8 @@ export interface Member {
   readonly clientUrls: readonly string[];
   /** A learner receives all data, but does not count for majorities. */
   readonly isLearner: boolean;
+  /** A replica is a learner that serves all requests of clients. */
+  readonly isReplica: boolean;
 }
 
 export interface MemberStatus {
@@ -188,6 +190,6 @@ export class Cluster {
   }
 }
 
-function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: WireMember): Member {
-  return { id: ID, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
+function memberOf({ ID, name, peerURLs, clientURLs, isLearner, isReplica }: WireMember): Member {
+  return { id: ID, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner, isReplica };
 }

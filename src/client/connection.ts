@@ -75,6 +75,8 @@ export interface OpenStream<Request, Response> extends Origin {
  * it.
  */
 const OLD_TOKEN: ReadonlySet<Reason | undefined> = new Set(["invalidAuthToken", "oldAuthRevision", "userEmpty"]);
+/** Another member may serve the next request. The alarms of a replica concern only that replica. */
+const OF_ONE_MEMBER: ReadonlySet<RequestError["reason"]> = new Set(["notSupportedForLearner", "corrupt", "noSpace"]);
 
 /** A stream ends with these when its member stops, loses its leader or is out of reach. Another member can continue. */
 const BROKEN_STREAM = new Set(["Unavailable", "Internal", "Canceled", "DeadlineExceeded"]);
@@ -352,7 +354,7 @@ export class Connection {
   /** Makes later requests log in again or use another member, if the error calls for it. */
   #recordFailure(error: RequestError, { endpoint, credentials }: Origin): void {
     if (this.renewsLogin(error, credentials)) return;
-    if (BROKEN_STREAM.has(error.code) || error.reason === "notSupportedForLearner") this.#endpoints.avoid(endpoint);
+    if (BROKEN_STREAM.has(error.code) || OF_ONE_MEMBER.has(error.reason)) this.#endpoints.avoid(endpoint);
   }
 
   /** Whether the same request can succeed with a new login, at another member or later. */

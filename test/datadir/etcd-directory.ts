@@ -38,7 +38,7 @@ export const member = (id: bigint, isLearner = false): MemberRecord => ({
 });
 
 export function addition(index: number, added: MemberRecord): Entry {
-  return confChange(index, added.isLearner ? 3 : 0, added.id, memberJson(added));
+  return confChange(index, added.isReplica ? 50_000 : added.isLearner ? 3 : 0, added.id, memberJson(added));
 }
 
 export function promotion(index: number, id: bigint): Entry {

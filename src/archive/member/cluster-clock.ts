@@ -4,7 +4,7 @@ import { reportsOfPeers } from "./report.ts";
 
 const COMPARE_EVERY_MS = 60_000;
 
-/** The time that most members have. So one wrong clock does not give the archive wrong times, even if it is the leader's. */
+/** The time that most members have, without the replicas. So one wrong clock, even the leader's, does not give the archive wrong times. */
 export class ClusterClock {
   readonly #context: Context;
   #correctionMs = 0;
@@ -36,7 +36,9 @@ export class ClusterClock {
     this.time();
     const askedAt = replica.env.now();
     if (!isUrgent && askedAt < this.#dueAt) return;
-    const reports = (await reportsOfPeers(this.#context)).filter(({ errorMs }) => errorMs < CLOCK_TOLERANCE_MS / 3);
+    const reports = (await reportsOfPeers(this.#context)).filter(
+      ({ errorMs, isReplica }) => !isReplica && errorMs < CLOCK_TOLERANCE_MS / 3,
+    );
     this.time();
     if (this.#setAt > askedAt) return;
     const clocks = [0, ...reports.map(({ aheadMs }) => Math.round(aheadMs))];
@@ -44,7 +46,10 @@ export class ClusterClock {
       clocks.filter((other) => Math.abs(other - clock) <= CLOCK_TOLERANCE_MS).length > clocks.length / 2;
     const common = clocks.find(isCommon);
     if (common !== undefined) this.#dueAt = askedAt + COMPARE_EVERY_MS;
-    if (clocks.length === 1 && replica.machine.cluster.members().length > 1) return;
+    const hasPeers = replica.machine.cluster
+      .members()
+      .some(({ id, isReplica }) => id !== replica.memberId && !isReplica);
+    if (clocks.length === 1 && hasPeers) return;
     const aheadMs = common ?? clocks.find((clock) => Math.abs(clock) > CLOCK_TOLERANCE_MS) ?? 0;
     const text =
       `the clock of this member is ${Math.round(Math.abs(aheadMs) / 1_000)} s ${aheadMs > 0 ? "behind" : "ahead of"} ` +

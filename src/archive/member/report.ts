@@ -3,6 +3,7 @@ import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { ClusterMember } from "../../state/machine.ts";
 import { isHistoryPoint } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
 
@@ -148,10 +149,10 @@ export const reportOf = (context: Asker, peer: bigint) => ask(context, peer, ARC
 export async function reportsOfPeers(context: Asker) {
   const { env, machine, memberId } = context.replica;
   const askedAt = env.now();
-  const one = async ({ id }: { readonly id: bigint }) => {
+  const one = async ({ id, isReplica = false }: ClusterMember) => {
     const report = id === memberId ? undefined : await reportOf(context, id);
     const errorMs = (env.now() - askedAt) / 2;
-    return report ? [{ ...report, id, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
+    return report ? [{ ...report, id, isReplica, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
   };
   return (await Promise.all(machine.cluster.members().map(one))).flat();
 }

@@ -15,6 +15,8 @@
  * remains.
  */
 
+import { ConfChangeType } from "../../../proto/generated/raftpb.ts";
+import { confChangesIn } from "../../../raft/entry-list.ts";
 import type { SnapshotMetadata } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing, writeNewFile } from "../../../storage/disk/files.ts";
@@ -22,6 +24,7 @@ import { addStartSegment } from "../../../storage/wal/wal-start-segment.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { mib } from "../../platform/process/heap-limit.ts";
+import { decodeConfChange } from "../../state/entry.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { isUndecided, stage } from "../files/install.ts";
@@ -129,6 +132,7 @@ async function convert(config: Config, deps: ReturnDeps) {
   const work = async () => {
     const isComplete = await applyCommitted(config, data, signal);
     if (!isComplete) refuseUnfinishedJoin(data);
+    refuseReplicas(data);
     const etcdVersion = etcdVersionFor(config, data);
     const { appliedIndex: index, appliedTerm: term, confState, mvcc } = data.machine;
     const point = { index, term, confState };
@@ -199,6 +203,23 @@ function refuseUnfinishedJoin({ memberId, machine: { cluster } }: MemberData): v
     `this member has stopped at an entry from before its own addition: run etcdctl member remove ${hexId(memberId)}, add an ` +
       "etcd, and adopt it when it has caught up",
   );
+}
+
+/** etcd would take replicas for learners, and stop at an entry that makes one. It does not read the applied entries. */
+function refuseReplicas({ machine, restored }: MemberData): void {
+  const replicas = machine.cluster.members().filter(({ isReplica }) => isReplica);
+  if (replicas.length > 0) {
+    throw new ReturnError(
+      `etcd does not know replicas: start this member with Quorate again, and remove or promote ${replicas.map(({ name }) => name).join(", ")}`,
+    );
+  }
+  for (const { index, data } of confChangesIn(restored.entries)) {
+    const type = index > machine.appliedIndex ? decodeConfChange(data)?.type : undefined;
+    if (type !== ConfChangeType.ConfChangeAddReplica && type !== ConfChangeType.ConfChangeDemote) continue;
+    throw new ReturnError(
+      `etcd does not know replicas, and entry ${index} makes one: start this member with Quorate again, and remove or promote all replicas`,
+    );
+  }
 }
 
 /** Writes the files of `member/snap` to a directory that neither program uses. */

@@ -122,6 +122,15 @@ describe("refuses without a change", () => {
     expect(await refusal(old)).toContain("the cluster has version 3.4.0, and only etcd 3.5, 3.6, 3.7 can open");
   });
 
+  test("a cluster with a replica or with an entry that adds one, until the replica is removed", async () => {
+    const replica = { ...memberRecord(5n), name: "far", isLearner: true, isReplica: true };
+    const entries = [version("3.5.0"), addition(0, replica)];
+    expect(await refusal(await stoppedMember(entries, 0))).toContain("remove or promote far");
+    expect(await refusal(await stoppedMember(entries, 1))).toContain("entry 3 makes one");
+    const { member } = await returnOn(await stoppedMember([...entries, removal(0, 5n)], 0));
+    expect(member).toMatchObject({ appliedIndex: 4 });
+  });
+
   test("a disk that is too full", async () => {
     expect(await refusal(member, 1 << 20)).toMatch(
       /^not enough disk space for \/a: 2 MiB are needed, and 1 MiB are free/,

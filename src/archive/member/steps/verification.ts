@@ -19,6 +19,8 @@ export async function assignVerification(tools: Tools): Promise<void> {
   const through = { history: upkeep.history, index: must(end, "only a history with a base is verified").index };
   const after = tools.state.verified?.through.index ?? bases.at(-2)?.index ?? 0;
   const fit = (await reportsOfPeers(tools)).filter(({ id, isFit }) => isFit && id !== upkeep.suspect);
+  // A replica may be slow or far from the archive, and the pruning waits for the verification.
+  fit.sort((a, b) => Number(a.isReplica) - Number(b.isReplica));
   const verifier = (fit.find(({ hasKeys }) => hasKeys) ?? fit[0])?.id ?? memberId;
   const task = { id: randomHex(env), verifier: hexId(verifier), after, through, kept: upkeep.expired?.kept };
   const newestBase = must(bases.at(-1), "a history with an end has a base").path;
