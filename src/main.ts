@@ -1,9 +1,9 @@
 import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { isatty } from "node:tty";
-import { splitOptions } from "./cli/peer-options.ts";
 import type { ClientDeps, Stores } from "./cli/subcommand.ts";
 import { subcommandOf } from "./cli/subcommands.ts";
+import { splitOptions } from "./config/peer-options.ts";
 import { type Ending, endProcess } from "./platform/process/ending.ts";
 import { nameProcess } from "./platform/process/process-name.ts";
 

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../storage/is-error.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
-import type { PeerOptions } from "./cli/peer-options.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
+import type { PeerOptions } from "./config/peer-options.ts";
 import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";

@@ -4,6 +4,7 @@ import { commands } from "../../src/cli/etcdctl/commands.ts";
 import { parseFlags } from "../../src/cli/etcdctl/flags.ts";
 import { globalFlags, groupFlagsOf } from "../../src/cli/etcdctl/global-flags.ts";
 import { subcommandOf, subcommands } from "../../src/cli/subcommands.ts";
+import { splitOptions } from "../../src/config/peer-options.ts";
 import { readCommandLine } from "../../src/config/sources.ts";
 import { failed, typed } from "./terminal.ts";
 
@@ -21,7 +22,7 @@ const interruption = (): never => {
   throw new Error("parsed");
 };
 
-const OF_MEMBERS = ["heal", "force-new-cluster"];
+const OF_MEMBERS = ["heal", "force-new-cluster", "set-voters"];
 const names = [...commands, ...ownCommandsOf("quorate")].map(({ name }) => name);
 const listedIn = (text: string) => [...text.matchAll(/^ {2}(\S+(?: \S+)?) {2}/gm)].map(([, name = ""]) => name).sort();
 
@@ -83,7 +84,7 @@ describe.each(names)("%s", (name) => {
     for (const example of examples) {
       const words = [...example.matchAll(/(["'])(.*?)\1|\S+/g)].map(([word, , quoted]) => quoted ?? word).slice(1);
       const rest = words.slice(path.length);
-      if (OF_MEMBERS.includes(name)) expect(readCommandLine(rest).size).toBeGreaterThan(0);
+      if (OF_MEMBERS.includes(name)) expect(readCommandLine(splitOptions(name, rest).flags).size).toBeGreaterThan(0);
       else if (command === undefined || "loadLocal" in command) {
         expect(await typed(words, { interruption }), example).toEqual(failed("parsed"));
       } else {
