@@ -198,9 +198,9 @@ test("a rotation replaces a CA that has expired and has lost its key", async () 
 
 const edit = (file: string, from: string, to: string): void => fs.writeFileSync(at(file), read(file).replace(from, to));
 
-async function expectRefusal(line: string, message: string): Promise<void> {
+async function expectRefusal(line: string, message: string, code = 1): Promise<void> {
   const before = contents();
-  expect(await attempt(line)).toEqual({ code: 1, out: "", err: expect.stringContaining(message) });
+  expect(await attempt(line)).toEqual({ code, out: "", err: expect.stringContaining(message) });
   expect(contents()).toEqual(before);
 }
 
@@ -280,4 +280,27 @@ test("--systemd refuses files with other paths, and its advice works", async () 
   fs.rmSync(at("m1/quorate.yaml"));
   await certs("--systemd m1=db1");
   expect(read("m1/quorate.yaml")).toContain("root-password-file: /etc/quorate/m1/root-password");
+});
+
+test("replicas are no founders, and no later member inherits a role or a priority", async () => {
+  const first = "a=db1 b=db2 c=db3 --replica a --leader-priority a=5,c=0";
+  await certs(first);
+  expect(await certs("d=db4 e=db5 --replica e")).not.toContain("differs");
+  await certs(first);
+  const files = [..."abcde"].map((name) => parse(read(`${name}/quorate.yaml`)));
+  expect(files.map(({ replica }) => replica)).toEqual([true, undefined, undefined, undefined, true]);
+  expect(files.map((file) => file["leader-priority"])).toEqual([5, undefined, 0, undefined, undefined]);
+  for (const file of files) expect(file.join).toBe("https://db2:2380,https://db3:2380");
+});
+
+test("a role that would have no effect is refused", async () => {
+  await expectRefusal("a=db1 --replica a", "replicas cannot create a cluster");
+  await certs("a=db1");
+  await expectRefusal("a=db1 --replica a", 'write "replica: true" into it');
+  await expectRefusal("b=db2 --replica c", '--replica names "c"', 2);
+  await expectRefusal("b=*.db --replica b", "without a wildcard", 2);
+  await expectRefusal("b=db2 --leader-priority b=1001", "from 0 to 1000", 2);
+  await expectRefusal("b=db2 --leader-priority b=1,b=2", "names b twice", 2);
+  fs.writeFileSync(at("a/quorate.yaml"), "name: a\n");
+  await expectRefusal("b=db2 --replica b", 'a replica needs "join"');
 });

@@ -18,12 +18,17 @@ const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client US
   A further member gets the settings of the others. No key is ever deleted.
 
     quorate certs m1=10.0.0.1 m2=10.0.0.2 m3=db3.example.com --client root
+    quorate certs r1=10.1.0.1 --replica r1
     quorate certs 'pods=*.db-headless.prod.svc.cluster.local,db.prod.svc'
 
   HOST is an IP address, a DNS name or *.DOMAIN; localhost is always added.
   A member serves clients at its first HOST on PORT (2379), and peers on PORT+1.
 
   --client USER   a certificate that logs in as this user
+  --replica NAME,...
+                  these members serve clients, and never vote
+  --leader-priority NAME=N,...
+                  a voter with a higher N is preferred as the leader (1)
   --systemd       write settings for the systemd unit: data in /var/lib/quorate,
                   keys in /etc/quorate/NAME, and probes on 127.0.0.1 at PORT+2
   --renew         renew all certificates in DIR
@@ -42,7 +47,7 @@ const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client US
   ca.crt             verifies members: for --cacert and --peer-trusted-ca-file
   trusted-ca.crt     verifies clients: for a member's --trusted-ca-file
   quorate.yaml       for --config-file, unless the first HOST is a wildcard;
-                     the members of the first run create the cluster
+                     the voters of the first run create the cluster
   root-password      for --root-password-file, with quorate.yaml
 `;
 
@@ -60,12 +65,13 @@ export const certs = ownCommand(USAGE, parseRequest, async (request, { out, err,
 });
 
 /** Collects the changes in `folder`, and returns the lines that describe them. */
-function prepare(folder: Folder, { holders, renews, step, days, systemd }: Request, now: number): string[] {
+function prepare(folder: Folder, request: Request, now: number): string[] {
+  const { holders, renews, step, days } = request;
   const authorities = Authority.open(folder, now);
   if (step !== undefined) return rotate(step, folder, authorities, days);
   const subjects = renews
     ? storedSubjects(folder, authorities)
     : holders.map((holder) => addHolder(folder, holder, authorities));
   refuseStaleBundles(folder, authorities, subjects);
-  return [...issueAll(folder, subjects, authorities, days), ...addSettings(folder, holders, systemd)];
+  return [...issueAll(folder, subjects, authorities, days), ...addSettings(folder, request)];
 }

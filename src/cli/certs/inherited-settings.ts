@@ -4,14 +4,16 @@ import { basename, dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Document, isMap, isPair, parseDocument, visit } from "yaml";
 import type { Folder } from "./folder.ts";
+import { ROLE_SETTINGS, type Role } from "./roles.ts";
 import { SERVICE_DATA } from "./service.ts";
 
-export type Identity = Readonly<
-  Record<
-    "name" | "listen-client-urls" | "advertise-client-urls" | "listen-peer-urls" | "initial-advertise-peer-urls",
-    string
-  >
->;
+export type Identity = Role &
+  Readonly<
+    Record<
+      "name" | "listen-client-urls" | "advertise-client-urls" | "listen-peer-urls" | "initial-advertise-peer-urls",
+      string
+    >
+  >;
 
 /** These settings apply to the data that the model already has. */
 const ONE_TIME = ["force-new-cluster", "adopt-etcd"];
@@ -128,15 +130,16 @@ function adapt(folder: Folder, model: string, own: Identity) {
       }
     },
   });
-  for (const key of ONE_TIME) document.delete(key);
+  for (const key of [...ONE_TIME, ...ROLE_SETTINGS]) document.delete(key);
   for (const [key, value] of Object.entries(own)) document.set(key, value);
   if (!before["join"]) {
+    if (own.replica) throw new Error(`a replica needs "join" on all members, but ${folder.path(model)} lacks it`);
     document.set("initial-cluster-state", "existing");
     notes.push(
       `The cluster does not use "join". First run \`quorate member add ${own.name} --peer-urls=${peerUrl}\`, and set initial-cluster to the list that it prints`,
     );
   }
-  if (before["cluster-size"])
+  if (before["cluster-size"] && !own.replica)
     notes.push(`cluster-size is ${before["cluster-size"]}: to grow beyond that, raise it on all members`);
   return { model, before, document, files, notes };
 }

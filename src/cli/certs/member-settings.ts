@@ -5,21 +5,24 @@ import { stringify } from "yaml";
 import { formatUrl } from "../../platform/network/address.ts";
 import { type Folder, PUBLIC, SECRET } from "./folder.ts";
 import { type Identity, inheritSettings } from "./inherited-settings.ts";
-import type { Holder, Place } from "./request.ts";
+import type { Place, Request } from "./request.ts";
+import { type Role, refuseOtherRole } from "./roles.ts";
 import { INSTALLATION, isForService, SERVICE_DATA, SERVICE_FILES } from "./service.ts";
 
 export const SETTINGS = "quorate.yaml";
 export const PASSWORD = "root-password";
-/** The peer URLs of the first members. Later members get the same --join, or they would found a cluster of their own. */
+/** The peer URLs of the first voters. Later members get the same --join, or they would found a cluster of their own. */
 export const FOUNDERS = "founders";
 
-type Member = Place & { readonly name: string };
+type Member = Place & { readonly name: string; readonly role: Role };
 
 const urlOf = (host: string, port: number): string => formatUrl({ kind: "tcp", isSecure: true, host, port });
 
 /** Returns what the user should know. An existing file stays, because the user may have edited it. */
-export function addSettings(folder: Folder, holders: readonly Holder[], wantsSystemd: boolean): string[] {
-  const members = holders.flatMap(({ name, place }) => (place === undefined ? [] : [{ name, ...place }]));
+export function addSettings(folder: Folder, { holders, roles, systemd: wantsSystemd }: Request): string[] {
+  const members = holders.flatMap(({ name, place }) =>
+    place === undefined ? [] : [{ name, role: roles.get(name) ?? {}, ...place }],
+  );
   if (members.length === 0) return [];
   checkPorts(members);
   const hasFounders = folder.has(FOUNDERS);
@@ -38,7 +41,11 @@ export function addSettings(folder: Folder, holders: readonly Holder[], wantsSys
   const stored = (file: string) => (folder.has(file) ? folder.text(file).trim() : undefined);
   // An existing cluster would not know a new password.
   const password = stored(PASSWORD) ?? (hasFounders ? undefined : randomBytes(16).toString("hex"));
-  const founders = stored(FOUNDERS) ?? members.map(({ host, port }) => urlOf(host, port + 1)).join();
+  const voters = members.filter(({ role }) => !role.replica);
+  if (!hasFounders && voters.length === 0) {
+    throw new Error("replicas cannot create a cluster: name a voter too, or use the --dir of an existing cluster");
+  }
+  const founders = stored(FOUNDERS) ?? voters.map(({ host, port }) => urlOf(host, port + 1)).join();
   if (password !== undefined) folder.add(PASSWORD, `${password}\n`, SECRET);
   folder.add(FOUNDERS, `${founders}\n`, PUBLIC);
   const models = folder.foldersWith(SETTINGS).map((name) => `${name}/${SETTINGS}`);
@@ -48,16 +55,20 @@ export function addSettings(folder: Folder, holders: readonly Holder[], wantsSys
     wantsSystemd || (model !== undefined && !folder.dir.startsWith(SERVICE_FILES) && isForService(folder, model));
   if (wantsSystemd) checkService(folder, members, model);
   const notes: string[] = [];
-  const starts = members.map(({ name, ...place }) => {
+  const starts = members.map(({ name, role, ...place }) => {
     const file = `${name}/${SETTINGS}`;
     const start = systemd ? `  ${folder.path(name)}` : `  quorate --config-file ${folder.path(file)}`;
     const usesPassword = folder.has(file) ? folder.text(file).includes(PASSWORD) : models.length === 0;
     if (usesPassword && password !== undefined) folder.add(`${name}/${PASSWORD}`, `${password}\n`, SECRET);
-    if (folder.has(file)) return `${start}  # not changed: check its addresses`;
-    if (models.length > 0) notes.push(...inheritSettings(folder, models, file, identityOf(name, place)));
+    if (folder.has(file)) {
+      refuseOtherRole(folder, file, role);
+      return `${start}  # not changed: check its addresses`;
+    }
+    if (models.length > 0)
+      notes.push(...inheritSettings(folder, models, file, { ...identityOf(name, place), ...role }));
     else {
       const cluster = { founders, hasPassword: password !== undefined, systemd };
-      folder.add(file, settingsOf(folder, { name, ...place }, cluster), PUBLIC);
+      folder.add(file, settingsOf(folder, { name, role, ...place }, cluster), PUBLIC);
       if (hasFounders)
         notes.push(
           `${folder.dir} has no other ${SETTINGS}: copy the cluster's further settings into ${folder.path(file)}`,
@@ -115,7 +126,7 @@ function identityOf(name: string, { host, port }: Place): Identity {
 
 function settingsOf(
   folder: Folder,
-  { name, ...place }: Member,
+  { name, role, ...place }: Member,
   {
     founders,
     hasPassword,
@@ -135,6 +146,7 @@ function settingsOf(
     ...(systemd && { "listen-metrics-urls": `http://127.0.0.1:${place.port + 2}` }),
     "data-dir": systemd ? SERVICE_DATA : `${name}.etcd`,
     join: founders,
+    ...role,
     "auto-compaction-retention": "8h",
     ...(hasPassword && { "root-password-file": path(PASSWORD) }),
     "client-transport-security": tls("trusted-ca.crt"),

@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { parseArgs } from "node:util";
 import { HELP, TEXT } from "../command-line.ts";
+import { parseRoles, type Role } from "./roles.ts";
 
 export const AUTHORITY_DAYS = 3_650;
 const CLIENT_PORT = 2379;
@@ -36,6 +37,8 @@ export interface Request {
   readonly systemd: boolean;
   readonly step: RotationStep | undefined;
   readonly holders: readonly Holder[];
+  /** By the name of the member. */
+  readonly roles: ReadonlyMap<string, Role>;
 }
 
 export function parseRequest(args: string[]): Request | "help" {
@@ -45,6 +48,8 @@ export function parseRequest(args: string[]): Request | "help" {
       dir: TEXT,
       days: TEXT,
       client: { ...TEXT, multiple: true },
+      replica: { ...TEXT, multiple: true },
+      "leader-priority": { ...TEXT, multiple: true },
       renew: { type: "boolean" },
       systemd: { type: "boolean" },
       "rotate-ca": TEXT,
@@ -72,7 +77,9 @@ export function parseRequest(args: string[]): Request | "help" {
     throw new Error(`--days has no effect on the step ${step}: give it with --rotate-ca sign`);
   if (!renew && !step && holders.length === 0) throw new Error("name a member or a --client, or give --renew");
   checkNames(holders);
-  return { dir, days: Number(days), renews: renew, systemd, step, holders };
+  const configured = holders.filter(({ place }) => place !== undefined).map(({ name }) => name);
+  const roles = parseRoles(configured, values.replica, values["leader-priority"]);
+  return { dir, days: Number(days), renews: renew, systemd, step, holders, roles };
 }
 
 function checkNames(holders: readonly Holder[]): void {
