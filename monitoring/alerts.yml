@@ -4,8 +4,11 @@ groups:
   - name: quorate
     rules:
       # One name for each id. The id stands in if the member has never started, or if no member reports names.
+      # A member that is cut off reports old roles. So a member counts as a voter if any member says so.
       - record: quorate:member_name
         expr: |
+          topk by (job, server_id) (1, quorate_member_info{job="quorate",name!="",role="voter"})
+            or on (job, server_id)
           topk by (job, server_id) (1, quorate_member_info{job="quorate",name!=""})
             or on (job, server_id)
           label_replace(group by (job, server_id) (etcd_debugging_server_alarms{job="quorate"}), "name", "$1", "server_id", "(.*)")
@@ -17,7 +20,7 @@ groups:
           severity: warning
         annotations:
           summary: The member {{ $labels.instance }} does not answer.
-          description: The cluster works without it as long as a majority of the members is left.
+          description: The cluster works without it as long as a majority of the voters is left.
           runbook_url: docs/repair.md#repair-a-cluster
 
       - alert: QuorateMemberUnreachable
@@ -32,21 +35,26 @@ groups:
           description: Its process has ended, or the network between the members is broken.
           runbook_url: docs/repair.md#repair-a-cluster
 
-      # A member that is down has the role that it reported last.
+      # A member that is down has the role that it reported last. Replicas report that they are learners.
+      # A leader proves a majority: after a promotion, the lost site is still scraped, but no longer votes.
       - alert: QuorateNoMajority
         expr: |
           sum by (job) (up{job="quorate"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="quorate"}[7d]) == 1)
             <= count by (job) (up{job="quorate"} unless on (job, instance) last_over_time(etcd_server_is_learner{job="quorate"}[7d]) == 1) / 2
+            unless on (job) etcd_server_is_leader{job="quorate"} == 1
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: Only {{ $value }} voters answer, which is no majority.
-          description: The cluster accepts no writes until more members are started.
+          description: The cluster accepts no writes until more voters are started. If their site is lost, `quorate doctor` says how to continue.
           runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateNoLeader
-        expr: etcd_server_has_leader{job="quorate"} == 0
+        expr: |
+          etcd_server_has_leader{job="quorate"} == 0
+            unless on (job, instance) quorate_is_replica{job="quorate"} == 1
+            unless on (job, instance) quorate_superseded{job="quorate"} == 1
         for: 30s
         labels:
           severity: critical
@@ -56,7 +64,7 @@ groups:
           runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateManyLeaderChanges
-        expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4
+        expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4 unless on (job, instance) quorate_is_replica{job="quorate"} == 1
         for: 1m
         labels:
           severity: warning
@@ -66,7 +74,7 @@ groups:
           runbook_url: docs/repair.md#a-member-that-is-only-half-alive
 
       - alert: QuorateMemberTooSlow
-        expr: quorate_fit_to_lead{job="quorate"} == 0
+        expr: quorate_fit_to_lead{job="quorate"} == 0 unless on (job, instance) quorate_is_replica{job="quorate"} == 1
         for: 1m
         labels:
           severity: warning
@@ -79,12 +87,24 @@ groups:
         expr: |
           (max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="quorate"}) == 1)
             * on (job, server_id) group_left (name) quorate:member_name
+            unless on (job, server_id) quorate:member_name{role="replica"}
         labels:
           severity: critical
         annotations:
           summary: The member {{ $labels.name }} (id {{ $labels.server_id }}) has raised the alarm {{ $labels.alarm_type }}.
           description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
           runbook_url: docs/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota{{ else }}repair.md#alarm-corrupt{{ end }}
+
+      - alert: QuorateReplicaAlarm
+        expr: |
+          (max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job="quorate"}) == 1)
+            * on (job, server_id) group_left (name) quorate:member_name{role="replica"}
+        labels:
+          severity: warning
+        annotations:
+          summary: The replica {{ $labels.name }} has the alarm {{ $labels.alarm_type }}.
+          description: It refuses requests, but the other members go on. Run `quorate doctor`.
+          runbook_url: docs/sites.md#replicas
 
       - alert: QuorateDataDirectoryLost
         expr: quorate_data_directory_lost{job="quorate"} == 1
@@ -148,12 +168,15 @@ groups:
           description: Every write of a client waits for the log of a majority.
           runbook_url: docs/capacity.md#sizing
 
+      # Replicas may be far away, because no commit waits for them.
       - alert: QuorateSlowNetwork
         expr: |
           label_replace(
             histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job="quorate"}[5m])) > 0.15,
             "server_id", "$1", "To", "(.*)")
             * on (job, server_id) group_left (name) quorate:member_name
+            unless on (job, instance) quorate_is_replica{job="quorate"} == 1
+            unless on (job, server_id) quorate:member_name{role="replica"}
         for: 10m
         labels:
           severity: warning
@@ -224,13 +247,36 @@ groups:
           runbook_url: docs/secure.md#find-who-changed-a-key
 
       - alert: QuorateMemberWithdrawn
-        expr: quorate_member_state{job="quorate",state="withdrawn"} == 1 unless on (job, instance) quorate_data_directory_lost{job="quorate"} == 1
+        expr: |
+          quorate_member_state{job="quorate",state="withdrawn"} == 1
+            unless on (job, instance) quorate_data_directory_lost{job="quorate"} == 1
+            unless on (job, instance) quorate_superseded{job="quorate"} == 1
         labels:
           severity: critical
         annotations:
           summary: The log of {{ $labels.instance }} differs from the log of its cluster.
           description: This member may have the only copy of some writes. Run `quorate doctor` before you delete its data.
           runbook_url: docs/monitor.md#states-of-a-member
+
+      - alert: QuorateMemberSuperseded
+        expr: quorate_superseded{job="quorate"} == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: Promoted replicas have continued without {{ $labels.instance }}.
+          description: This member may have the only copy of some writes. Save a snapshot of it before it joins as a replica.
+          runbook_url: docs/sites.md#when-the-old-site-returns
+
+      # Also fires for a replica that does not know its lag.
+      - alert: QuorateReplicaLag
+        expr: quorate_is_replica{job="quorate"} == 1 unless on (job, instance) quorate_replica_lag_seconds{job="quorate"} <= 15
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The replica {{ $labels.instance }} is not up to date.
+          description: It is cut off or too slow, or the voters have no leader. As a standby, it may lack the latest writes.
+          runbook_url: docs/sites.md#replicas
 
       # A rolling change ends sooner.
       - alert: QuorateSettingsDiffer

@@ -10,8 +10,8 @@ import { until } from "../support/until.ts";
 import { alertQueries, alertsFile, dashboardQueries } from "./monitoring.ts";
 import { Prometheus } from "./prometheus.ts";
 
-/** These have no series while all is well. */
-const EMPTY = ["Failed calls by status"];
+/** These have no series in a healthy cluster without replicas. */
+const EMPTY = ["Failed calls by status", "Lag of replicas"];
 
 /** The alerts that these tests cause. Those about speed also fire on a busy machine. */
 const CAUSED = /MemberDown|MemberUnreachable|NoMajority|NoLeader|Alarm|StoreAlmostFull/;
@@ -160,4 +160,65 @@ test("a withdrawn member has its own alert, unless it has lost its directory", a
     { series: 'quorate_member_state{job="quorate",instance="a",state="withdrawn"}', values: "1x60" },
     series("quorate_data_directory_lost", "a", "1x30 0x30"),
   ]);
+});
+
+describe("with several sites", () => {
+  /** The value is 1 for half an hour, and then 0. */
+  const atFirst = (name: string) => series(name, "a", "1x30 0x30");
+  const labeled = (name: string, labels: string, values: string) => ({
+    series: `${name}{job="quorate",instance="a",${labels}}`,
+    values,
+  });
+
+  test.each(["1x30 60x30", "1x30 stale"])("a replica lags with the values %s", async (values) => {
+    await expectLateAlert("QuorateReplicaLag", [
+      series("quorate_is_replica", "a", "1x60"),
+      series("quorate_is_replica", "voter", "0x60"),
+      series("quorate_replica_lag_seconds", "a", values),
+    ]);
+  });
+
+  test.each([
+    ["QuorateNoLeader", "quorate_is_replica", series("etcd_server_has_leader", "a", "0x60")],
+    ["QuorateNoLeader", "quorate_superseded", series("etcd_server_has_leader", "a", "0x60")],
+    ["QuorateMemberTooSlow", "quorate_is_replica", series("quorate_fit_to_lead", "a", "0x60")],
+    ["QuorateManyLeaderChanges", "quorate_is_replica", series("etcd_server_leader_changes_seen_total", "a", "0+1x60")],
+    ["QuorateMemberWithdrawn", "quorate_superseded", labeled("quorate_member_state", 'state="withdrawn"', "1x60")],
+  ])("%s is silent while %s is 1", async (alert, metric, cause) => {
+    await expectLateAlert(alert, [cause, atFirst(metric)]);
+  });
+
+  test.each([
+    ["QuorateAlarm", "_x30 1x30"],
+    ["QuorateReplicaAlarm", "1x30 stale"],
+  ])("%s follows the role of the member", async (alert, asVoter) => {
+    await expectLateAlert(alert, [
+      labeled("etcd_debugging_server_alarms", 'server_id="2",alarm_type="NOSPACE"', "1x60"),
+      labeled("quorate_member_info", 'server_id="2",name="b",role="replica"', "1x60"),
+      labeled("quorate_member_info", 'server_id="2",name="b",role="voter"', asVoter),
+    ]);
+  });
+
+  test("a superseded member has its own alert", async () => {
+    await expectLateAlert("QuorateMemberSuperseded", [series("quorate_superseded", "a", "0x30 1x30")]);
+  });
+
+  test("a lost site does not count for the majority of the promoted one", async () => {
+    const up = [series("up", "a", "1x60"), series("up", "lost", "0x60")];
+    await expectLateAlert("QuorateNoMajority", [...up, atFirst("etcd_server_is_leader")]);
+  });
+
+  test("round trips from and to a replica may be long", async () => {
+    const buckets = Object.entries({ "0.2": "0x60", "0.4": "0+9x60", "+Inf": "0+9x60" }).map(([le, values]) =>
+      labeled("etcd_network_peer_round_trip_time_seconds_bucket", `To="2",le="${le}"`, values),
+    );
+    const peer = (role: string, values: string) =>
+      labeled("quorate_member_info", `server_id="2",name="b",role="${role}"`, values);
+    await expectLateAlert("QuorateSlowNetwork", [...buckets, peer("voter", "1x60"), atFirst("quorate_is_replica")]);
+    await expectLateAlert("QuorateSlowNetwork", [
+      ...buckets,
+      peer("replica", "1x30 stale"),
+      peer("voter", "_x30 1x30"),
+    ]);
+  });
 });

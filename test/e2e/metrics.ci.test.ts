@@ -80,9 +80,9 @@ describe("/metrics of three members", () => {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
       // test/tls/expiry.test.ts has members with certificates, test/doctor/restart.long.test.ts some with obstacles,
-      // and test/archive/disaster.ts some with an archive.
+      // test/console/replicas.long.test.ts a replica, and test/archive/disaster.ts some with an archive.
       for (const { name, labels } of used.filter(
-        (metric) => !/^up$|^quorate_(archive|certificate|restart)_/.test(metric.name),
+        (metric) => !/^up$|^quorate_(archive|certificate|replica|restart)_/.test(metric.name),
       )) {
         const found = Object.keys(metrics.get(name)?.[0]?.labels ?? {});
         const missing = labels.filter((label) => !found.includes(label));

@@ -33,10 +33,10 @@ export function dashboardQueries(): readonly Query[] {
   );
 }
 
-/** The metrics of a query, each with the labels that it is selected by or that the query groups by. */
+/** The metrics of a query, each with the labels that it is selected by or that the query groups by. Recorded series are left out. */
 export function usedIn(expr: string): readonly { readonly name: string; readonly labels: readonly string[] }[] {
   const grouped = [...expr.matchAll(/\bby \(([^)]*)\)/g)].flatMap(([, labels = ""]) => labels.split(/, */));
-  return [...expr.matchAll(/\b([a-z]\w*)\{([^}]*)\}/g)].map(([, name = "", matchers = ""]) => {
+  return [...expr.matchAll(/(?<!:)\b([a-z]\w*)\{([^}]*)\}/g)].map(([, name = "", matchers = ""]) => {
     const selected = [...matchers.matchAll(/(\w+)(?:=~|!~|!=|=)"/g)].map(([, label = ""]) => label);
     // Prometheus adds these two itself.
     const labels = [...selected, ...grouped].filter((label) => label !== "job" && label !== "instance");

@@ -155,3 +155,37 @@ test.each([
 ])("%s is refused", async (values, message) => {
   expect(await template("--set", values)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
 });
+
+test("each pod starts with its own priority", async () => {
+  const { StatefulSet } = await render("--set-json=leaderPriorities=[2,0]");
+  const [shell, flag, script] = StatefulSet.spec.template.spec.containers[0].command;
+  const printing = script.replace("exec quorate", "printenv ETCD_LEADER_PRIORITY");
+  const priorityOf = async (pod: string) => (await run(shell, [flag, `POD_NAME=${pod}\n${printing}`])).stdout.trim();
+  expect(await Promise.all(["db-1-0", "db-0-1", "db-10"].map(priorityOf))).toEqual(["2", "0", ""]);
+});
+
+const REPLICAS = "replicaOf={https://a0:2380,https://a1:2380},tls.existingSecret=tls";
+
+test("a release of replicas joins the other release, and admits it", async () => {
+  const values = `--set=${REPLICAS},tls.peerHostnames={a0},networkPolicy.peersFrom[0].ipBlock.cidr=10.0.0.0/16`;
+  const variables = await environment(values);
+  const parsed = parseConfig([], variables, () => "the content of a secret");
+  assert(parsed.kind === "run");
+  const founders = ["https://a0:2380", "https://a1:2380"];
+  expect(parsed.config.join).toMatchObject({ founders, asReplica: true, size: undefined });
+  expect(variables["ETCD_PEER_CERT_ALLOWED_HOSTNAME"]).toMatch(/^db-quorate-0\..*,a0$/);
+  expect((await render(values)).NetworkPolicy.spec.ingress).toContainEqual({
+    ports: [{ port: 2380, protocol: "TCP" }],
+    from: [{ ipBlock: { cidr: "10.0.0.0/16" } }],
+  });
+});
+
+test.each([
+  ["settings.replica=true", "a release of their own"],
+  ["replicaOf={https://a0:2380}", "give TLS to both"],
+  ["replicaOf={http://a0:2380}", "needs joinToken.existingSecret"],
+  [REPLICAS, "needs tls.peerHostnames"],
+  [`${REPLICAS},tls.peerHostnames={a0}`, "needs networkPolicy.peersFrom"],
+])("replicas that could not join are refused: %s", async (values, reason) => {
+  expect(await template("--set", values)).toMatchObject({ code: 1, stderr: expect.stringContaining(reason) });
+});

@@ -2,6 +2,10 @@
 
 # The number of members. Change it with Helm, not with `kubectl scale`.
 replicaCount: 3
+# The --leader-priority of each pod, by its number, such as [2, 2, 0]. Further pods have settings.leader-priority, or 1.
+leaderPriorities: []
+# The peer URLs of all pods of another release. New pods of this release then join that cluster as replicas, which never vote.
+replicaOf: []
 # Allows an upgrade that removes half of the members or more, or that shrinks the cluster after `kubectl scale`.
 allowRiskyShrink: false
 # A deleted pod keeps running for nearly this long if the majority needs it. Otherwise it stops within seconds. At least 45.
@@ -58,6 +62,8 @@ tls:
   clientCertAuth: false
   # The key of the secret with the CAs of clients and members. `quorate certs` calls it trusted-ca.crt.
   clientCaKey: ca.crt
+  # For a cluster of several releases: a host name in the certificate of each other release.
+  peerHostnames: []
 
 # The continuous backup of docs/backup.md. `settings` has its interval and retention.
 archive:
@@ -86,6 +92,8 @@ networkPolicy:
   # The `from` of the client port, and of the metrics port. Empty lists allow all sources.
   clientsFrom: []
   metricsFrom: []
+  # For a cluster of several releases: the `from` of the other releases, which may reach the peer port.
+  peersFrom: []
 
 # These need the Prometheus operator.
 serviceMonitor:

@@ -21,10 +21,15 @@
 {{- $scheme := include "quorate.scheme" . -}}
 {{- $domain := include "quorate.domain" . -}}
 name: $(POD_NAME)
+{{- if .Values.replicaOf }}
+join: {{ join "," .Values.replicaOf | quote }}
+replica: true
+{{- else }}
 join: {{ include "quorate.urls" (list . 2380) }}
 cluster-size: {{ .Values.replicaCount }}
 # The rest of the grace period is for handing over the leadership and finishing requests.
 stop-wait: {{ sub (include "quorate.graceSeconds" .) 25 }}s
+{{- end }}
 listen-client-urls: {{ $scheme }}://0.0.0.0:2379
 listen-peer-urls: {{ $scheme }}://0.0.0.0:2380
 listen-metrics-urls: http://0.0.0.0:2381
@@ -38,7 +43,7 @@ peer-key-file: /etc/quorate/tls.key
 peer-trusted-ca-file: /etc/quorate/ca.crt
 peer-client-cert-auth: true
 # Other certificates of the same CA, such as those of clients, must not pass as members.
-peer-cert-allowed-hostname: {{ include "quorate.name" . }}-0.{{ $domain }}
+peer-cert-allowed-hostname: {{ include "quorate.name" . }}-0.{{ $domain }}{{ range .Values.tls.peerHostnames }},{{ . }}{{ end }}
 {{- else }}
 join-token-file: /etc/quorate/token
 {{- end }}

@@ -23,6 +23,24 @@
 {{- if eq (include "quorate.service" .) (include "quorate.headless" .) }}
   {{- fail (printf "both services would be called %s: set another service.name" (include "quorate.service" .)) }}
 {{- end }}
+{{- if hasKey .Values.settings "replica" }}
+  {{- fail "remove settings.replica: install replicas as a release of their own, with replicaOf" }}
+{{- end }}
+{{- if .Values.replicaOf }}
+  {{- $scheme := include "quorate.scheme" . }}
+  {{- range .Values.replicaOf }}
+    {{- if not (hasPrefix (print $scheme ":") .) }}
+      {{- fail (printf "replicaOf has %s, but this release uses %s: give TLS to both releases, or to neither" . $scheme) }}
+    {{- end }}
+  {{- end }}
+  {{- if and (eq $scheme "http") (not .Values.joinToken.existingSecret) }}
+    {{- fail "replicaOf needs joinToken.existingSecret, with the token of the other release" }}
+  {{- else if and (eq $scheme "https") (not .Values.tls.peerHostnames) }}
+    {{- fail "replicaOf needs tls.peerHostnames in both releases, so that they accept each other's certificates" }}
+  {{- else if and .Values.networkPolicy.enabled (not .Values.networkPolicy.peersFrom) }}
+    {{- fail "replicaOf needs networkPolicy.peersFrom in both releases, so that they reach each other" }}
+  {{- end }}
+{{- end }}
 
 {{- $own := include "quorate.ownSettings" . | fromYaml }}
 {{- range $flag, $_ := .Values.settings }}

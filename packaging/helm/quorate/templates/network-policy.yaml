@@ -12,6 +12,10 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "quorate.selector" . | nindent 14 }}
+    {{- with .Values.networkPolicy.peersFrom }}
+    - ports: [{ port: 2380, protocol: TCP }]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
     - ports: [{ port: 2379, protocol: TCP }]
       {{- with .Values.networkPolicy.clientsFrom }}
       from: {{- toYaml . | nindent 8 }}

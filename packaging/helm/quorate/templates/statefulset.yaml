@@ -63,7 +63,21 @@ spec:
         - name: quorate
           image: "{{ .Values.image.repository }}:{{ include "quorate.text" (.Values.image.tag | default .Chart.AppVersion) }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- with .Values.leaderPriorities }}
+          # All pods have the same variables, so a shell chooses the priority by the number of the pod.
+          command:
+            - sh
+            - -c
+            - |
+              case "$POD_NAME" in
+                {{- range $number, $priority := . }}
+                *-{{ $number }}) export ETCD_LEADER_PRIORITY={{ int $priority }} ;;
+                {{- end }}
+              esac
+              exec quorate
+          {{- else }}
           command: [quorate]
+          {{- end }}
           env: {{- include "quorate.environment" . | nindent 12 }}
           {{- with (.Values.archive).existingSecret }}
           envFrom:
