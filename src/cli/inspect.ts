@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
+import { roleOf } from "../api/member-role.ts";
 import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/recovery/inspection.ts";
 import { HELP, ownCommand } from "./command-line.ts";
@@ -75,7 +76,7 @@ function linesOf(inspected: Inspected): string[] {
   if (etcd !== undefined) row("etcd", etcdText(etcd));
   if (memberId !== undefined && clusterId !== undefined) {
     const own = members.find(({ id }) => id === memberId);
-    const kind = own?.isLearner === true ? ", a learner" : "";
+    const kind = own?.isLearner === true ? `, a ${roleOf(own)}` : "";
     row("member", `${hexId(memberId)}${own?.name ? ` (${own.name})` : ""}${kind}, cluster ${hexId(clusterId)}`);
   }
   if (history !== undefined) row("history", `${history.id}, ${history.origin} ${history.since}`);
@@ -89,8 +90,9 @@ function linesOf(inspected: Inspected): string[] {
   if (state !== undefined) {
     row("state store", `at entry ${state.appliedIndex} of term ${state.appliedTerm}, revision ${state.revision}`);
   }
-  for (const { id, name, peerURLs, isLearner } of members) {
-    const about = [name || "(not started)", ...peerURLs, ...(isLearner ? ["learner"] : [])].join(" ");
+  for (const member of members) {
+    const { id, name, peerURLs, isLearner } = member;
+    const about = [name || "(not started)", ...peerURLs, ...(isLearner ? [roleOf(member)] : [])].join(" ");
     row(id === members[0]?.id ? "members" : "", `${hexId(id)} ${about}`);
   }
   for (const what of damage) row("DAMAGE", what);
@@ -122,6 +124,9 @@ function verdictOf({ best, hasQuorum, hasSeveralHistories }: Judgement): string 
       `${most} A majority of the members is here and intact, so nothing is lost: start all of them as usual, without ` +
       "--force-new-cluster."
     );
+  }
+  if (best.members.some(({ isReplica }) => isReplica)) {
+    return `${most} If no majority of the voters can be recovered, start the remaining members as usual, and run \`quorate force-new-cluster\`.`;
   }
   return `${most} If no other members can be recovered, start this one with --force-new-cluster, and add new members to it.`;
 }

@@ -7,6 +7,17 @@ export const RENEW =
   "If the certificate is from `quorate certs`, run `quorate certs --renew`, and copy each tls.crt to its machine. Otherwise get a new certificate from its issuer.";
 export const ROTATE = "A CA of `quorate certs` is replaced with `quorate certs --rotate-ca`.";
 
+export const WITHOUT_REPLICA =
+  "The majority does not depend on replicas. But the clients of this replica are affected, and it may lack writes when you need it as a standby.";
+
+/** What to do if the missing voters do not return. */
+export function lostMajorityAdvice({ replicas }: Evidence): string {
+  const standby = namesOf(replicas.filter(({ isAlive }) => isAlive));
+  if (standby.length === 0)
+    return 'If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.';
+  return `If their site is lost, promote the standby (${listed(standby)}): run \`quorate force-new-cluster --confirm-lost\` with the flags of a replica. The latest writes may be lost. A site that is only cut off goes on serving, so stop it first. See "After the loss of a site" in docs/sites.md.`;
+}
+
 /** Both texts are sentences that begin with a small letter. */
 export function byJoin({ answering }: Evidence, withJoin: string, without: string): string {
   const { join } = commonSetup(answering);

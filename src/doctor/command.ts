@@ -5,6 +5,7 @@ import { badArguments, CommandFailure, Exit } from "../cli/etcdctl/failure.ts";
 import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
 import { doctorOptions } from "./options.ts";
+import { hasPriorities, lagText } from "./roles.ts";
 
 const COLORS = { ok: "green", notice: "cyan", warning: "yellow", critical: "red" } as const;
 const LABEL_WIDTH = 14;
@@ -58,14 +59,19 @@ function labeled(label: string, text: string): string[] {
 }
 
 function memberLines(members: readonly MemberHealth[]): string[] {
-  const rows = members.map(({ name, id, address, role, state, lifecycleState = state }) => [
-    name,
-    id,
-    address,
-    role,
-    lifecycleState === state ? state : `${state} (${lifecycleState})`,
-  ]);
-  const table = rows.length === 0 ? [] : [["MEMBER", "ID", "ADDRESS", "ROLE", "STATE"], ...rows];
+  if (members.length === 0) return [];
+  const columns: Record<string, (member: MemberHealth) => string> = {
+    MEMBER: ({ name }) => name,
+    ID: ({ id }) => id,
+    ADDRESS: ({ address }) => address,
+    ROLE: ({ role }) => role,
+    ...(hasPriorities(members) && { PRIORITY: ({ priority }) => String(priority ?? "unknown") }),
+    ...(members.some(({ role }) => role === "replica") && {
+      LAG: (member) => (member.role === "replica" ? lagText(member) : ""),
+    }),
+    STATE: ({ state, lifecycleState = state }) => (lifecycleState === state ? state : `${state} (${lifecycleState})`),
+  };
+  const table = [Object.keys(columns), ...members.map((member) => Object.values(columns).map((cell) => cell(member)))];
   const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0));
   return table.map((row) =>
     row

@@ -1,5 +1,6 @@
 /** Applies the rules, and sums up their problems. Pure. */
 
+import { roleOf } from "../api/member-role.ts";
 import { NOT_COUNTED } from "../cli/usage/reader.ts";
 import { isSecureUrl } from "../platform/network/address.ts";
 import { archiveHealth } from "./archive-state.ts";
@@ -25,6 +26,14 @@ import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts"
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
+import {
+  leaderNotPreferred,
+  replicaAlarms,
+  replicasDown,
+  staleReplicas,
+  superseded,
+  unfinishedMove,
+} from "./rules/sites.ts";
 import { corrupt, fewFiles, space } from "./rules/space.ts";
 import {
   certificates,
@@ -49,7 +58,8 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const lost = apply(lostData);
   // The advice of other rules may be a restart, which would destroy the last copy.
   if (lost[0]?.severity === "critical") return [...lost, ...apply(refusedLogin)];
-  const histories = apply(differentHistories);
+  // If the list is that of a former site, the operator has already chosen the history.
+  const histories = apply(evidence.members.some(({ isSuperseded }) => isSuperseded) ? superseded : differentHistories);
   // The rules on members would call those of another history down, and advise to replace them.
   if (histories.length > 0)
     return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates, archiveProblems].flatMap(apply)];
@@ -57,12 +67,12 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
-    ...[corrupt, space, differentClusters, refusedLogin, nothingChecked],
-    ...[scaledDown, badEndpoints, notServing, movedMembers],
-    ...(works ? [membersDown, neverStarted] : []),
+    ...[corrupt, space, replicaAlarms, differentClusters, refusedLogin, nothingChecked],
+    ...[scaledDown, badEndpoints, notServing, movedMembers, superseded],
+    ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
-    ...(works && slow.length === 0 ? [frequentElections, promotable] : []),
-    ...(works ? [evenVoters, missingProtection, usersOff] : []),
+    ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
+    ...(works ? [evenVoters, unfinishedMove, missingProtection, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
@@ -86,7 +96,7 @@ export function diagnosisOf(evidence: Evidence, problems: readonly Problem[]): D
   return JSON.parse(JSON.stringify(diagnosis, (_, value) => (typeof value === "string" ? visible(value) : value)));
 }
 
-function summaryOf({ members, leader }: Evidence, problems: readonly Problem[], failures: number): string {
+function summaryOf({ members, replicas, leader }: Evidence, problems: readonly Problem[], failures: number): string {
   const [worst] = problems;
   if (worst !== undefined && worst.severity !== "notice") {
     return `${worst.title}${problems.length > 1 ? ` (and ${counted(problems.length - 1, "more problem")})` : ""}.`;
@@ -97,7 +107,8 @@ function summaryOf({ members, leader }: Evidence, problems: readonly Problem[], 
     failures === 0
       ? "The cluster is healthy"
       : `No problem was found, but ${counted(failures, "check")} could not be completed`;
-  return `${verdict}: ${counted(members.length, "member")}${led}${notices}.`;
+  const including = replicas.length > 0 ? ` including ${counted(replicas.length, "replica")}` : "";
+  return `${verdict}: ${counted(members.length, "member")}${including}${led}${notices}.`;
 }
 
 const STATES: Readonly<Record<string, string>> = {
@@ -112,6 +123,10 @@ const STATES: Readonly<Record<string, string>> = {
   "member-error": "reports an error",
   "member-behind": "behind",
   "member-cut-off": "cut off from the leader",
+  "replica-cut-off": "cut off from the leader",
+  "replica-alarm": "has an alarm",
+  "replica-lag": "behind",
+  "member-superseded": "superseded",
   "members-disconnected": "misses a peer",
   "archive-access": "cannot use the archive",
   "archive-unshared": "sees another archive",
@@ -125,7 +140,8 @@ function stateOf({ survey }: Evidence, member: Patient, problems: readonly Probl
   if (isMoved(member)) return ["has no peer address", "warning"];
   const stateName = wordsFor(member.state) && member.state?.name;
   const named = stateName && ([stateName, stateName === "joining" ? "notice" : "warning"] as const);
-  if (!isAlive) return named ?? [member.isStarted ? "unreachable" : "never started", "critical"];
+  if (!isAlive)
+    return named ?? [member.isStarted ? "unreachable" : "never started", member.isReplica ? "warning" : "critical"];
   if (vitals === undefined) return named ?? ["not reachable from here", "warning"];
   const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
   if (own !== undefined) return [own, "warning"];
@@ -140,12 +156,15 @@ function stateOf({ survey }: Evidence, member: Patient, problems: readonly Probl
 function healthOf(evidence: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
   const { name, id, vitals, isAlive } = member;
   const leads = vitals?.isLeader ?? (isAlive && evidence.answering.some((other) => other.vitals.leaderId === id));
+  const role = roleOf(member);
   const [state, stateSeverity] = stateOf(evidence, member, problems);
   return {
     name,
     id,
     address: member.address ?? member.clientUrls[0] ?? "",
-    role: member.isLearner ? "learner" : leads ? "leader" : vitals === undefined ? "unknown" : "follower",
+    role: role !== "voter" ? role : leads ? "leader" : vitals === undefined ? "unknown" : "follower",
+    priority: member.priority,
+    lagMs: member.lagMs,
     isReachable: isAlive || member.state !== undefined,
     state,
     stateSeverity,

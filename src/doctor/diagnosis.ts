@@ -1,5 +1,6 @@
 /** The result of an examination. Its texts have no control characters. The page of the console imports these types. */
 import type { StateName } from "../platform/member-state.ts";
+import type { RoleFigures } from "./roles.ts";
 
 export type Severity = "ok" | "notice" | "warning" | "critical";
 
@@ -46,14 +47,14 @@ export interface Problem {
   readonly members: readonly string[];
 }
 
-export interface MemberHealth {
+export interface MemberHealth extends RoleFigures {
   /** The id, if the member has no name yet or the list of members cannot be read. */
   readonly name: string;
   /** In hexadecimal digits. */
   readonly id: string;
   /** Empty if it is unknown. */
   readonly address: string;
-  readonly role: "leader" | "follower" | "learner" | "unknown";
+  readonly role: "leader" | "follower" | "learner" | "replica" | "unknown";
   /** Whether the member answers this program or the other members. */
   readonly isReachable: boolean;
   /** A few words. */

@@ -18,7 +18,7 @@ const GAP_MS = 1_000;
 const STALE_MS = MINUTE_MS;
 /** These states also pass by in a healthy cluster: in an election or a renewal, after a start, or on a busy machine. */
 const UNSTEADY =
-  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind|moved|opening|waiting|joining|starting|removed|stopping)|scaled-down|archive-(no-base|not-verified)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
+  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind|moved|opening|waiting|joining|starting|removed|stopping)|replica-(down|cut-off|lag)|scaled-down|archive-(no-base|not-verified)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
 /** They count when they have lasted this long. */
 const CONFIRM_MS = 3_000;
 

@@ -40,6 +40,7 @@ export type Answering = Patient & { readonly vitals: Vitals };
 export interface Evidence extends Findings {
   readonly members: readonly Patient[];
   readonly voters: readonly Patient[];
+  readonly replicas: readonly Patient[];
   readonly answering: readonly Answering[];
   readonly majority: number;
   /** Undefined if there is none, or if it cannot be asked. */
@@ -57,7 +58,7 @@ export function evidenceOf(findings: Findings): Evidence {
   const earlier = history.at(-1)?.vitals;
   // A deposed leader may not know it yet.
   const [first] = survey.members
-    .filter(({ vitals }) => vitals?.hasLeader)
+    .filter(({ vitals, isSuperseded }) => vitals?.hasLeader && !isSuperseded)
     .sort(
       ({ vitals: a }, { vitals: b }) => (b?.term ?? 0) - (a?.term ?? 0) || Number(b?.isLeader) - Number(a?.isLeader),
     );
@@ -98,6 +99,7 @@ export function evidenceOf(findings: Findings): Evidence {
     ...findings,
     members,
     voters: members.filter(({ isLearner }) => !isLearner),
+    replicas: members.filter(({ isReplica }) => isReplica),
     answering,
     majority,
     leader: answering.find(({ id }) => id === leaderId),

@@ -2,6 +2,7 @@
 
 import type { Member } from "../../proto/generated/etcdserverpb.ts";
 import type { Condition } from "../api/condition.ts";
+import { SUPERSEDED } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
 import type { Session } from "../cli/etcdctl/session.ts";
@@ -9,6 +10,7 @@ import type { MemberUsage } from "../cli/usage/summary.ts";
 import { abortable } from "../client/abortable.ts";
 import { formatUrl, isSamePlace, isSecureUrl, parseAddress } from "../platform/network/address.ts";
 import { type Failure, idIn, type Look, lookAt, readMetrics, type Target } from "./look.ts";
+import type { RoleFigures } from "./roles.ts";
 import { type Vitals, vitalsOf } from "./vitals.ts";
 
 const TIMEOUT_MS = 2_000;
@@ -25,14 +27,18 @@ export interface SurveyOptions {
   readonly readsUsage?: boolean;
 }
 
-export interface SurveyedMember {
+export interface SurveyedMember extends RoleFigures {
   /** In hexadecimal digits. */
   readonly id: string;
   /** The id, if the member has no name yet or the list cannot be read. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
+  /** Also true for a replica. */
   readonly isLearner: boolean;
+  readonly isReplica?: boolean;
+  /** Promoted replicas have continued without this member. */
+  readonly isSuperseded?: boolean;
   /** False if the member was added, and has never joined. */
   readonly isStarted: boolean;
   /** The URL at which the member has answered. */
@@ -116,7 +122,10 @@ export class Surveyor {
 
     const clusterId = clusterOf(looks);
     const own = looks.filter(({ status }) => status === undefined || status.header?.clusterId === clusterId);
-    const [newest] = own.filter(({ list }) => list !== undefined).sort((a, b) => appliedAt(b) - appliedAt(a));
+    // A former site may have applied more entries than its successor.
+    const [newest] = own
+      .filter(({ list }) => list !== undefined)
+      .sort((a, b) => Number(isSuperseded(a)) - Number(isSuperseded(b)) || appliedAt(b) - appliedAt(a));
     this.#list = newest?.list ?? this.#list;
     const readings = [...own, ...(await further)];
     const conditions = readings.flatMap(({ condition }) => condition ?? []);
@@ -143,6 +152,7 @@ export class Surveyor {
     const metrics = pages.find((page) => idIn(page) === id);
     const condition = conditions.find(({ memberId }) => memberId === id);
     const status = answer?.status;
+    const lagSeconds = metrics?.get("quorate_replica_lag_seconds");
     const tried = looks.find(isAdvertised);
     const stranger = tried?.status === undefined ? undefined : own.includes(tried) ? "member" : "cluster";
     const other: Failure | undefined = stranger && {
@@ -156,6 +166,10 @@ export class Surveyor {
       peerUrls: member.peerURLs,
       clientUrls: member.clientURLs,
       isLearner: member.isLearner,
+      isReplica: member.isReplica,
+      isSuperseded: isSuperseded({ status, metrics }),
+      priority: metrics?.get("quorate_leader_priority"),
+      lagMs: lagSeconds && Math.round(lagSeconds * 1_000),
       isStarted: this.#list === undefined || member.name !== "" || member.clientURLs.length > 0,
       address: answer?.url,
       failure: answer === undefined ? (tried?.failure ?? other) : undefined,
@@ -202,6 +216,9 @@ function clusterOf(looks: readonly Look[]): bigint | undefined {
   return ids.toSorted((a, b) => count(b) - count(a))[0];
 }
 
+export const isSuperseded = ({ status, metrics }: Pick<Look, "status" | "metrics">): boolean =>
+  status?.errors.includes(SUPERSEDED.message) || metrics?.get("quorate_superseded") === 1;
+
 const appliedAt = ({ status }: Look): number => status?.raftAppliedIndex ?? 0;
 
 /** The id of the member that has answered. */
@@ -214,6 +231,9 @@ function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] 
     .flatMap((page) => [...page.series("etcd_network_known_peers"), ...page.series("etcd_network_active_peers")])
     .flatMap(({ labels, value }) => (value > 0 ? [labels["Remote"]] : []));
   const ids = [...new Set([...looks.map(idAt), ...pages.map(idIn), ...peers])];
+  const applied = (page: Metrics): number => page.get("etcd_server_proposals_applied_total") ?? 0;
+  const roles = pages.toSorted((a, b) => applied(b) - applied(a))[0]?.series("quorate_member_info") ?? [];
+  const replicas = roles.filter(({ labels }) => labels["role"] === "replica").map(({ labels }) => labels["server_id"]);
   return ids
     .filter((id) => id !== undefined && /^[0-9a-f]{1,16}$/.test(id))
     .slice(0, MAX_ADDRESSES)
@@ -223,8 +243,9 @@ function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] 
       peerURLs: [],
       clientURLs: [],
       isLearner:
+        replicas.includes(id) ||
         looks.some((look) => idAt(look) === id && look.status?.isLearner) ||
         pages.some((page) => idIn(page) === id && page.get("etcd_server_is_learner") === 1),
-      isReplica: false,
+      isReplica: replicas.includes(id),
     }));
 }

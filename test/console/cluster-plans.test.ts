@@ -9,6 +9,7 @@ import { forPage } from "../../src/console/page-words.ts";
 
 const DOWN = { isReachable: false, isWorking: false };
 const LEARNER = { isLearner: true };
+const REPLICA = { isLearner: true, isReplica: true };
 const added: NewMember = {
   name: "new",
   peerUrl: "http://10.0.0.9:2380",
@@ -72,6 +73,11 @@ describe("plans", () => {
     [{ kind: "backup", member: "2" }, corrupt, "Choose another member"],
     [{ kind: "defragment" }, oneDown, "would lose its majority"],
     [{ kind: "compact", revision: 10 }, three, "already begins at revision 10"],
+    [{ kind: "promote", member: "2" }, clusterOf({}, REPLICA), "quorate set-voters"],
+    [{ kind: "lead", member: "2" }, clusterOf({}, REPLICA), "Choose a voter"],
+    [{ kind: "replace", member: "2", added }, clusterOf({}, REPLICA), "with the same name"],
+    [{ kind: "remove", member: "2" }, clusterOf({}, {}, DOWN, REPLICA, REPLICA), "would lose its majority"],
+    [add({}), clusterOf({}, REPLICA), "only members of Quorate with --join"],
     [{ kind: "disarm" }, three, "No alarm"],
     [add({ name: "a,b" }), three, "cannot have a comma"],
     [add({ name: "a\x1b[2J" }), three, "control characters"],
@@ -173,4 +179,20 @@ test("a message asks for no flag that the page lacks", () => {
   expect(forPage("Use --user")).toBe("Use --user. To set --user, start `quorate console` again.");
   const others = "Set --cert-file, and run `quorate get --user=a`.";
   expect(forPage(others)).toBe(others);
+});
+
+test("replicas do not hinder a new member, and are defragmented", () => {
+  const setup = { isEtcd: false, join: "http://a:1", heals: true, size: 2 };
+  const state = { ...clusterOf({}, REPLICA, { ...REPLICA, ...DOWN }), setup };
+  const own = { ...added, program: "quorate" } as const;
+  expect(planOf(add(own), state).warnings).toEqual([]);
+  expect(startCommandOf(own, state.members, setup).command).toContain("--cluster-size=2");
+  expect(planOf({ kind: "defragment" }, state).steps[0]).toContain("m2");
+});
+
+test("the plans for the leadership follow the priorities of the voters", () => {
+  const state = clusterOf({ priority: 1 }, { priority: 1 }, { priority: 2 }, { ...REPLICA, priority: 9 });
+  expect(planOf({ kind: "lead", member: "2" }, state).warnings.join()).toContain("than m3. This move holds for ten");
+  expect(planOf({ kind: "lead", member: "3" }, state).warnings).toEqual([]);
+  expect(successorOf(state)?.name).toBe("m3");
 });

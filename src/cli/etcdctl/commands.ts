@@ -196,7 +196,7 @@ export const commands: readonly Command[] = [
     ],
     ["remove", "NAME|ID", "remove a member", "remove"],
     ["update", "NAME|ID", "change the peer URLs of a member", "update", [peerUrls]],
-    ["promote", "NAME|ID", "let a learner vote", "promote"],
+    ["promote", "NAME|ID", "let a learner or a replica vote", "promote"],
   ]),
   {
     name: "endpoint health",
@@ -293,7 +293,10 @@ export const commands: readonly Command[] = [
     name: "move-leader",
     args: "NAME|ID",
     about: "make another member the leader",
-    notes: ["--endpoints must include the current leader."],
+    notes: [
+      "--endpoints must include the current leader.",
+      "A move to a member with a lower --leader-priority holds for ten minutes.",
+    ],
     load: async () => (await import("./maintenance.ts")).moveLeader,
   },
   ...inGroup("downgrade", () => import("./downgrade.ts"), [

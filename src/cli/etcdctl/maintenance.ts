@@ -79,7 +79,7 @@ export const defragment: Action = async ({ session, deps }) => {
   if (exitCode !== 0) throw new CommandFailure(exitCode, "");
 };
 
-export const moveLeader: Action = async ({ args, session, printer }) => {
+export const moveLeader: Action = async ({ args, session, printer, deps }) => {
   const text = onlyArgument(args, "move-leader command needs 1 argument");
   const addresses = await session.addresses;
   for (const address of addresses) {
@@ -92,6 +92,13 @@ export const moveLeader: Action = async ({ args, session, printer }) => {
       printer.response(rpcs.MaintenanceMoveLeader, response, {
         simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
       });
+      const { priorityNote } = await import("./leader-priority.ts");
+      // The move has succeeded, so the exit code stays 0.
+      const note = await connection.callAt(endpoint, rpcs.ClusterMemberList, {}).then(
+        (list) => priorityNote(session, list.members, targetID),
+        (error: unknown) => `The priorities of the members could not be read: ${requestMessage(error)}`,
+      );
+      if (note !== undefined) deps.err(`${note}\n`);
     });
   }
   throw badArguments(`no leader endpoint given at [${addresses.join(" ")}]`);

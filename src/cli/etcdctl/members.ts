@@ -76,29 +76,34 @@ export const list: Action = async (call) => {
     { isRepeatable: true, needsNoLeader: isLocal },
   );
   const { header, members } = response;
-  const rows = members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => [
+  // Without replicas, the output is that of etcdctl.
+  const hasReplicas = members.some(({ isReplica }) => isReplica);
+  const head = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
+  const rows = members.map(({ ID, name, peerURLs, clientURLs, isLearner, isReplica }) => [
     hexId(ID),
     name === "" ? "unstarted" : "started",
     name,
     peerURLs.join(","),
     clientURLs.join(","),
     String(isLearner),
+    ...(hasReplicas ? [String(isReplica)] : []),
   ]);
   printer.response(rpcs.ClusterMemberList, response, {
     simple: () => rows.map((row) => row.join(", ")),
-    table: () => ({ head: ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"], rows }),
+    table: () => ({ head: hasReplicas ? [...head, "Is Replica"] : head, rows }),
     fields: () => [...printer.headerFields(header), ...members.flatMap(memberFields)],
     ...hexJson(call, response),
   });
 };
 
-function memberFields({ ID, name, peerURLs, clientURLs, isLearner }: Member): string[] {
+function memberFields({ ID, name, peerURLs, clientURLs, isLearner, isReplica }: Member): string[] {
   return [
     `"ID" : ${ID}`,
     `"Name" : ${quotedText(name)}`,
     ...peerURLs.map((url) => `"PeerURL" : ${quotedText(url)}`),
     ...clientURLs.map((url) => `"ClientURL" : ${quotedText(url)}`),
     `"IsLearner" : ${isLearner}`,
+    ...(isReplica ? ['"IsReplica" : true'] : []),
     "",
   ];
 }

@@ -17,6 +17,8 @@ interface Sample {
   readonly status: StatusResponse | undefined;
   /** Undefined if the member does not show its metrics. */
   readonly requests: number | undefined;
+  /** Only the metrics tell a replica from a learner. */
+  readonly isReplica?: boolean;
   readonly error: string;
 }
 
@@ -51,7 +53,8 @@ async function sampleOf(
   try {
     const status = await connection.callAt(endpoint, rpcs.MaintenanceStatus, {}, { timeoutMs: EVERY_MS });
     const metrics = await metricsOf(session, address).catch(() => undefined);
-    return { address, at, status, requests: metrics?.get("grpc_server_started_total"), error: "" };
+    const isReplica = metrics?.get("quorate_is_replica") === 1;
+    return { address, at, status, isReplica, requests: metrics?.get("grpc_server_started_total"), error: "" };
   } catch (error) {
     return { address, at, status: undefined, requests: undefined, error: requestMessage(error) };
   }
@@ -59,14 +62,14 @@ async function sampleOf(
 
 const HEAD = ["endpoint", "role", "version", "requests/s", "entries/s", "db size", "in use", "term", "errors"];
 
-function cellsOf(before: Sample, { address, at, status, requests, error }: Sample): string[] {
+function cellsOf(before: Sample, { address, at, status, requests, isReplica, error }: Sample): string[] {
   if (status === undefined) return [address, "down", "", "", "", "", "", "", error];
   const perSecond = (now: number | undefined, then: number | undefined): string =>
     now === undefined || then === undefined ? "?" : String(Math.round((1_000 * (now - then)) / (at - before.at)));
   const isLeader = status.leader === status.header?.memberId;
   return [
     address,
-    isLeader ? "leader" : status.isLearner ? "learner" : "follower",
+    isLeader ? "leader" : isReplica ? "replica" : status.isLearner ? "learner" : "follower",
     status.version,
     perSecond(requests, before.requests),
     perSecond(status.raftAppliedIndex, before.status?.raftAppliedIndex),

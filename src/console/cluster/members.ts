@@ -90,6 +90,10 @@ function stateOf({ members }: Survey): ClusterState {
     clientUrls: member.clientUrls,
     address,
     isLearner: member.isLearner,
+    isReplica: member.isReplica === true,
+    isSuperseded: member.isSuperseded === true,
+    priority: member.priority,
+    lagMs: member.lagMs,
     isLeader: vitals !== undefined && vitals === leader,
     isReachable: address !== undefined || vitals !== undefined,
     isWorking: vitals?.hasLeader === true,
@@ -101,7 +105,13 @@ function stateOf({ members }: Survey): ClusterState {
     sizeInUse: vitals?.sizeInUse,
     quota: vitals?.quota,
   });
-  const alarms = (newest?.alarms ?? []).flatMap(({ type, memberId = "0" }): AlarmState[] =>
+  // The alarm of a replica is only in its own status.
+  const replicas = members.filter(({ isReplica }) => isReplica);
+  const active = [
+    ...(newest?.alarms ?? []).filter(({ memberId }) => !replicas.some(({ id }) => id === memberId)),
+    ...replicas.flatMap(({ id, vitals }) => vitals?.alarms.filter(({ memberId }) => memberId === id) ?? []),
+  ];
+  const alarms = active.flatMap(({ type, memberId = "0" }): AlarmState[] =>
     type === "NOSPACE" || type === "CORRUPT" ? [{ kind: type, member: memberId }] : [],
   );
   return {

@@ -68,14 +68,17 @@ export const joinOf = (program: NewMember["program"], setup: Setup | undefined):
 /** `members` includes the new one. */
 export function startCommandOf(
   { name, peerUrl, clientUrl, dataDir, program }: NewMember,
-  members: readonly (Pick<MemberState, "id" | "name" | "peerUrls"> & { readonly quota?: number | undefined })[],
+  members: readonly (Pick<MemberState, "id" | "name" | "peerUrls" | "isReplica"> & {
+    readonly quota?: number | undefined;
+  })[],
   setup?: Setup,
 ): StartCommand {
   const join = joinOf(program, setup);
   const isQuorate = program === "quorate";
   const needsToken = join !== undefined && ![...join.split(","), peerUrl].every((url) => url.startsWith("https"));
+  const counted = members.filter(({ isReplica }) => !isReplica);
   // A member beyond the declared size would remove itself.
-  const size = join !== undefined && members.length <= (setup?.size ?? 0) ? setup?.size : undefined;
+  const size = join !== undefined && counted.length <= (setup?.size ?? 0) ? setup?.size : undefined;
   // A joining member recognizes the others by their URLs. Their names only have to differ.
   const names = members.map((member) => (member.peerUrls.includes(peerUrl) ? name : member.name));
   const initialCluster = members.flatMap(({ id, peerUrls }, at) => {

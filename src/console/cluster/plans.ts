@@ -1,6 +1,9 @@
 import * as v from "valibot";
 import { majority } from "../../../raft/quorum.ts";
+import { isOrdinaryLearner, roleOf } from "../../api/member-role.ts";
+import { temporaryLeadText } from "../../cli/etcdctl/leader-priority.ts";
 import { sizeText } from "../../cli/size-text.ts";
+import { outranks } from "../../doctor/roles.ts";
 import { counted } from "../../doctor/wording.ts";
 import { hexId, integer, Refusal } from "../route.ts";
 import { announced, joinOf, mistakeOf, type NewMember, newMember, uses } from "./new-member.ts";
@@ -62,13 +65,14 @@ export function planOf(operation: Operation, state: ClusterState): Plan {
 
 /** The facts on which a plan rests. It is carried out only while they are the same. */
 export function factsOf({ members, alarms }: ClusterState): string[] {
-  const roleOf = ({ isLeader, isLearner }: MemberState): string =>
-    isLeader ? "the leader" : isLearner ? "a learner" : "a voter";
+  const roleText = (member: MemberState): string => (member.isLeader ? "the leader" : `a ${roleOf(member)}`);
   const conditionOf = ({ isWorking, isReachable }: MemberState): string =>
     isWorking ? "works" : isReachable ? "has no leader" : "does not answer";
   return [
     `the cluster has ${counted(members.length, "member")}`,
-    ...members.map((member) => `${member.name} (${member.id}) is ${roleOf(member)} and ${conditionOf(member)}`.trim()),
+    ...members.map((member) =>
+      `${member.name} (${member.id}) is ${roleText(member)} and ${conditionOf(member)}`.trim(),
+    ),
     `${alarms.length === 0 ? "no alarm is" : `${alarms.map(({ kind, member }) => `${kind} of ${member}`).sort()} is`} active`,
   ];
 }
@@ -124,6 +128,11 @@ function addSteps(state: ClusterState, added: NewMember, others: readonly Member
     others.filter((other) => other !== waiting),
   );
   if (mistake !== undefined) throw new Refusal(mistake);
+  if (others.some(({ isReplica }) => isReplica) && joinOf(added.program, state.setup) === undefined) {
+    throw new Refusal(
+      "A cluster with replicas takes only members of Quorate with --join. Start such a member, and it joins by itself.",
+    );
+  }
   const size = state.members.find(({ isLeader }) => isLeader)?.sizeInUse;
   return [
     waiting === undefined
@@ -135,14 +144,15 @@ function addSteps(state: ClusterState, added: NewMember, others: readonly Member
 }
 
 function otherLearners(others: readonly MemberState[], added: NewMember): string[] {
-  const learners = others.filter((other) => other.isLearner && !uses(other, added.peerUrl));
+  const learners = others.filter((other) => isOrdinaryLearner(other) && !uses(other, added.peerUrl));
   if (learners.length === 0) return [];
   return [`By default a cluster takes only one learner. Promote or remove ${namesOf(learners)} first.`];
 }
 
 function setupWarnings({ members, setup }: ClusterState, added: NewMember, replaced?: MemberState): string[] {
   const leavingFirst = replaced?.isReachable ? undefined : replaced;
-  const count = members.filter((member) => member !== leavingFirst && !uses(member, added.peerUrl)).length + 1;
+  const count =
+    members.filter((member) => !member.isReplica && member !== leavingFirst && !uses(member, added.peerUrl)).length + 1;
   const lacksTls = (url: string, key: "peerUrls" | "clientUrls"): boolean =>
     !url.startsWith("https") && members.flatMap((member) => member[key]).every((own) => own.startsWith("https"));
   return present(
@@ -178,6 +188,7 @@ function add(state: ClusterState, added: NewMember): Plan {
 
 function promote({ members }: ClusterState, member: MemberState): Plan {
   const name = nameOf(member);
+  if (member.isReplica) throw new Refusal(`${name} is a replica. To change the voters, run \`quorate set-voters\`.`);
   if (!member.isLearner) throw new Refusal(`${name} already has a vote.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work yet. Start it, and wait until it has caught up.`);
   if (behindText(member)) throw new Refusal(`${behindText(member)}. Wait until it has caught up.`);
@@ -204,7 +215,12 @@ const corruptText = (member: MemberState): string =>
 export const successorOf = (state: ClusterState): MemberState | undefined =>
   votersOf(state.members)
     .filter((voter) => voter.isWorking && !voter.isLeader && !isCorrupt(state, voter))
-    .sort((a, b) => (b.applied ?? 0) - (a.applied ?? 0))[0];
+    .sort(
+      (a, b) =>
+        Number(hasCaughtUp(b)) - Number(hasCaughtUp(a)) ||
+        Number(outranks(b, a)) - Number(outranks(a, b)) ||
+        (b.applied ?? 0) - (a.applied ?? 0),
+    )[0];
 
 const removalSteps = (member: MemberState): string[] =>
   present(
@@ -238,6 +254,7 @@ function remove(state: ClusterState, member: MemberState): Plan {
  */
 function replace(state: ClusterState, old: MemberState, added: NewMember): Plan {
   const name = nameOf(old);
+  if (old.isReplica) throw new Refusal(`${name} is a replica. Stop it, and start its replacement with the same name.`);
   if (old.isLearner) throw new Refusal(`${name} is a learner. Remove it, and add a new member.`);
   if (isCorrupt(state, old)) throw new Refusal(corruptText(old));
   if (old.isReachable && (old.name === added.name || uses(old, added.peerUrl) || uses(old, added.clientUrl))) {
@@ -269,14 +286,19 @@ function lead(state: ClusterState, member: MemberState): Plan {
   const { members } = state;
   const name = nameOf(member);
   if (member.isLeader) throw new Refusal(`${name} is the leader already.`);
+  if (member.isReplica) throw new Refusal(`${name} is a replica, which cannot lead. Choose a voter.`);
   if (member.isLearner) throw new Refusal(`${name} is a learner, which cannot lead. Promote it first.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work. Start it, or choose another voter.`);
   // A leader sends its store to members that are new or far behind.
   if (isCorrupt(state, member)) throw new Refusal(`${name} has the alarm CORRUPT. Choose another voter.`);
+  const preferred = votersOf(members).filter((voter) => outranks(voter, member));
   return {
     steps: [`Move the leadership from ${namesOf(members.filter(({ isLeader }) => isLeader))} to ${name}.`],
     effects: ["Writes wait during the handover, usually for less than a second. Some may fail and must be repeated."],
-    warnings: present(behindText(member) && `${behindText(member)}, so the handover may time out.`),
+    warnings: present(
+      behindText(member) && `${behindText(member)}, so the handover may time out.`,
+      preferred.length > 0 && temporaryLeadText(name, preferred.map(nameOf)),
+    ),
   };
 }
 
@@ -308,8 +330,8 @@ function compact({ revision: current, compacted }: ClusterState, revision: numbe
 
 /** Learners refuse the request. */
 export const defragmentOrderOf = ({ members }: ClusterState): MemberState[] =>
-  votersOf(members)
-    .filter(({ isReachable }) => isReachable)
+  members
+    .filter((member) => member.isReachable && !isOrdinaryLearner(member))
     .sort((a, b) => Number(a.isLeader) - Number(b.isLeader));
 
 function defragment(state: ClusterState): Plan {
@@ -318,7 +340,7 @@ function defragment(state: ClusterState): Plan {
   const voters = votersOf(state.members);
   const down = voters.filter(({ isWorking }) => !isWorking);
   const needed = majority(voters.length);
-  const pausing = order.filter(({ program }) => program !== "quorate");
+  const pausing = order.filter(({ program, isReplica }) => program !== "quorate" && !isReplica);
   const stops = voters.length - down.length === needed && pausing.some(({ isWorking }) => isWorking);
   if (stops && down.length > 0) {
     throw new Refusal(
@@ -356,9 +378,10 @@ function disarm(state: ClusterState): Plan {
     if (limited < 0.9 * quota) return [];
     return `${nameOf(member)} still has ${sizeText(limited)} with a quota of ${sizeText(quota)}, so NOSPACE will soon return. Delete keys, compact and defragment first.`;
   });
+  const areLocal = alarms.every((alarm) => members.some(({ id, isReplica }) => isReplica && id === alarm.member));
   return {
     steps: alarms.map((alarm) => `Disarm ${alarmText(state, alarm)}.`),
-    effects: ["The cluster accepts writes again."],
+    effects: [areLocal ? "The replicas accept all requests again." : "The cluster accepts writes again."],
     warnings: present(
       ...full,
       alarms.some(({ kind }) => kind === "CORRUPT") &&

@@ -1,9 +1,15 @@
+import type { RoleFigures } from "../../doctor/roles.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import type { SurveyedMember } from "../../doctor/survey.ts";
 import { counted } from "../../doctor/wording.ts";
 
 /** A member at one moment. Figures are undefined if the member does not tell them. */
-export interface MemberState extends Pick<SurveyedMember, "id" | "peerUrls" | "clientUrls" | "address" | "isLearner"> {
+export interface MemberState
+  extends Pick<
+      SurveyedMember,
+      "id" | "peerUrls" | "clientUrls" | "address" | "isLearner" | "isReplica" | "isSuperseded"
+    >,
+    RoleFigures {
   /** Empty until the member has started. */
   readonly name: string;
   readonly isLeader: boolean;

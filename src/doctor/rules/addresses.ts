@@ -6,6 +6,7 @@ import { RENEW } from "../advice.ts";
 import type { Evidence, Finding, Patient, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
 import { STATE_WORDS, wordsFor } from "../states.ts";
+import { isSuperseded } from "../survey.ts";
 import { listed, timeText } from "../wording.ts";
 
 const TLS = "secure.md#serve-clients-over-tls";
@@ -127,7 +128,7 @@ export const badEndpoints: Rule = (evidence) => {
   const { members, hasLeader, answering } = evidence;
   if (!hasLeader && answering.length > 0) return [];
   const owner = ({ url }: Look) => members.find(({ clientUrls }) => clientUrls.some((own) => isSamePlace(own, url)));
-  const failed = failedLooks(evidence);
+  const failed = failedLooks(evidence).filter((look) => !isSuperseded(look));
   const unowned = failed.filter((look) => owner(look) === undefined);
   // The user may know a member under another address than the list does.
   const otherwiseDown = members.filter((member) => !member.isAlive && !failed.some((look) => owner(look) === member));

@@ -4,16 +4,18 @@ import { isHistoryId } from "../../peer/history-claim.ts";
 import { isSamePlace } from "../../platform/network/address.ts";
 import type { Rule } from "../evidence.ts";
 import { idIn } from "../look.ts";
-import { idAt } from "../survey.ts";
+import { idAt, isSuperseded } from "../survey.ts";
 import { listed } from "../wording.ts";
 
 export const differentHistories: Rule = ({ survey, members }) => {
   const byMember = new Map<string, HistoryContent & { readonly claim: string; readonly isLed: boolean }>();
+  const retired = survey.looks.filter(isSuperseded).map(idAt);
   let isReported = false;
   for (const { metrics } of members) {
     const keys = metrics?.series("quorate_history_keys") ?? [];
     for (const { labels, value: revision } of metrics?.series("quorate_history_revision") ?? []) {
       const { member = "", history: claim = "", origin = "", since = "" } = labels;
+      if (retired.includes(member)) continue;
       const isOwn = member === idIn(metrics);
       isReported ||= !isOwn;
       if (!isOwn && byMember.has(member)) continue;

@@ -12,7 +12,10 @@ function podOf(member: Patient) {
 
 /** `kubectl scale` deletes the last pods, and their names leave the DNS. A pod that waits for a node has no name there either. */
 export const scaledDown: Rule = ({ members, voters, majority }) => {
-  const pods = members.map(podOf).sort((a, b) => a.ordinal - b.ordinal);
+  const pods = members
+    .filter(({ isReplica }) => !isReplica)
+    .map(podOf)
+    .sort((a, b) => a.ordinal - b.ordinal);
   const owner = pods[0]?.owner;
   if (!pods.every((pod, at) => pod.ordinal === at && pod.owner === owner)) return [];
   const kept = pods.findLastIndex(({ isAlive, failure }) => isAlive || failure?.kind !== "unknown-host") + 1;

@@ -1,4 +1,6 @@
 /** Members that run without serving, or that have lost their address. */
+
+import { WITHOUT_REPLICA } from "../advice.ts";
 import { commandOf, type Evidence, type Finding, isCutOff, isMoved, type Patient, type Rule } from "../evidence.ts";
 import { wordsFor } from "../states.ts";
 import { MINUTE_MS, spanText } from "../wording.ts";
@@ -18,7 +20,7 @@ function delayOf({ survey, leader }: Evidence, { state, vitals, before }: Patien
 
 export const notServing: Rule = (evidence) =>
   evidence.members.flatMap((member): Finding | [] => {
-    const { name, state, vitals, isLearner, isAlive } = member;
+    const { name, state, vitals, isLearner, isReplica, isAlive } = member;
     const words = wordsFor(state);
     if (state === undefined || words === undefined) return [];
     const isWithdrawn = state.name === "withdrawn";
@@ -27,14 +29,16 @@ export const notServing: Rule = (evidence) =>
     const delay = delayOf(evidence, member);
     // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
     const isNew = state.name === "joining" ? isLearner || isAlive : state.name === "starting" && isLearner;
+    const meaning =
+      isReplica && state.name === "joining" ? "A new replica first gets a copy of the data." : words.meaning;
     return {
       kind: `member-${state.name}`,
       severity: isWithdrawn ? "critical" : isNew && delay === undefined ? "notice" : "warning",
       title: `${name} ${words.does}`,
-      meaning: delay === undefined ? words.meaning : `${words.meaning} ${delay}`,
+      meaning: delay === undefined ? meaning : `${meaning} ${delay}`,
       ifIgnored: isWithdrawn
         ? "Clients do not see the writes that only this member has."
-        : `It serves no clients in this state.${isNew ? "" : ` ${reserveText(evidence)}`}`,
+        : `It serves no clients in this state.${isNew ? "" : ` ${isReplica ? WITHOUT_REPLICA : reserveText(evidence)}`}`,
       nextStep: words.nextStep,
       manual: words.manual,
       members: [name],

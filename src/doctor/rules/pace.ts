@@ -1,4 +1,6 @@
 /** Problems of members that run, but too slowly. */
+
+import { WITHOUT_REPLICA } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
 import { wordsFor } from "../states.ts";
@@ -68,8 +70,9 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
     meaning: hangs
       ? `Entries wait for its log, but no write has ended for seconds.${vitals.measured.quorate ? "" : " With etcd, a network that loses its answers to the leader looks the same."}`
       : "Each change waits for a synced write on a majority of the members. A good disk needs less than 10 ms.",
-    ifIgnored:
-      "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
+    ifIgnored: member.isReplica
+      ? WITHOUT_REPLICA
+      : "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
     nextStep: `Check the disk of ${name}, and stop other programs that use it. Move the member to a local SSD.${canMove ? ` Until then, let ${successor.name} lead:` : ""}`,
     ...(canMove && { command: commandOf(evidence, ["move-leader", successor.id], [member]) }),
     manual: HALF_ALIVE,
@@ -78,7 +81,7 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
 }
 
 /** A lack of memory belongs to the alarm that it has raised. */
-function halfAlive({ name, vitals }: Answering): Finding | undefined {
+function halfAlive({ name, vitals, isReplica }: Answering): Finding | undefined {
   const error = vitals.errors.find(({ kind }) => kind !== "out-of-memory");
   if (error === undefined) return undefined;
   const hasResigned = error.kind === "resigned";
@@ -87,7 +90,9 @@ function halfAlive({ name, vitals }: Answering): Finding | undefined {
     severity: "warning",
     title: hasResigned ? `${name} ${error.text}` : `${name} reports an error: ${error.text}`,
     meaning: "The member runs, but cannot do its work as it should.",
-    ifIgnored: "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
+    ifIgnored: isReplica
+      ? WITHOUT_REPLICA
+      : "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
     nextStep: `Read the log of ${name}, and check the disk, the processor and the swap of its machine.`,
     manual: HALF_ALIVE,
     members: [name],
@@ -98,6 +103,8 @@ function halfAlive({ name, vitals }: Answering): Finding | undefined {
 function behind({ answering, leader }: Evidence, member: Answering): Finding | undefined {
   const { name, vitals, before, isHeard } = member;
   if (before === undefined || !vitals.hasLeader || wordsFor(member.state)) return undefined;
+  // A distant replica of a busy cluster is always many entries behind, so `staleReplicas` judges it by time.
+  if (member.isReplica && member.metrics !== undefined) return undefined;
   // Then the network is the cause.
   if (leader !== undefined && (isHeard === false || isDisconnected(leader, member))) return undefined;
   const lag = Math.max(...answering.map((other) => other.before?.committed ?? 0)) - vitals.applied;
@@ -110,7 +117,9 @@ function behind({ answering, leader }: Evidence, member: Answering): Finding | u
     meaning: isStuck
       ? "It applies no entries at the moment. It may be loading a snapshot, or defragmenting."
       : "It applies entries, but has not caught up. That is normal for a while after a start.",
-    ifIgnored: "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
+    ifIgnored: member.isReplica
+      ? WITHOUT_REPLICA
+      : "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
     nextStep: `If this lasts, read the log of ${name}, and check its network, its disk and its processor.`,
     manual: "capacity.md#sizing",
     members: [name],
@@ -136,6 +145,8 @@ export const waitingForCore: Rule = ({ answering }) =>
 
 export const frequentElections: Rule = (evidence) => {
   const [worst] = evidence.answering
+    // A replica on a bad link loses and finds the same leader without any election.
+    .filter(({ isReplica }) => !isReplica)
     .flatMap((member) => {
       const { measured } = member.vitals;
       if (measured?.startedAt === undefined) return [];

@@ -1,6 +1,8 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
+
+import { isOrdinaryLearner } from "../../api/member-role.ts";
 import { isSecureUrl } from "../../platform/network/address.ts";
-import { addManual, byJoin, replaceAdvice } from "../advice.ts";
+import { addManual, byJoin, lostMajorityAdvice, replaceAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import {
   commandOf,
@@ -20,13 +22,13 @@ import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
 const NO_LEADER = "repair.md#find-out-why-there-is-no-leader";
 
-function checkPeers({ members }: Evidence): string {
+export function checkPeers({ members }: Evidence): string {
   const urls = members.flatMap(({ peerUrls }) => peerUrls);
   const isPlain = urls.length > 0 && !urls.some(isSecureUrl);
   return `Check the firewall and the routes between their peer URLs.${isPlain ? "" : " With TLS, look for `rejected connection on peer endpoint` in their logs."}`;
 }
 
-function whyMissing({ name, isStarted, state, failure, clientUrls }: Patient): string {
+export function whyMissing({ name, isStarted, state, failure, clientUrls }: Patient): string {
   if (!isStarted && state !== undefined) return `The member ${name} is still joining.`;
   if (!isStarted) return `The member ${name} was added, but has never started.`;
   if (failure === undefined) return `No message from ${name} arrives.`;
@@ -41,6 +43,11 @@ function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient
   const isBroken = (a: Patient, b: Patient): boolean => isDisconnected(a, b) || isUnheard(a, b) || isUnheard(b, a);
   return alive.flatMap((a, at) => alive.slice(at + 1).flatMap((b) => (isBroken(a, b) ? [[a, b] as const] : [])));
 }
+
+const hasReplica = (link: readonly Patient[]): boolean => link.some(({ isReplica }) => isReplica);
+
+/** The word for the members that count for the majority. */
+const votersWord = ({ replicas }: Evidence): string => (replicas.length > 0 ? "voters" : "members");
 
 function linksText(links: readonly (readonly Patient[])[]): string {
   const text = ({ name, peerUrls }: Patient): string => (peerUrls.length > 0 ? `${name} (${peerUrls[0]})` : name);
@@ -62,19 +69,19 @@ export const noLeader: Rule = (evidence) => {
   } as const;
   const healing =
     commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
-  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.`;
+  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. ${lostMajorityAdvice(evidence)}`;
   if (!hasMajority) {
     const absent = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
     return {
       ...common,
       kind: "no-majority",
-      title: `${missing.length} of ${voters.length} members ${absent}${sinceText(evidence, missing)}, so the cluster has no majority`,
+      title: `${missing.length} of ${voters.length} ${votersWord(evidence)} ${absent}${sinceText(evidence, missing)}, so the cluster has no majority`,
       meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
       nextStep: start,
       members: namesOf(missing),
     };
   }
-  const links = brokenLinks(evidence);
+  const links = brokenLinks(evidence).filter((link) => !hasReplica(link));
   if (links.length > 0) {
     return {
       ...common,
@@ -110,10 +117,10 @@ export function reserveText({ voters, majority }: Evidence): string {
 }
 
 /** The rules in lifecycle.ts explain the other members that are missing. */
-const isSilent = (member: Patient): boolean => !member.isAlive && !wordsFor(member.state) && !isMoved(member);
+export const isSilent = (member: Patient): boolean => !member.isAlive && !wordsFor(member.state) && !isMoved(member);
 
 export const membersDown: Rule = (evidence) => {
-  const { members } = evidence;
+  const members = evidence.members.filter(({ isReplica }) => !isReplica);
   const down = members.filter((member) => isSilent(member) && member.isStarted);
   if (down.length === 0) return [];
   const isUncertain = down.some(({ isHeard }) => isHeard === undefined);
@@ -123,7 +130,7 @@ export const membersDown: Rule = (evidence) => {
   return {
     kind: "member-down",
     severity: "warning",
-    title: `${down.length} of ${members.length} members unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
+    title: `${down.length} of ${members.length} ${members.some(isOrdinaryLearner) ? "members" : votersWord(evidence)} unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
     nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. ${replaceAdvice(evidence)}`,
@@ -150,18 +157,20 @@ export const neverStarted: Rule = (evidence) =>
 export const disconnected: Rule = (evidence) => {
   const cutOff: readonly Patient[] = evidence.answering.filter(isCutOff);
   const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
-  const problems = cutOff.map(
-    ({ name, peerUrls }): Finding => ({
-      kind: "member-cut-off",
-      severity: "warning",
-      title: `${name} runs, but is cut off from the leader`,
-      meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
-      ifIgnored: reserveText(evidence),
-      nextStep: checkPeers(evidence),
-      manual: NO_LEADER,
-      members: [name],
-    }),
-  );
+  const problems = cutOff
+    .filter(({ isReplica }) => !isReplica)
+    .map(
+      ({ name, peerUrls }): Finding => ({
+        kind: "member-cut-off",
+        severity: "warning",
+        title: `${name} runs, but is cut off from the leader`,
+        meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
+        ifIgnored: reserveText(evidence),
+        nextStep: checkPeers(evidence),
+        manual: NO_LEADER,
+        members: [name],
+      }),
+    );
   if (links.length === 0) return problems;
   const members = namesOf([...new Set(links.flat())]);
   return [
@@ -171,7 +180,9 @@ export const disconnected: Rule = (evidence) => {
       severity: "warning",
       title: `Some members cannot reach each other: ${listed(members)}`,
       meaning: linksText(links),
-      ifIgnored: "When the leader fails, the others may be unable to elect a new one.",
+      ifIgnored: links.every(hasReplica)
+        ? "The majority does not depend on replicas. But a replica must reach each member that may lead, also after a move to its site."
+        : "When the leader fails, the others may be unable to elect a new one.",
       nextStep: checkPeers(evidence),
       manual: NO_LEADER,
       members,
@@ -186,7 +197,8 @@ export const promotable: Rule = (evidence) => {
   const committed = Math.max(...evidence.answering.map(({ before, vitals }) => (before ?? vitals).committed));
   return evidence.answering
     .filter(({ state }) => wordsFor(state) === undefined)
-    .filter(({ isLearner, vitals }) => isLearner && vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
+    .filter(isOrdinaryLearner)
+    .filter(({ vitals }) => vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
     .map((member) => ({ ...member, ...setupOf(member) }))
     .map(({ id, name, join }) => ({
       kind: "learner-ready",
@@ -203,7 +215,7 @@ export const promotable: Rule = (evidence) => {
     }));
 };
 
-/** A cluster with a learner or a missing member is being changed or repaired. */
+/** A cluster with a learner or a missing member is being changed or repaired. With replicas, `unfinishedMove` applies. */
 export const evenVoters: Rule = (evidence) => {
   const { members, survey } = evidence;
   const { size } = commonSetup(members);

@@ -3,7 +3,7 @@
 import { historyIn } from "../../cli/etcdctl/metrics.ts";
 import { mayExchange } from "../../peer/history-claim.ts";
 import { isLocal, isSamePlace } from "../../platform/network/address.ts";
-import { healingRestart } from "../advice.ts";
+import { healingRestart, WITHOUT_REPLICA } from "../advice.ts";
 import {
   type Answering,
   commandOf,
@@ -46,7 +46,9 @@ export const lostData: Rule = (evidence) => {
     return {
       ...common,
       severity: "warning",
-      ifIgnored: `The cluster has only ${counted(left, "working voter")}, and needs ${majority}.`,
+      ifIgnored: lost.every(({ isReplica }) => isReplica)
+        ? WITHOUT_REPLICA
+        : `The cluster has only ${counted(left, "working voter")}, and needs ${majority}.`,
       nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}. Otherwise ${healingRestart(lost)}`,
     };
   }

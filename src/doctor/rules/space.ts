@@ -6,6 +6,7 @@ import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
+import { alarmsOfReplica } from "./sites.ts";
 
 const QUOTA = "capacity.md#disk-quota";
 const MEMORY = "capacity.md#memory";
@@ -15,7 +16,11 @@ const NOTABLE = 0.4;
 const HUGE = { unusedBytes: 500e6, oldRevisions: 1_000_000 };
 /** An offered compaction keeps these for watches that lag, unless the space is short. */
 const KEPT_REVISIONS = 1_000;
-const REFUSED_WRITES = "At 100 %, the alarm NOSPACE stops all puts and new leases.";
+
+const refusedWrites = (full: readonly Answering[]): string =>
+  full.every(({ isReplica }) => isReplica)
+    ? "At 100 %, a replica raises the alarm NOSPACE, which does not stop the other members."
+    : "At 100 %, the alarm NOSPACE stops all puts and new leases.";
 
 /** The quota of etcd limits its file. Quorate frees unused space by itself. */
 const usedOf = ({ measured, size, sizeInUse }: Vitals): number => (measured?.quorate === undefined ? size : sizeInUse);
@@ -32,12 +37,12 @@ const revisionOf = ({ answering }: Evidence): number => Math.max(...answering.ma
 const above = ({ answering }: Evidence, measure: (vitals: Vitals) => number, limit: number): Answering[] =>
   answering.filter(({ vitals }) => measure(vitals) >= limit).sort((a, b) => measure(b.vitals) - measure(a.vitals));
 
-/** Returns the names of the members that have raised an alarm, or undefined if it is not active. */
-function raisedBy({ answering, members, leader }: Evidence, type: string): string[] | undefined {
+/** Returns the names of the members that have raised an alarm, or undefined if it does not stop the cluster. */
+function raisedBy({ answering, members, replicas, leader }: Evidence, type: string): string[] | undefined {
   // A member that is cut off may still have an alarm that was cleared.
-  const alarms = (leader === undefined ? answering : [leader])
+  const alarms = (leader === undefined ? answering.filter(({ isReplica }) => !isReplica) : [leader])
     .flatMap(({ vitals }) => vitals.alarms)
-    .filter((alarm) => alarm.type === type);
+    .filter((alarm) => alarm.type === type && !replicas.some(({ id }) => id === alarm.memberId));
   const ids = new Set(alarms.flatMap(({ memberId }) => memberId ?? []));
   return alarms.length === 0 ? undefined : [...ids].map((id) => members.find((member) => member.id === id)?.name ?? id);
 }
@@ -85,8 +90,9 @@ function noSpace(evidence: Evidence): Finding | undefined {
   const members = raisedBy(evidence, "NOSPACE");
   const lacksMemory = ({ vitals }: Answering): boolean =>
     vitals.errors.some(({ kind }) => kind === "out-of-memory") || heapShareOf(vitals) >= 0.9;
-  const short = evidence.answering.find(lacksMemory);
-  const fullest = short ?? above(evidence, shareOf, 0)[0];
+  const answering = evidence.answering.filter(({ isReplica }) => !isReplica);
+  const short = answering.find(lacksMemory);
+  const fullest = short ?? above({ ...evidence, answering }, shareOf, 0)[0];
   if (members === undefined || fullest === undefined) return undefined;
   const { name, vitals } = fullest;
   const disarm = commandOf(evidence, ["alarm", "disarm"]);
@@ -119,7 +125,7 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
     severity: "warning",
     title: `The store of ${name} takes ${percent(shareOf(vitals))} of its quota`,
     meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (--quota-backend-bytes), including the history.`,
-    ifIgnored: `${REFUSED_WRITES}${forecast(evidence, worst, shareOf)}`,
+    ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, shareOf)}`,
     ...makeRoom(evidence, worst),
     manual: QUOTA,
     members: namesOf(full),
@@ -135,7 +141,7 @@ function memoryNearlyFull(evidence: Evidence): Finding | undefined {
     severity: "warning",
     title: `The keys of ${worst.name} take ${percent(heapShareOf(worst.vitals))} of the memory for them`,
     meaning: `Keys, history and leases take ${sizeText(heapOf(worst.vitals))}. Their limit follows from --max-old-space-size in NODE_OPTIONS.`,
-    ifIgnored: `${REFUSED_WRITES}${forecast(evidence, worst, heapShareOf)}`,
+    ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, heapShareOf)}`,
     ...makeRoom(evidence, worst),
     manual: MEMORY,
     members: namesOf(full),
@@ -189,7 +195,8 @@ export const space: Rule = (evidence) => {
     neverCompacted(evidence) ??
     fragmented(evidence);
   if (problem === undefined) return [];
-  if (raisedBy(evidence, "CORRUPT") === undefined) return problem;
+  const hasCorruptReplica = evidence.replicas.some((replica) => alarmsOfReplica(evidence, replica).includes("CORRUPT"));
+  if (raisedBy(evidence, "CORRUPT") === undefined && !hasCorruptReplica) return problem;
   // `alarm disarm` would also clear CORRUPT, and a compaction would drop history that only one member may have.
   const { command: _, ...rest } = problem;
   return { ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." };

@@ -1,7 +1,9 @@
 import "./cluster.css";
 import { useState } from "preact/hooks";
 import { majority } from "../../../../raft/quorum.ts";
+import { isOrdinaryLearner, roleOf } from "../../../api/member-role.ts";
 import { sizeText } from "../../../cli/size-text.ts";
+import { hasPriorities, isUpToDate, lagText } from "../../../doctor/roles.ts";
 import {
   alarmText,
   type ClusterState,
@@ -77,7 +79,7 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
         </div>
         <Table
           label="Members"
-          columns={columnsOf(choose)}
+          columns={columnsOf(members, choose)}
           rows={members}
           keyOf={({ id }) => id}
           empty="No member answers."
@@ -89,7 +91,7 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
 
 const UNKNOWN = <span class="muted">unknown</span>;
 
-const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
+const columnsOf = (members: readonly MemberState[], choose: (choice: Choice) => void): Column<MemberState>[] => [
   {
     title: "Name",
     cell: (member) => (
@@ -104,9 +106,17 @@ const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
       </>
     ),
   },
-  { title: "Role", cell: (member) => <Role {...member} /> },
+  {
+    title: "Role",
+    cell: (member) => (
+      <>
+        <Role {...member} />
+        {hasPriorities(members) && <div class="muted detail">priority {member.priority ?? "unknown"}</div>}
+      </>
+    ),
+  },
   { title: "Version", cell: (member) => <Version {...member} /> },
-  { title: "Lag", numeric: true, cell: ({ lag }) => (lag === undefined ? UNKNOWN : entriesText(lag)) },
+  { title: "Lag", numeric: true, cell: (member) => <Lag {...member} /> },
   { title: "Size", cell: (member) => <Size {...member} /> },
   {
     title: "Actions",
@@ -123,7 +133,7 @@ const columnsOf = (choose: (choice: Choice) => void): Column<MemberState>[] => [
       return (
         <div class="actions">
           {name === "" && action("add", "Start")}
-          {isLearner && name !== "" && action("promote", "Promote")}
+          {isOrdinaryLearner(member) && name !== "" && action("promote", "Promote")}
           {!isLearner && !isLeader && isWorking && action("lead", "Make leader")}
           {!isLearner && action("replace", "Replace")}
           {action("remove", "Remove")}
@@ -138,16 +148,32 @@ function Version({ program, version }: MemberState) {
   return <UserText prose text={`${program === "quorate" ? "Quorate" : (program ?? "")} ${version}`.trim()} />;
 }
 
+/** A replica shows the age of its state. A count of entries would be 0 at a site that is cut off as a whole. */
+function Lag(member: MemberState) {
+  const { isReplica, lag, lagMs } = member;
+  if (isReplica) return lagMs === undefined ? UNKNOWN : lagText(member);
+  return lag === undefined ? UNKNOWN : entriesText(lag);
+}
+
+function problemOf(member: MemberState): string | undefined {
+  if (member.name === "") return "not started";
+  if (!member.isReachable) return "no answer";
+  if (member.isSuperseded) return "superseded";
+  if (!member.isWorking) return "no leader";
+  if (!member.isReplica || isUpToDate(member)) return undefined;
+  return member.lagMs === undefined ? "lag unknown" : "behind";
+}
+
 function Role(member: MemberState) {
-  const { isLeader, isLearner, isReachable, isWorking, name } = member;
-  const problem = name === "" ? "not started" : !isReachable ? "no answer" : !isWorking && "no leader";
+  const { isLeader, isLearner, isWorking } = member;
+  const problem = problemOf(member);
   return (
     <span class="row">
       <span class={`badge ${isLeader ? "notice" : ""}`}>
-        {isLeader ? "leader" : isLearner ? "learner" : isWorking ? "follower" : "voter"}
+        {isLeader ? "leader" : isWorking && !isLearner ? "follower" : roleOf(member)}
       </span>
       {problem && <span class={`badge ${isLearner ? "warning" : "critical"}`}>{problem}</span>}
-      {isLearner && hasCaughtUp(member) && <span class="badge ok">caught up</span>}
+      {isOrdinaryLearner(member) && hasCaughtUp(member) && <span class="badge ok">caught up</span>}
     </span>
   );
 }

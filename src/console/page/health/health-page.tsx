@@ -16,7 +16,7 @@ const SIGNS: Readonly<Record<Severity, string>> = { ok: "✓", notice: "i", warn
 
 /** Problems that the page Cluster can mend. */
 const MENDABLE =
-  /^(member-(down|not-started)|learner-ready|even-voters|alarm-nospace|(quota|memory)-nearly-full|never-compacted|unused-space)$|backup/;
+  /^(member-(down|not-started)|replica-down|learner-ready|even-voters|alarm-nospace|(quota|memory)-nearly-full|never-compacted|unused-space)$|backup/;
 
 const timeText = (at: number): string => new Date(at).toLocaleTimeString(undefined, { hourCycle: "h23" });
 
@@ -82,7 +82,7 @@ interface MemberProps {
 function Member({ member, problems, isCurrent }: MemberProps) {
   const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
-  const tone = !isReachable ? "critical" : (own?.severity ?? member.stateSeverity);
+  const tone = !isReachable && role !== "replica" ? "critical" : (own?.severity ?? member.stateSeverity);
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
       <div class="row">

@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
+import { type Case, diagnose, IDS, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
+import { expectManual } from "./visit.ts";
+
+const REPLICA = { isLearner: true, isReplica: true, lagMs: 900 };
+
+/** m1 is the only voter. The changes are those of the replica m3. */
+const withReplica = (changes: object): Case => ({ changed: { b: REPLICA, c: { ...REPLICA, ...changes } } });
+
+function findings(given: Case): string[] {
+  const { problems } = diagnose(given);
+  for (const { manual } of problems) expectManual(manual);
+  return problems.map(({ kind, severity }) => `${kind} ${severity}`);
+}
+
+test("replicas are healthy as they are", () => {
+  const { summary, members } = diagnose(withReplica({}));
+  expect(summary).toBe("The cluster is healthy: 3 members including 2 replicas, led by m1.");
+  expect(members[2]).toMatchObject({ role: "replica", lagMs: 900, stateSeverity: "ok" });
+});
+
+test("a distant replica may be many entries behind, and may lose its leader often", () => {
+  const vitals = vitalsOf("c", NOW, { applied: 5_000, measured: { leaderChanges: 9 } });
+  expect(findings({ ...withReplica({ vitals }), all: { committed: 9_000, applied: 9_000 } })).toEqual([]);
+});
+
+test.each([
+  ["replica-lag", { lagMs: 60_000 }],
+  ["replica-lag", { lagMs: undefined }],
+  ["replica-cut-off", { vitals: vitalsOf("c", NOW, { hasLeader: false }) }],
+])("%s is a warning (%#)", (kind, changes) => {
+  expect(findings(withReplica(changes))).toEqual([`${kind} warning`]);
+  expect(diagnose(withReplica(changes)).members[2]?.stateSeverity).toBe("warning");
+});
+
+test("a replica without metrics is not called healthy", () => {
+  expect(diagnose(withReplica({ metrics: undefined, lagMs: undefined })).isComplete).toBe(false);
+});
+
+test.each(["NOSPACE", "CORRUPT"])("the alarm %s of a replica does not stop the cluster", (type) => {
+  const all = { alarms: [{ type, memberId: "c" }] };
+  expect(findings({ ...withReplica({}), all })).toEqual(["replica-alarm warning"]);
+});
+
+test("dead replicas cost no majority", () => {
+  const dead = { ...REPLICA, ...SILENT };
+  expect(findings({ changed: { b: dead, c: dead }, history: [sample(0)] })).toEqual(["replica-down warning"]);
+});
+
+test("after the loss of the voters, the advice names the promotion and its danger", () => {
+  const lost = { all: { hasLeader: false }, changed: { a: SILENT, b: REPLICA, c: REPLICA }, history: [sample(0)] };
+  expect(findings(lost)).toEqual(["no-majority critical"]);
+  expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster --confirm-lost.*stop it first/);
+});
+
+test("a superseded site is not told to start its peers or to heal", () => {
+  const former = { isSuperseded: true, vitals: vitalsOf("a", NOW, { state: "withdrawn" }) };
+  const alone = { changed: { a: former, b: SILENT, c: SILENT } };
+  expect(findings(alone)).toEqual(["member-superseded critical"]);
+  expect(diagnose(alone).problems[0]?.nextStep).toMatch(/snapshot save.*--replica/);
+  const look = { url: "http://127.0.0.1:9", metrics: new Metrics("quorate_superseded 1") };
+  expect(findings({ look })).toEqual(["member-superseded warning"]);
+});
+
+test.each([
+  ["a", "a", []],
+  ["a", "b", []],
+  ["a,b", "a", ["unfinished-move notice"]],
+  ["a", "x,y,z", ["unfinished-move notice"]],
+])("the voters %s with the founders %s give %j", (voters, join, expected) => {
+  const member = (id: string) => ({
+    peerUrls: [id],
+    metrics: new Metrics(`quorate_setting_info{member="${id}",setting="join",value="${join}"} 1`),
+    ...(!voters.includes(id) && REPLICA),
+  });
+  expect(findings({ changed: Object.fromEntries(IDS.map((id) => [id, member(id)])) })).toEqual(expected);
+});
+
+test("a move that has stopped at three voters shows in the founders", () => {
+  const members = [..."abcd"].map((id) => ({
+    ...SILENT,
+    ...{ id, name: id, peerUrls: [id], clientUrls: [], isLearner: false, isStarted: true, vitals: vitalsOf(id, NOW) },
+    metrics: new Metrics(`quorate_setting_info{member="${id}",setting="join",value="a,b,d"} 1`),
+    ...(id === "d" && REPLICA),
+  }));
+  const survey = { at: NOW, clusterId: 1n, members, isListed: true, looks: [] };
+  expect(findings({ survey })).toContain("unfinished-move notice");
+});
+
+test("only the known priority of a voter outranks the leader", () => {
+  const a = { priority: 0 };
+  expect(findings({ changed: { a, b: { priority: 1 } } })).toEqual(["leader-not-preferred notice"]);
+  expect(findings({ changed: { a } })).toEqual([]);
+  expect(findings({ changed: { a, b: REPLICA, c: { ...REPLICA, priority: 1 } } })).toEqual([]);
+});
