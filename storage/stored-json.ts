@@ -20,11 +20,18 @@ export interface MemberRecord {
   readonly isReplica?: boolean;
   /** How often the member has changed between replica and voter. */
   readonly roleChanges?: number;
+  /** Its promotion is to be followed by a demotion. Until the next demotion, the cluster may have a voter more than --cluster-size. */
+  readonly isExtra?: boolean;
 }
 
 /** Grows with each change of a member's role. So it shows which of two records of one member is the later one. */
 export function roleVersion({ isLearner, roleChanges = 0 }: Pick<MemberRecord, "isLearner" | "roleChanges">): number {
   return 2 * roleChanges + (isLearner ? 0 : 1);
+}
+
+/** The context of the entry that promotes a member. */
+export function promotionJson(id: bigint, isExtra = false): string {
+  return `{"id":${id},"peerURLs":null,"isPromote":true${isExtra ? `,"isExtra":true` : ""}}`;
 }
 
 /** Whether the member has run in this cluster, so that it may have voted. Each member announces its client URLs at its first start. */
@@ -42,6 +49,7 @@ export function memberJson(member: MemberRecord): string {
   if (member.isLearner) out += `,"isLearner":true`;
   if (member.isReplica) out += `,"isReplica":true`;
   if (member.roleChanges) out += `,"roleChanges":${member.roleChanges}`;
+  if (member.isExtra) out += `,"isExtra":true`;
   if (member.name !== "") out += `,"name":${text(member.name)}`;
   if (member.clientURLs.length > 0) out += `,"clientURLs":${list(member.clientURLs)}`;
   return `${out}}`;
@@ -84,6 +92,7 @@ export function memberOf(fields: Fields): MemberRecord {
     clientURLs: stringsOf(fields["clientURLs"], "clientURLs"),
     isLearner: booleanOf(fields["isLearner"], "isLearner"),
     ...(booleanOf(fields["isReplica"], "isReplica") && { isReplica: true }),
+    ...(booleanOf(fields["isExtra"], "isExtra") && { isExtra: true }),
     ...("roleChanges" in fields && { roleChanges: Number(idOf(fields["roleChanges"], "roleChanges")) }),
   };
 }

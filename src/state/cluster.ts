@@ -28,7 +28,8 @@ import { UnknownCommandError } from "./unknown-command.ts";
 /** The effect of a ConfChange entry on the member list, after the entry was found valid. */
 export type MemberChange =
   | { readonly kind: "add"; readonly member: ClusterMember }
-  | { readonly kind: "promote" | "demote"; readonly id: bigint }
+  | { readonly kind: "promote"; readonly id: bigint; readonly isExtra: boolean }
+  | { readonly kind: "demote"; readonly id: bigint }
   | { readonly kind: "update"; readonly id: bigint; readonly peerURLs: readonly string[] }
   | { readonly kind: "remove"; readonly id: bigint };
 
@@ -123,7 +124,7 @@ export class ClusterState implements Cluster {
         if (context.isPromote) {
           if (known === undefined) return refused(errors.memberNotFound);
           if (!known.isLearner) return refused(errors.memberNotLearner);
-          return asLearner ? unknown(change) : valid({ kind: "promote", id });
+          return asLearner ? unknown(change) : valid({ kind: "promote", id, isExtra: context.member.isExtra === true });
         }
         if (known !== undefined) return refused(errors.memberExists);
         const { member } = context;
@@ -158,9 +159,10 @@ export class ClusterState implements Cluster {
         this.#store(change.member);
         break;
       case "promote":
-        this.#store(promoted(this.#known(change.id)));
+        this.#store({ ...promoted(this.#known(change.id)), ...(change.isExtra && { isExtra: true }) });
         break;
       case "demote":
+        for (const { isExtra, ...member } of this.members()) if (isExtra) this.#store(member);
         this.#store(demoted(this.#known(change.id)));
         break;
       case "update":

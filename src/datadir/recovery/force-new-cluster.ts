@@ -35,6 +35,7 @@ import type { Entry, HardState } from "../../../raft/types.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { hashStore } from "../../../storage/mvcc-walk.ts";
 import { isDiskFull } from "../../../storage/store/errors.ts";
+import { promotionJson } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
@@ -62,6 +63,8 @@ export interface ForceOrder {
   readonly keepsRevision?: boolean | undefined;
   /** The highest revision of the other survivors and of the archive. */
   readonly knownRevision?: number | undefined;
+  /** The former voters will join again, so a replica votes only until they have. */
+  readonly keepsRoles?: boolean | undefined;
 }
 
 type ForceDeps = JoinDeps & RaiseDeps;
@@ -130,7 +133,7 @@ async function removeOthers(
   if (startsSegment) await reserveSegment(config, opened);
 
   const term = restored.hardState.term + TERM_LEAP;
-  const context = Buffer.from(`{"id":${memberId},"peerURLs":null,"isPromote":true}`);
+  const context = Buffer.from(promotionJson(memberId, own.isReplica && order?.keepsRoles));
   const promotion = own.isLearner ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);

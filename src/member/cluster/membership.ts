@@ -2,7 +2,13 @@ import { type Member, type MemberAddResponse, Member as memberCodec } from "../.
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
 import { commitIndex, status } from "../../../raft/raft.ts";
 import type { SoftState } from "../../../raft/types.ts";
-import { learnerJson, memberJson, parseMembersJson, StoredJsonError } from "../../../storage/stored-json.ts";
+import {
+  learnerJson,
+  memberJson,
+  parseMembersJson,
+  promotionJson,
+  StoredJsonError,
+} from "../../../storage/stored-json.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
@@ -165,11 +171,11 @@ export class Membership {
     }
   }
 
-  /** Promotes a learner if this member leads. Rejects with notLeader otherwise. */
-  async promoteHere(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
+  /** Promotes a learner if this member leads. Rejects with notLeader otherwise. MemberRecord explains `isExtra`. */
+  async promoteHere(id: bigint, limits: CallLimits, isExtra = false): Promise<readonly Member[]> {
     const { observer } = this.#deps;
     try {
-      const members = await this.#promote(id, limits);
+      const members = await this.#promote(id, limits, isExtra);
       observer.promotions++;
       return members;
     } catch (error) {
@@ -189,19 +195,18 @@ export class Membership {
     return this.#deps.maxLearners + this.#replicaCount;
   }
 
-  #promote(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
+  #promote(id: bigint, limits: CallLimits, isExtra: boolean): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
       const { env, raft, appliedIndex } = this.#deps;
       await waitUntilApplied(env, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
       if (this.#deps.cluster.member(id)?.isReplica && this.#deps.hasAlarm(id)) throw REPLICA_HAS_ALARM;
-      return await this.#proposePromotion(id, limits);
+      return await this.#proposePromotion(id, limits, isExtra);
     });
   }
 
-  async #proposePromotion(id: bigint, limits: CallLimits): Promise<readonly Member[]> {
-    // Only this entry has the field `isPromote`, which `memberJson` does not support.
-    const context = `{"id":${id},"peerURLs":null,"isPromote":true}`;
+  async #proposePromotion(id: bigint, limits: CallLimits, isExtra = false): Promise<readonly Member[]> {
+    const context = promotionJson(id, isExtra);
     return (await this.#change(ConfChangeType.ConfChangeAddNode, id, context, limits, refusalOfPromotion)).members;
   }
 

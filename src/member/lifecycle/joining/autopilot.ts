@@ -108,14 +108,17 @@ export class Autopilot implements Part {
         role.leader === NONE || hasSilentLeader(raft) || this.#cluster.departure.isLeaving
           ? undefined
           : hexId(role.leader),
-      records: machine.cluster.members().map(({ id, name, peerURLs: urls, isLearner, isReplica, roleChanges }) => ({
-        id: hexId(id),
-        name,
-        urls,
-        isLearner,
-        isReplica,
-        roleChanges,
-      })),
+      records: machine.cluster
+        .members()
+        .map(({ id, name, peerURLs: urls, isLearner, isReplica, roleChanges, isExtra }) => ({
+          id: hexId(id),
+          name,
+          urls,
+          isLearner,
+          isReplica,
+          roleChanges,
+          isExtra,
+        })),
       surplus: this.#shrinking?.surplus ?? [],
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replica.status().lastIndex,

@@ -17,6 +17,9 @@ const refuse = (reason: string): RecordChange => ({ kind: "refuse", reason });
 /** The members that count for --cluster-size. */
 export const withoutReplicas = (records: readonly MemberRecord[]) => records.filter(({ isReplica }) => !isReplica);
 
+/** --cluster-size allows one more voter during `quorate set-voters`, and while a replica stands in for voters that lost their data. */
+const extraIn = (records: readonly MemberRecord[]): number => (records.some(({ isExtra }) => isExtra) ? 1 : 0);
+
 /** `records` must be current, and the applicant must have answered at its URLs. */
 export function decideRecord(
   records: readonly MemberRecord[],
@@ -50,7 +53,7 @@ export function decideRecord(
     const isFull = records.length - counted.length >= MAX_REPLICAS;
     return isFull ? refuse(`a cluster has at most ${MAX_REPLICAS} replicas: remove one`) : { kind: "add" };
   }
-  if (namesake === undefined && limit !== undefined && counted.length >= limit) {
+  if (namesake === undefined && limit !== undefined && counted.length >= limit + extraIn(counted)) {
     return refuse(
       memberId === undefined
         ? `the cluster has ${counted.length} members, and --cluster-size is ${limit}: raise it, or remove a member`
@@ -74,11 +77,9 @@ function byName(a: MemberRecord, b: MemberRecord): number {
 
 /** The ids of the members beyond the declared size, the last one first. Founders stay, because new members ask them. */
 export function surplusOf(records: readonly MemberRecord[], founders: readonly string[], size: number): string[] {
-  // `quorate set-voters` promotes a replica before it demotes a voter, and may have been interrupted between the two.
-  if (records.length === size + 1 && records.some(({ roleChanges }) => roleChanges)) return [];
   const ranked = records.toSorted((a, b) => Number(isAt(b, founders)) - Number(isAt(a, founders)) || byName(a, b));
   return ranked
-    .slice(size)
+    .slice(size + extraIn(records))
     .map(({ id }) => id)
     .reverse();
 }

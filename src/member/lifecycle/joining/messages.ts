@@ -13,6 +13,7 @@ export interface MemberRecord {
   readonly isLearner: boolean;
   readonly isReplica?: boolean | undefined;
   readonly roleChanges?: number | undefined;
+  readonly isExtra?: boolean | undefined;
 }
 
 /** The cluster, as one member knows it. */
@@ -189,6 +190,7 @@ const presence = shape<Presence>({
           isLearner: flag,
           isReplica: optional(flag),
           roleChanges: optional(count),
+          isExtra: optional(flag),
         }),
       ),
       surplus: list(id),
@@ -213,6 +215,7 @@ export const isJoinRequest = shape<JoinRequest>({
       processId: text,
       lastIndex: count,
       keepsRevision: optional(flag),
+      keepsRoles: optional(flag),
       knownRevision: optional(count),
     }),
   ),

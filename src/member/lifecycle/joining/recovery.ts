@@ -86,7 +86,11 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
-  const forced = await restartAlone(recovery, chosen, { keepsRevision, knownRevision });
+  const forced = await restartAlone(recovery, chosen, {
+    keepsRevision,
+    knownRevision,
+    keepsRoles: voters === undefined,
+  });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
   if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);

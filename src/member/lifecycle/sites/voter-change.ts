@@ -31,7 +31,7 @@ export class VoterChange {
       if (mistake !== undefined) return { refusal: mistake, isFinal: true };
       const demotes = ownView().records.some(({ name, isLearner }) => !isLearner && !names.includes(name));
       const refusal = demotes ? await whoPreventsReplicas(this.#context) : undefined;
-      return refusal === undefined ? await this.#perform(await this.#choose(names, index)) : { refusal };
+      return refusal === undefined ? await this.#perform(await this.#choose(names, index), names) : { refusal };
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return { refusal: `${config.name} could not change the member list (${error.message})` };
@@ -65,16 +65,18 @@ export class VoterChange {
     }
   }
 
-  async #perform(change: RoleChange): Promise<Verdict> {
-    const { replica, membership } = this.#context;
+  async #perform(change: RoleChange, names: readonly string[]): Promise<Verdict> {
+    const { replica, membership, ownView } = this.#context;
     if (change.kind === "none") return { isComplete: true };
     if (change.kind === "wait") return { refusal: change.reason };
     const id = idOf(change.record.id);
     const name = labelOf(change.record);
     switch (change.kind) {
-      case "promote":
-        await membership.promoteHere(id, timely(replica));
+      case "promote": {
+        const isExtra = ownView().records.filter(({ isLearner }) => !isLearner).length >= names.length;
+        await membership.promoteHere(id, timely(replica), isExtra);
         return { step: `${name} is a voter.` };
+      }
       case "demote":
         await membership.demote(id, timely(replica));
         return { step: `${name} is a replica.` };
