@@ -26,7 +26,7 @@ export function afterMeeting(own: Own, member: Presence): Follow | Retire | unde
 }
 
 /** Of two promotions from one history, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
-function isSupersededBy({ historyId, promotion }: Own, { id, since, supersedes = [] }: History): boolean {
+export function isSupersededBy({ historyId, promotion }: Identity, { id, since, supersedes = [] }: History): boolean {
   if (historyId !== undefined && supersedes.includes(historyId)) return true;
   if (promotion?.supersedes === undefined || promotion.supersedes.includes(id)) return false;
   const isRival = promotion.supersedes.some((former) => supersedes.includes(former));

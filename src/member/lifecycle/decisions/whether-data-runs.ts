@@ -1,11 +1,13 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
 import { type MemberRecord, roleVersion } from "../../../../storage/stored-json.ts";
 import { hexId } from "../../../api/ids.ts";
+import { asHistory } from "../../../datadir/history/history-file.ts";
 import { HEAL_ADVICE } from "../../../datadir/repair/damaged-data.ts";
 import type { Intact } from "../inspect.ts";
 import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";
 import type { MemberList, Survey } from "../survey.ts";
 import { type Action, refuse, type Situation, waitFor } from "./actions.ts";
+import { isSupersededBy } from "./follow-or-retire.ts";
 
 export function withData(situation: Situation, data: Intact): Action {
   const objection =
@@ -36,6 +38,12 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
   const founders = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
   const other = founders.find(({ view }) => {
     if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
+    // The old site may still run after a promotion. It stops when it meets this member.
+    if (
+      data.promotion !== undefined &&
+      isSupersededBy({ ...view, promotion: asHistory(view.promotion) }, data.promotion)
+    )
+      return false;
     return view.records.some((record) => isAt(record, config.advertisePeerUrls));
   });
   if (other === undefined) return undefined;
