@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
 import { EXPECTED_OF_CAMPAIGN, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
-import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN } from "./joining/catalog.ts";
+import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN, EXPECTED_WITH_SITES } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { joiningMutants } from "./mutants/joining.ts";
 import { ENTRY, runMutants } from "./mutants/run.ts";
@@ -27,6 +27,7 @@ const MODES = {
   released: { flag: " --released", kinds: EXPECTED_KINDS, looks: EXPECTED_WITH_RELEASED },
   join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
   archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },
+  sites: { flag: " --sites", kinds: ["put"], looks: EXPECTED_WITH_SITES },
 };
 const DEFAULT_SEEDS = 20;
 const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
@@ -46,6 +47,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --released        some members run the last released version
   --join            members with --join found, grow, shrink and heal a cluster
   --archive         like --join, but all seeds have an archive and its mistakes
+  --sites           like --join, with replicas, priorities, moves and promotions
   --mutants [NAME]  plant the known mistakes one by one and look for each with its scenario;
                     with --seeds, --from or --record, search seeds for all of them instead;
                     --seeds: as many for one at most;
@@ -65,6 +67,7 @@ function parseOptions() {
     released: flag,
     join: flag,
     archive: flag,
+    sites: flag,
     mutants: flag,
     record: flag,
     json: flag,
@@ -100,6 +103,7 @@ async function main(ended: AbortSignal): Promise<number> {
     if (options.released) words.push(`--released=${await bundleReleased(folder)}`);
     if (options.join) words.push("--join");
     if (options.archive) words.push("--archive");
+    if (options.sites) words.push("--sites");
     if (options["check-replay"]) words.push("--twice");
     return await (options.trace ? trace : runSeeds)(words, options, ended);
   });
@@ -107,7 +111,7 @@ async function main(ended: AbortSignal): Promise<number> {
 
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
   const { flag, kinds, looks } =
-    MODES[(["archive", "join", "released"] as const).find((mode) => options[mode]) ?? "plain"];
+    MODES[(["sites", "archive", "join", "released"] as const).find((mode) => options[mode]) ?? "plain"];
   const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
   const campaign = new Campaign({
@@ -168,6 +172,7 @@ const CONTRADICTIONS = [
   ["trace", ["seeds", "json", "report", "check-replay", "mutants"]],
   ["mutants", ["minutes", "json", "report", "check-replay", "released"]],
   ["archive", ["mutants", "released"]],
+  ["sites", ["mutants", "released", "archive"]],
   ["join", ["mutants", "released"]],
 ] as const;
 
@@ -184,7 +189,7 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
-  if (options.join || options.archive || joiningMutants.some(({ name }) => name === names[0])) {
+  if (options.join || options.archive || options.sites || joiningMutants.some(({ name }) => name === names[0])) {
     throw new UsageError(`--report ${file}: runs with --join have no page; use --join --seed S --trace`);
   }
   if (!existsSync(dirname(file))) throw new UsageError(`--report ${file}: there is no directory ${dirname(file)}`);

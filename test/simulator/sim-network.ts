@@ -5,6 +5,7 @@ import {
   claimHeaders,
   HISTORY_MISMATCH,
   isForeign,
+  isHistoryId,
   JOIN_PATH,
   refusesRequest,
   refusesResponse,
@@ -242,7 +243,10 @@ export class Network {
       },
       activeSince: (id) => {
         const to = this.#routeOf(station, id);
-        return to === undefined ? undefined : station.activeSince.get(to);
+        if (to === undefined) return undefined;
+        // Members of different histories refuse each other's streams.
+        const claims = [station, this.#stations.get(to)].map((each) => each?.identity.history?.claim);
+        return claims.every(isHistoryId) && claims[0] !== claims[1] ? undefined : station.activeSince.get(to);
       },
       roundTripMs: () => 2 * (this.weather.meanMs + this.#distanceMs),
       traffic: () => undefined,

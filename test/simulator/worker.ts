@@ -7,6 +7,7 @@
  *     --page           returns what the page of the seed shows instead
  *     --join           runs members with --join (joining/)
  *     --archive        the same, and all seeds have an archive
+ *     --sites          the same, and all seeds have replicas
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
  */
@@ -16,6 +17,7 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
 import { runJoining } from "./joining/run.ts";
+import { drawSites } from "./joining/scene.ts";
 import { joiningMutants } from "./mutants/joining.ts";
 import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
@@ -31,12 +33,27 @@ import { drawPlan, type Plan } from "./swarm.ts";
 
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values } = parseArgs({
-  options: { twice: flag, trace: flag, page: flag, join: flag, archive: flag, mutant: text, released: text },
+  options: {
+    twice: flag,
+    trace: flag,
+    page: flag,
+    join: flag,
+    archive: flag,
+    sites: flag,
+    mutant: text,
+    released: text,
+  },
 });
 const options: RunOptions = values.released ? { released: createRequire(__filename)(values.released) } : {};
 const aimed = joiningMutants.find(({ name }) => name === values.mutant)?.aim;
-const aim = values.archive ? { archives: true } : values.join ? {} : aimed && { archives: false, ...aimed };
-const run: typeof runPlan = aim ? ({ seed }, given) => runJoining(seed, given, aim) : runPlan;
+const aim = values.archive
+  ? { archives: true }
+  : values.join || values.sites
+    ? {}
+    : aimed && { archives: false, ...aimed };
+const run: typeof runPlan = aim
+  ? ({ seed }, given) => runJoining(seed, given, { ...(values.sites && drawSites(seed)), ...aim })
+  : runPlan;
 
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);

@@ -1,11 +1,15 @@
 /** Gives `decide` every combination of settings, disk, memory and two peers, for each of three founders. */
 import { expect, test } from "vitest";
+import { hexId } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
 import { decide } from "../../../src/member/lifecycle/decide.ts";
 import type { Action, Situation } from "../../../src/member/lifecycle/decisions/actions.ts";
 import { assertInvariants } from "../../../src/member/lifecycle/decisions/invariants.ts";
+import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
+import { runningMembers } from "../../../src/member/lifecycle/joining/presences.ts";
 import { isTransition, type StateName } from "../../../src/platform/member-state.ts";
 import { hasRun } from "../../../storage/stored-json.ts";
+import { replicaDisksOf, replicaSettingsOf, sitePeersAt } from "./site-situations.ts";
 import {
   CLUSTER,
   disksOf,
@@ -14,6 +18,7 @@ import {
   id,
   type Memory,
   NEW_ID,
+  type Peer,
   peersAt,
   settingsOf,
   situationOf,
@@ -25,6 +30,8 @@ interface Case extends Situation {
 }
 
 const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
+const isReplica = ({ ids, members = [] }: Finding): boolean =>
+  members.some((each) => each.id === ids?.nodeID && each.isReplica);
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
   config.archive !== undefined && (join?.own.archive !== "empty" || peers.some((peer) => peer.includes("archive")));
 
@@ -53,7 +60,8 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
       case "run":
         if (finding.kind !== "intact" || (join && peers.includes("is its clone"))) return false;
         if (action.withdrawal) return peers.includes("lacks its last entry");
-        if (!finding.isOnlyVoter) return action.isBehind || !peers.some((peer) => /has grown|was forced/.test(peer));
+        if (!finding.isOnlyVoter)
+          return action.isBehind || !peers.some((peer) => /has grown|was forced|has changed a role/.test(peer));
         if (join && (!join.hasListened || peers.includes("has another history"))) return false;
         return !peers.includes("opens") && lists.every(({ claim }) => claim !== HISTORY);
       default:
@@ -61,7 +69,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     }
   },
 
-  "no last copy is discarded"(action, { finding, survey, join, mayHeal }) {
+  "no last copy is discarded"(action, { own, peers, finding, survey, join, mayHeal }) {
     const { kind, historyId } = finding;
     const fits = ({ claim }: { claim: string | undefined }) => !historyId || !claim || claim === historyId;
     switch (action.kind) {
@@ -76,11 +84,34 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         return mayHeal && survey.lists.some(({ claim, lacksLog }) => claim === historyId && lacksLog === false);
       case "apply":
         return mayHeal && survey.lists.some((list) => list.url === action.url && fits(list));
+      case "follow": {
+        const { view } = action.member;
+        const isListed = view?.records.some((each) => each.id === hexId(id(own)));
+        if (!isListed || view?.leaderId === undefined || !action.successor.supersedes?.includes(historyId ?? ""))
+          return false;
+        return kind === "intact" ? isReplica(finding) : !peers.includes("leads");
+      }
       case "setAside":
         return kind !== "intact" && join?.granted?.ids.nodeID === NEW_ID;
       default:
         return true;
     }
+  },
+
+  "an old voter stops exactly if it has met its successor"({ kind }, { finding, peers }) {
+    if (finding.kind !== "intact") return kind !== "retire";
+    if (finding.isSuperseded) return kind === "retire";
+    // The data of the only voter has no other address, so it meets only copies.
+    const successors = finding.isOnlyVoter ? [] : peers.filter((peer) => peer.startsWith("was promoted"));
+    if (isReplica(finding)) return kind !== "retire" || successors.includes("was promoted without it");
+    return (kind === "retire") === successors.length > 0;
+  },
+
+  "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
+    if (!config.join?.asReplica) return action.kind !== "found" || !peers.includes("waits with --replica");
+    if (action.kind === "apply")
+      return runningMembers(join?.answers).some(({ url, orders }) => url === action.url && orders !== undefined);
+    return !["found", "restore", "enter"].includes(action.kind);
   },
 
   "no answer leads to a forbidden state"(action, { finding }) {
@@ -113,7 +144,13 @@ function memoriesOf({ join, archive }: Config, own: number): Memory[] {
   );
 }
 
-function* casesOf(own: number): Generator<[name: () => string, given: Case]> {
+interface Space {
+  readonly peersAt: (n: number, own: number) => Record<string, Peer>;
+  readonly settingsOf: (own: number) => Record<string, Config>;
+  readonly disksOf: (own: number) => Record<string, Finding>;
+}
+
+function* casesOf(own: number, { peersAt, settingsOf, disksOf }: Space): Generator<[name: () => string, given: Case]> {
   const [first = [], second = []] = FOUNDERS.filter((n) => n !== own).map((n) => Object.entries(peersAt(n, own)));
   const pairs = first.flatMap((one) => second.map((other) => [one, other] as const));
   for (const [settings, config] of Object.entries(settingsOf(own))) {
@@ -130,10 +167,10 @@ function* casesOf(own: number): Generator<[name: () => string, given: Case]> {
   }
 }
 
-test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeout: 300_000 }, (own) => {
+function decideAll(own: number, space: Space) {
   const kinds = new Set<string>();
   let count = 0;
-  for (const [name, given] of casesOf(own)) {
+  for (const [name, given] of casesOf(own, space)) {
     const action = decide(given);
     assertInvariants(action, given);
     kinds.add(action.kind);
@@ -142,6 +179,23 @@ test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeou
       if (!holds(action, given)) expect.fail(`${action.kind} breaks "${invariant}": ${name()}`);
     }
   }
+  return { count, kinds };
+}
+
+test("every decision with replicas keeps the invariants", { timeout: 300_000 }, () => {
+  const { count, kinds } = decideAll(1, {
+    peersAt: sitePeersAt,
+    settingsOf: replicaSettingsOf,
+    disksOf: replicaDisksOf,
+  });
+  expect(count).toBe(30_576);
+  expect([...kinds].sort().join(" ")).toBe(
+    "adopt apply distrust enter fetch follow found refuse reopen retire run setAside wait",
+  );
+});
+
+test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeout: 300_000 }, (own) => {
+  const { count, kinds } = decideAll(own, { peersAt, settingsOf, disksOf });
   expect(count).toBe(245_872);
   const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");
   expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));

@@ -35,7 +35,9 @@ export interface Peer {
 
 export function process(n: number, more: Partial<Presence> = {}): { presence: Presence } {
   const founders = FOUNDERS.map(url);
-  return { presence: { processId: `p${n}`, name: `m${n}`, urls: [url(n)], founders, phase: "empty", ...more } };
+  return {
+    presence: { processId: `p${n}`, name: `m${n}`, urls: [url(n)], founders, phase: "empty", orders: 0, ...more },
+  };
 }
 
 export function running(

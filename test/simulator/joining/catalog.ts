@@ -4,6 +4,10 @@ import { OF_THE_ARCHIVE } from "./archive/episodes.ts";
 import { type Episode, ORDINARY } from "./episodes.ts";
 import { MISTAKES } from "./mistakes.ts";
 import { NIGHTLY_SNAPSHOTS, RETURNING_VOLUMES, STAGING_DURING_OUTAGE } from "./returning-disks.ts";
+import type { Setup } from "./scene.ts";
+import { MOVES } from "./sites/moves.ts";
+import { PROMOTIONS } from "./sites/promotions.ts";
+import { OF_REPLICAS } from "./sites/replicas.ts";
 
 export const EPISODES: readonly Episode[] = [...ORDINARY, ...MISTAKES, NIGHTLY_SNAPSHOTS];
 
@@ -14,6 +18,13 @@ export const ARCHIVE_EPISODES: readonly Episode[] = [
   STAGING_DURING_OUTAGE,
   ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
 ];
+
+export const SITE_EPISODES: readonly Episode[] = [...MOVES, ...PROMOTIONS, ...OF_REPLICAS];
+
+export function episodesOf({ archives, replicas }: Setup): readonly Episode[] {
+  const common = archives ? ARCHIVE_EPISODES : EPISODES;
+  return replicas > 0 ? [...common, ...SITE_EPISODES] : common;
+}
 
 /** The least number of checks per seed, see EXPECTED_LOOKS. */
 export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
@@ -32,6 +43,17 @@ export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
   "rotations of three or more addresses": 0.05,
   "member lists of a second cluster": 1,
   ...Object.fromEntries(EPISODES.map(({ name }) => [`whole after: ${name}`, 0.03])),
+};
+
+/** The same if all seeds have replicas. */
+export const EXPECTED_WITH_SITES: Readonly<Record<string, number>> = {
+  "acknowledged writes found": 1_000,
+  "votes compared with roles": 10,
+  "sites compared": 5,
+  "last copies found": 1,
+  "retired members": 0.3,
+  "interrupted moves": 0.05,
+  ...Object.fromEntries(SITE_EPISODES.map(({ name }) => [`whole after: ${name}`, 0.02])),
 };
 
 /** The same if all seeds have an archive. */

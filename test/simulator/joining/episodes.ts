@@ -5,16 +5,12 @@ import { majority } from "../../../raft/quorum.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
 import type { Config } from "../../../src/config/config.ts";
-import { ConfigError } from "../../../src/config/flag-values.ts";
-import type { Host } from "../../../src/member/lifecycle/host.ts";
-import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
-import { type Recovery, recover } from "../../../src/member/lifecycle/joining/recovery.ts";
 import { Machine } from "../machine.ts";
-import { createSimEnv } from "../sim-env.ts";
 import { peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
+import { forceNewCluster, moveVoters } from "./commands.ts";
 import type { Pod } from "./fleet.ts";
-import { JOIN_TOKEN, Process } from "./process.ts";
+import { Process } from "./process.ts";
 import { MAX_MEMBERS } from "./scene.ts";
 import { type Stage, until } from "./stage.ts";
 
@@ -22,12 +18,13 @@ import { type Stage, until } from "./stage.ts";
 export const TWIN_HOST = MAX_MEMBERS + 1;
 
 /** A process that a fault has stopped runs again after this time. */
-const RESTARTED_MS = 10_000;
+export const RESTARTED_MS = 10_000;
 
 export interface Episode {
   readonly name: string;
   readonly minMembers: number;
   readonly maxMembers?: number;
+  readonly minReplicas?: number;
   readonly play: (stage: Stage) => Promise<void>;
   /** A line of the trace that shows that the episode had its effect. A seed may draw a variant without one, such as the same size. */
   readonly sign: RegExp;
@@ -50,7 +47,7 @@ export const ORDINARY: readonly Episode[] = [
 async function found(stage: Stage): Promise<void> {
   const { fleet, faults, random, setup, sleep } = stage;
   faults.begin();
-  for (const pod of fleet.wanted) fleet.switchOn(pod, random.logReal(1, 10_000));
+  for (const pod of fleet.members) fleet.switchOn(pod, random.logReal(1, 10_000));
   if (setup.founders === 1 || setup.founders < fleet.size || random.chance(0.7)) return;
   const victim = random.pick(fleet.wanted);
   await until(stage, `${victim.name} has a log`, () => victim.hasLog);
@@ -60,11 +57,12 @@ async function found(stage: Stage): Promise<void> {
   // A founder that has not founded yet counts as lost once a leader was elected.
   const survivors = fleet.wanted.filter(({ hasLog }) => hasLog);
   if (survivors.length < majority(fleet.size)) await recoverFrom(stage, survivors, false);
+  await relieveReplica(stage);
 }
 
 async function restartAll({ fleet, faults }: Stage): Promise<void> {
   faults.begin();
-  for (const { process } of fleet.wanted) process?.stop();
+  for (const { process } of fleet.members) process?.stop();
 }
 
 export function choose({ fleet, random }: Stage, least: number, most: number): Pod[] {
@@ -99,7 +97,7 @@ async function loseMajority(stage: Stage): Promise<void> {
   const { fleet, faults, ledger, random, sleep } = stage;
   const lost = choose(stage, fleet.size - majority(fleet.size) + 1, fleet.size - 1);
   const survivors = fleet.wanted.filter((pod) => !lost.includes(pod));
-  const servers = survivors.map(({ process }) => must(process?.server, "a whole cluster"));
+  const servers = [...survivors, ...fleet.standby].map(({ process }) => must(process?.server, "a whole cluster"));
   // The operator confirms the loss of machines that stay off, and has made sure that all others answer.
   const staysOff = leavesFounder(stage, lost) && random.chance(0.2);
   if (!leavesFounder(stage, lost)) cutOffOne(stage, lost);
@@ -116,6 +114,13 @@ async function loseMajority(stage: Stage): Promise<void> {
   await sleep(random.real(0, 10_000));
   await recoverFrom(stage, survivors, staysOff);
   if (staysOff) for (const pod of lost) fleet.switchOn(pod);
+  await relieveReplica(stage);
+}
+
+/** A replica that had the latest log votes after a recovery. The command advises `quorate set-voters`. */
+export async function relieveReplica(stage: Stage): Promise<void> {
+  const { fleet, ledger } = stage;
+  if (fleet.standby.some((pod) => pod === ledger.origin)) await moveVoters(stage, fleet.wanted);
 }
 
 /** The operator repeats the command until it works, and then empties the disks that have the former history. */
@@ -136,28 +141,6 @@ async function recoverFrom(stage: Stage, survivors: readonly Pod[], isLossConfir
 async function emptyDisks({ fleet, faults, sleep }: Stage, pods: readonly Pod[], hasFounder: boolean): Promise<void> {
   if (!hasFounder) await sleep(faults.leftMs + RESTARTED_MS);
   for (const pod of pods) fleet.loseDisk(pod);
-}
-
-/** Runs `quorate force-new-cluster` on the machine of the pod, and returns its output. */
-export async function forceNewCluster(stage: Stage, pod: Pod, options: Partial<Recovery>): Promise<string> {
-  const { world, network, fleet, random } = stage;
-  const owner = { name: "command", dead: false, heldUntil: 0 };
-  const env = createSimEnv(world, owner, pod.clock, random);
-  const askPeer: Host["askPeer"] = (...request) => network.ask(pod.number, owner, ...request);
-  const channel = new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined);
-  const urls = [...fleet.founders(), pod].map(({ url }) => url);
-  const lines: string[] = [];
-  const say = (line: string): void => {
-    lines.push(line);
-    world.note(owner.name, "says", line);
-  };
-  try {
-    await recover({ env, channel, urls, isLossConfirmed: false, say, ...options });
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    say(error.message);
-  }
-  return lines.join("\n");
 }
 
 async function resize(stage: Stage): Promise<void> {
@@ -195,7 +178,7 @@ export function scale({ fleet, world }: Stage, size: number): void {
 
 /** A rolling update, from the last pod to the first. */
 export async function roll(stage: Stage): Promise<void> {
-  for (const pod of stage.fleet.wanted.toReversed()) {
+  for (const pod of [...stage.fleet.wanted.toReversed(), ...stage.fleet.standby]) {
     update(stage, pod);
     await until(
       stage,
@@ -262,13 +245,13 @@ export function changeAddress(
 /** The process has an empty disk or a copy of the member's, and its own peer URL or that of the member. */
 async function startTwin(stage: Stage): Promise<void> {
   const { fleet, hardware, random, world, network } = stage;
-  const pod = random.pick(fleet.wanted);
+  const pod = random.pick(fleet.members);
   const machine = new Machine(TWIN_HOST, hardware, random.split(`twin ${world.now}`));
   if (random.chance(0.5)) machine.disk = pod.copyDisk();
   const url = random.pick([pod.url, peerUrl(TWIN_HOST)]);
   // It misses the member at its start, and meets it later.
   if (url !== pod.url && fleet.size > 1 && random.chance(0.5)) {
-    for (const { number } of fleet.pods) {
+    for (const { number } of fleet.all) {
       network.cut(TWIN_HOST, number);
       world.schedule(undefined, 3_000, "fault ends", () => network.mend(TWIN_HOST, number));
     }

@@ -1,3 +1,4 @@
+import { SUPERSEDED } from "../../../src/api/data-lost.ts";
 import { ASK_MS } from "../../../src/member/lifecycle/survey.ts";
 import type { DiskOperation } from "../../../storage/disk/memory-disk.ts";
 import { NOWHERE } from "../sim-network.ts";
@@ -22,9 +23,12 @@ const DELICATE = [
   { work: "joining", line: "the cluster has a seat", changes: 80 },
   { work: "healing", line: "healing this member", changes: 60 },
   { work: "forcing", line: "forcing a new cluster", changes: 50 },
+  { work: "following", line: "this replica follows", changes: 100 },
+  { work: "retiring", line: SUPERSEDED.message.replace("etcdserver: ", ""), changes: 3 },
 ];
 
 const HIDDEN_MS = 15_000;
+const AIMED_CRASH_MS = 5_000;
 
 /** For the machines `askers`, the name of `pod` leads to `host`. */
 interface WrongName {
@@ -33,12 +37,19 @@ interface WrongName {
   readonly host: number;
 }
 
+function linksBetween(side: readonly Pod[], among: readonly Pod[], isMutual: boolean) {
+  const others = among.filter((other) => !side.includes(other));
+  const links = side.flatMap((a) => others.map((b) => [a.number, b.number] as const));
+  return isMutual ? [...links, ...links.map(([a, b]) => [b, a] as const)] : links;
+}
+
 /** The faults that accompany an episode. None of them destroys synced data. */
 export class Faults {
   totalMs = 0;
   readonly #scene: Scene;
   readonly #fleet: Fleet;
   readonly #names = new Set<WrongName>();
+  readonly #crashed = new Set<Process["machine"]>();
   #endsAt = 0;
 
   constructor(scene: Scene, fleet: Fleet) {
@@ -62,22 +73,33 @@ export class Faults {
     this.#lastFor(random.real(3_000, 25_000));
     for (let at = 0; at < this.leftMs; at += random.exponential(setup.faultEveryMs)) {
       world.schedule(undefined, at, "fault", () =>
-        this.#inject(random.pick(setup.faults), random.pick(this.#fleet.wanted)),
+        this.#inject(random.pick(setup.faults), random.pick(this.#fleet.members)),
       );
     }
   }
 
   /** Cuts a pod off for longer than a founding takes. With `heir`, its name leads to that pod meanwhile. */
   hide(pod: Pod, heir?: Pod): void {
-    const { pods } = this.#fleet;
     this.hideAll([pod]);
-    if (heir !== undefined) this.#mislead({ askers: pods, pod, host: heir.number }, HIDDEN_MS);
+    if (heir !== undefined) this.#mislead({ askers: this.#fleet.all, pod, host: heir.number }, HIDDEN_MS);
   }
 
   /** The pods still reach each other. */
   hideAll(side: readonly Pod[]): void {
     this.#lastFor(HIDDEN_MS);
-    this.#cut(side, this.#fleet.pods, true, HIDDEN_MS);
+    this.#cut(side, this.#fleet.all, true, HIDDEN_MS);
+  }
+
+  /** Cuts these pods off from all others, until the returned function is called. */
+  separate(side: readonly Pod[]): () => void {
+    const { network, world } = this.#scene;
+    const links = linksBetween(side, this.#fleet.all, true);
+    world.note("world", "fault", `separates ${side.map(({ name }) => name)}`);
+    for (const link of links) network.cut(...link);
+    return () => {
+      world.note("world", "reconnects", `${side.map(({ name }) => name)}`);
+      for (const link of links) network.mend(...link);
+    };
   }
 
   /** Undefined if no pod has the URL. */
@@ -86,14 +108,19 @@ export class Faults {
       if (pod.url === url && askers.some(({ number }) => number === from)) return host;
     }
     const isThere = (pod: Pod): boolean => pod.url === url;
-    return (this.#fleet.pods.find(isThere) ?? this.#fleet.strangers.find(isThere))?.number;
+    return (this.#fleet.all.find(isThere) ?? this.#fleet.strangers.find(isThere))?.number;
   }
 
   logged(process: Process, message: string): void {
     const { setup, random } = this.#scene;
     const delicate = DELICATE.find(({ line }) => message.startsWith(line));
     if (delicate && this.leftMs > 0 && setup.faults.includes("crash at a disk operation") && random.chance(0.5)) {
-      this.#trap(process, delicate.changes, delicate.work);
+      this.#trap(process, random.between(1, delicate.changes), delicate.work);
+    }
+    if (delicate && delicate.work === setup.crash?.work && !this.#crashed.has(process.machine)) {
+      this.#crashed.add(process.machine);
+      this.#lastFor(AIMED_CRASH_MS);
+      this.#trap(process, setup.crash.change, delicate.work);
     }
   }
 
@@ -105,7 +132,7 @@ export class Faults {
 
   #inject(fault: Fault, pod: Pod): void {
     const { world, network, random, counts } = this.#scene;
-    const { pods, wanted } = this.#fleet;
+    const { all: pods, members } = this.#fleet;
     const some = random.chance(0.6) ? pods : pods.filter(() => random.chance(0.5));
     const lastsMs = Math.min(this.leftMs, random.logReal(500, 20_000));
     counts.add(fault);
@@ -123,12 +150,12 @@ export class Faults {
         else pod.process?.end(random.pick(["kill", "power loss"] as const));
         break;
       case "crash at a disk operation":
-        if (pod.process) this.#trap(pod.process, 10, "running");
+        if (pod.process) this.#trap(pod.process, random.between(1, 10), "running");
         break;
       case "late name":
       case "wrong name":
         this.#mislead(
-          { askers: some, pod, host: fault === "late name" ? NOWHERE : random.pick(wanted).number },
+          { askers: some, pod, host: fault === "late name" ? NOWHERE : random.pick(members).number },
           lastsMs,
         );
     }
@@ -136,9 +163,7 @@ export class Faults {
 
   #cut(side: readonly Pod[], among: readonly Pod[], isMutual: boolean, lastsMs: number): void {
     const { network } = this.#scene;
-    const others = among.filter((other) => !side.includes(other));
-    const links = side.flatMap((a) => others.map((b) => [a.number, b.number] as const));
-    if (isMutual) links.push(...links.map(([a, b]) => [b, a] as const));
+    const links = linksBetween(side, among, isMutual);
     for (const link of links) network.cut(...link);
     this.#undoIn(lastsMs, `cuts ${links.join(" ")}`, () => {
       for (const link of links) network.mend(...link);
@@ -165,14 +190,14 @@ export class Faults {
     world.schedule(undefined, milliseconds, "fault ends", undo);
   }
 
-  #trap(process: Process, changes: number, work: string): void {
+  #trap(process: Process, left: number, work: string): void {
     const { world, random, checked } = this.#scene;
     const { diskState } = process.machine;
     const crash = (): void => {
       checked.add(`crashes while ${work}`);
       process.end(random.chance(0.7) ? "power loss" : "kill");
     };
-    diskState.crashAt = { kinds: CHANGES, left: random.between(1, changes), crash };
+    diskState.crashAt = { kinds: CHANGES, left, crash };
     world.schedule(process, this.leftMs, "fault ends", () => {
       diskState.crashAt = undefined;
     });

@@ -8,6 +8,8 @@ import { Process, type ProcessEvents } from "./process.ts";
 import { MAX_MEMBERS, type Scene } from "./scene.ts";
 
 export const RECIPIENT = "age1simulated";
+/** The lower numbers are those of the first site, of twins and of strangers. */
+const FIRST_STANDBY_HOST = 11;
 
 /** The place of one member. Its disk stays when it is switched off. */
 export class Pod extends Machine {
@@ -21,6 +23,11 @@ export class Pod extends Machine {
   isOn = false;
   /** Settings that differ from those of the others. */
   flags: Readonly<Record<string, string | boolean>> = {};
+  /** Its settings have --replica. */
+  asReplica = false;
+  priority: number | undefined;
+  /** False from when its member is a replica until an operator orders a change of roles. */
+  mayVote = true;
   process: Process | undefined;
 
   /** Like the snapshot of a virtual machine's disk. */
@@ -33,9 +40,14 @@ export class Pod extends Machine {
   }
 }
 
+type Settings = Pick<Pod, "name" | "url" | "size" | "flags" | "asReplica" | "priority">;
+
 /** Starts and stops processes as an orchestrator does. It knows nothing about the cluster. */
 export class Fleet {
+  /** The first site. */
   readonly pods: readonly Pod[];
+  /** The second site. Its members are replicas between the episodes. */
+  readonly standby: readonly Pod[];
   /** The machines of a second cluster in the same network. */
   strangers: readonly Pod[] = [];
   size: number;
@@ -50,6 +62,22 @@ export class Fleet {
     this.encrypts = setup.encrypts;
     this.size = setup.members;
     this.pods = Array.from({ length: MAX_MEMBERS }, (_, i) => new Pod(i + 1, hardware, random.split(`pod ${i}`)));
+    this.standby = Array.from({ length: setup.replicas }, (_, i) => {
+      const pod = new Pod(FIRST_STANDBY_HOST + i, hardware, random.split(`replica ${i}`));
+      pod.asReplica = true;
+      pod.mayVote = false;
+      return pod;
+    });
+    if (setup.hasPriorities) for (const pod of this.all) pod.priority = pod.random.pick([0, 1, 1, 2, 3]);
+  }
+
+  get all(): Pod[] {
+    return [...this.pods, ...this.standby];
+  }
+
+  /** The wanted pods of both sites. */
+  get members(): Pod[] {
+    return [...this.wanted, ...this.standby];
   }
 
   get wanted(): Pod[] {
@@ -57,7 +85,7 @@ export class Fleet {
   }
 
   get serving(): Process[] {
-    return this.pods.flatMap(({ process }) => (process?.server ? process : []));
+    return this.all.flatMap(({ process }) => (process?.server ? process : []));
   }
 
   founders(size = this.size): Pod[] {
@@ -97,10 +125,7 @@ export class Fleet {
     this.#scene.counts.add("lost store");
   }
 
-  configOf(
-    { name, url, size, flags: own }: Pick<Pod, "name" | "url" | "size" | "flags">,
-    founders = this.founders(size),
-  ): Config {
+  configOf({ name, url, size, flags: own, asReplica, priority }: Settings, founders = this.founders(size)): Config {
     const { setup, hardware } = this.#scene;
     const flags = {
       name,
@@ -117,6 +142,8 @@ export class Fleet {
         "archive-identity-file": "/identity",
         "archive-recipient": this.encrypts ? RECIPIENT : "",
       }),
+      ...(asReplica && { replica: true }),
+      "leader-priority": priority ?? "",
       ...own,
       "snapshot-catchup-entries": hardware.windowEntries,
       "max-wals": hardware.keepSegments,

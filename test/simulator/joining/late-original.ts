@@ -6,7 +6,7 @@ import { converge, type Stage, writeAt } from "./stage.ts";
 export async function cloneWhileDown(stage: Stage): Promise<void> {
   const { fleet, faults, hardware, network, random, world, checked } = stage;
   // The pod continues as the clone, and another machine plays the original.
-  const pod = random.pick(fleet.wanted);
+  const pod = random.pick(fleet.members);
   const original = new Pod(TWIN_HOST, hardware, random.split("original"));
   const config = fleet.configOf(pod);
   const olderCopy = fleet.size >= 3 && random.chance(0.5) ? pod.copyDisk() : undefined;

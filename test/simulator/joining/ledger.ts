@@ -27,6 +27,10 @@ export class Ledger {
   readonly #revisions = new Map<string, number>();
   /** For each write that was acknowledged on one of two branches: all keys that were written before it there. */
   readonly #pasts = new Map<string, string>();
+  /** The machines that the operator has given up. They may serve a history of their own, whose writes are lost with it. */
+  readonly #givenUp = new Set<Process["machine"]>();
+  /** The history that has acknowledged each write, for the writes that began after the last call of `giveUp`. */
+  #apart: Map<string, string> | undefined;
 
   constructor(scene: Scene) {
     this.#scene = scene;
@@ -40,6 +44,7 @@ export class Ledger {
   /** The process has become ready, or has acknowledged a write. */
   serves(process: Process): void {
     const { name, history, machine } = process;
+    if (this.#givenUp.has(machine)) return;
     if (this.history === undefined || this.#forced.has(history.split("/")[1])) {
       this.history = history;
       this.origin = machine;
@@ -56,6 +61,8 @@ export class Ledger {
     const { server } = process;
     if (server === undefined) return false;
     this.#refuseMix(process.name, server);
+    this.#refuseWritesOfOtherSite(process, server);
+    const apart = this.#apart;
     const key = `${label}k${witness.writes.size}`;
     const from = world.now;
     witness.writes.set(key, { from });
@@ -64,6 +71,8 @@ export class Ledger {
       const put = PutRequest.create({ key, value: Buffer.alloc(100) });
       const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
       witness.writes.set(key, { from, to: world.now });
+      apart?.set(key, process.history);
+      if (this.#givenUp.has(process.machine)) return true;
       this.#seen.written(process, key, Number(header?.revision));
       if (this.branch !== undefined) this.#pasts.set(key, pastOf(key, this.#keysAt(server)));
       if (this.branch?.includes(process.machine)) return true;
@@ -93,10 +102,37 @@ export class Ledger {
     }
   }
 
+  /** These machines must be down or cut off from the others. */
+  giveUp(machines: readonly Process["machine"][]): void {
+    this.#apart = new Map();
+    for (const machine of machines) this.#givenUp.add(machine);
+  }
+
+  /** From now on, these machines must not serve another history. */
+  takeBack(machines: readonly Process["machine"][]): void {
+    for (const machine of machines) this.#givenUp.delete(machine);
+    if (this.#givenUp.size === 0) this.#apart = undefined;
+  }
+
+  /** The acknowledged writes that a member has applied. */
+  acknowledgedAt(server: Server): string[] {
+    return this.#keysAt(server).filter((key) => this.#scene.witness.writes.get(key)?.to !== undefined);
+  }
+
   /** All disks are lost. One new history may serve, with the writes up to this revision. */
   keepArchived(revision: number): void {
     this.history = undefined;
     for (const [key, written] of this.#revisions) if (written > revision) this.#revisions.delete(key);
+  }
+
+  /** The writes of machines that were given up stay in their history, and that history gets no write of its successor. */
+  #refuseWritesOfOtherSite({ name, history }: Process, { state: { mvcc } }: Server): void {
+    for (const [key, written] of this.#apart ?? []) {
+      if (written === history) continue;
+      this.#scene.checked.add("sites compared");
+      if (mvcc.get(key, mvcc.currentRevision))
+        this.#scene.fail("histories", `${name} of ${history} has ${key} of ${written}`);
+    }
   }
 
   /** A member that has a write of a branch must have exactly the earlier writes of that branch. */

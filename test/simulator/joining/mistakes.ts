@@ -35,7 +35,7 @@ export const MISTAKES: readonly Episode[] = [
 ];
 
 /** Takes snapshots of the disks. Returns the function that starts the machines from them, after they were powered off. */
-function snapshot({ fleet, world }: Stage, pods: readonly Pod[]): () => void {
+export function snapshot({ fleet, world }: Stage, pods: readonly Pod[]): () => void {
   const copies = pods.map((pod) => [pod, pod.copyDisk()] as const);
   return () => {
     for (const [pod, disk] of copies) {
@@ -106,6 +106,7 @@ async function fork(stage: Stage): Promise<void> {
   const rest = random.shuffled(fleet.wanted);
   const minority = fleet.size - majority(fleet.size);
   const [behind, ahead] = [rest.splice(0, minority), rest.splice(0, minority)];
+  ahead.push(...fleet.standby);
   const setBack = snapshot(stage, rest);
   ledger.branch = [...ahead, ...rest];
   await continueWithout(stage, behind);

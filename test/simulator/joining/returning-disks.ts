@@ -32,7 +32,7 @@ const SETTLE_MS = 3_000;
 
 type Disks = Map<Pod, MemoryDisk>;
 
-const copyDisks = ({ fleet }: Stage): Disks => new Map(fleet.wanted.map((pod) => [pod, pod.copyDisk()]));
+const copyDisks = ({ fleet }: Stage): Disks => new Map(fleet.members.map((pod) => [pod, pod.copyDisk()]));
 
 /** Leaves the machines switched off. */
 function mount({ fleet }: Stage, disks: Disks): void {
@@ -65,13 +65,13 @@ async function bootWithoutVolumes(stage: Stage): Promise<void> {
   const { fleet, ledger, random, sleep } = stage;
   const restoreArchive = async (): Promise<void> => {
     ledger.keepArchived(Number.POSITIVE_INFINITY);
-    for (const pod of fleet.wanted) fleet.loseDisk(pod);
+    for (const pod of fleet.members) fleet.loseDisk(pod);
     await converge(stage, "a boot without volumes");
     await settleArchive(stage, "a boot without volumes");
   };
   const bootWith = (disks: Disks): void => {
     mount(stage, disks);
-    for (const pod of fleet.wanted) fleet.switchOn(pod);
+    for (const pod of fleet.members) fleet.switchOn(pod);
   };
   ledger.isIdle = true;
   await sleep(SETTLE_MS);
@@ -80,7 +80,7 @@ async function bootWithoutVolumes(stage: Stage): Promise<void> {
   for (let boots = random.between(1, 2); boots > 0; boots--) await restoreArchive();
   const newer = copyDisks(stage);
   bootWith(volumes);
-  await until(stage, "all members wait", () => fleet.wanted.every(({ process }) => process?.state === "waiting"));
+  await until(stage, "all members wait", () => fleet.members.every(({ process }) => process?.state === "waiting"));
   await sleep(random.real(1_000, 15_000));
   // The members advise either of these.
   if (random.chance(0.5)) bootWith(newer);

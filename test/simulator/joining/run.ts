@@ -10,12 +10,13 @@ import { Alerts } from "./alerts.ts";
 import { keepListening, keepRestoring, settleArchive } from "./archive/episodes.ts";
 import { expectUpkeep } from "./archive/upkeep.ts";
 import { Witness } from "./archive/witness.ts";
-import { ARCHIVE_EPISODES, EPISODES } from "./catalog.ts";
+import { episodesOf } from "./catalog.ts";
 import { FOUNDING, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
 import { Fleet } from "./fleet.ts";
 import { Ledger } from "./ledger.ts";
 import { drawHardware, drawSetup, type Scene, type Setup } from "./scene.ts";
+import { checkVote } from "./sites/checks.ts";
 import { converge, type Stage } from "./stage.ts";
 
 const WRITE_EVERY_MS = 400;
@@ -72,7 +73,7 @@ function createCluster(shared: Omit<Scene, "network">): Stage {
     plan: hardware,
     random: random.split("network"),
     resolve: (from, url) => faults.resolve(from, url) ?? (url === peerUrl(TWIN_HOST) ? TWIN_HOST : NOWHERE),
-    onSend: ignore,
+    onSend: (host, message) => checkVote(scene, fleet, host, message),
     onReceived: ignore,
     onSnapshot: ignore,
   });
@@ -83,7 +84,7 @@ function createCluster(shared: Omit<Scene, "network">): Stage {
     ledger,
     () => faults.isCalm && fleet.founders().some(({ process }) => process?.server),
   );
-  const fleet = new Fleet(scene, {
+  const fleet: Fleet = new Fleet(scene, {
     onReady: (process) => ledger.serves(process),
     onLogged: (process, message, fields) => {
       alerts.logged(process, message, fields);
@@ -93,7 +94,7 @@ function createCluster(shared: Omit<Scene, "network">): Stage {
   });
   const faults: Faults = new Faults({ ...scene, random: random.split("faults") }, fleet);
   const another: Stage["another"] = (label, changes) => {
-    const setup = { ...shared.setup, encrypts: fleet.encrypts, ...changes };
+    const setup = { ...shared.setup, encrypts: fleet.encrypts, replicas: 0, ...changes };
     const other = createCluster({ ...shared, label, setup, random: random.split(`${label}${world.now}`) });
     void Promise.all([keepWriting(other), keepListening(other)]);
     return other;
@@ -107,9 +108,12 @@ async function play(stage: Stage): Promise<void> {
   for (let number = 0; number <= setup.episodes; number++) {
     // A change in the timing of the product leaves the episodes of a seed as they are.
     const random = stage.random.split(`episode ${number}`);
-    const possible = (setup.archives ? ARCHIVE_EPISODES : EPISODES).filter(
-      ({ name, minMembers, maxMembers = Infinity }) =>
-        minMembers <= fleet.size && fleet.size <= maxMembers && name === (setup.only ?? name),
+    const possible = episodesOf(setup).filter(
+      ({ name, minMembers, maxMembers = Infinity, minReplicas = 0 }) =>
+        minMembers <= fleet.size &&
+        fleet.size <= maxMembers &&
+        minReplicas <= setup.replicas &&
+        name === (setup.only ?? name),
     );
     const episode = number === 0 ? FOUNDING : random.pick(possible);
     world.note("world", "episode", episode.name);

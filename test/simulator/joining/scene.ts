@@ -40,7 +40,18 @@ export function drawSetup(seed: string) {
     lie: undefined as LieKind | undefined,
     faults: FAULTS.filter(() => random.chance(0.6)),
     faultEveryMs: random.logReal(400, 4_000),
+    /** The number of machines at a second site, which start with --replica. */
+    replicas: 0,
+    hasPriorities: false,
+    /** If set, each machine crashes once, at this change of its disk during this work (faults.ts). */
+    crash: undefined as { readonly work: string; readonly change: number } | undefined,
   };
+}
+
+/** What `--sites` changes in the setup of a seed. */
+export function drawSites(seed: string): Partial<Setup> {
+  const random = new Random(seed).split("sites");
+  return { replicas: random.pick([1, 2, 3, 3]), hasPriorities: random.chance(0.6) };
 }
 
 export type Setup = ReturnType<typeof drawSetup>;

@@ -46,7 +46,7 @@ export async function startSecondCluster(stage: Stage): Promise<void> {
 
 /** For this time, no member list may have a name from the other cluster. */
 async function expectApart({ fleet, world, checked, sleep, fail }: Stage, milliseconds: number): Promise<void> {
-  const { pods, strangers } = fleet;
+  const { all: pods, strangers } = fleet;
   for (const end = world.now + milliseconds; world.now < end; await sleep(250)) {
     for (const pod of [...pods, ...strangers]) {
       const others = pods.includes(pod) ? strangers : pods;

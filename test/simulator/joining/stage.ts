@@ -19,7 +19,7 @@ const POLL_MS = 250;
 export async function until(stage: Stage, goal: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
   const { world, fleet, faults, fail, sleep } = stage;
   const limit = world.schedule(undefined, faults.leftMs + PATIENCE_MS, "patience", () => {
-    const states = fleet.pods.flatMap((pod) =>
+    const states = fleet.all.flatMap((pod) =>
       pod.process ? `${pod.name}: ${pod.process.state} ${listOf(pod) ?? ""} ${pod.process.lastLogged}` : [],
     );
     fail("liveness", [`waited in vain until ${goal}`, ...states].join("\n"));
@@ -28,11 +28,18 @@ export async function until(stage: Stage, goal: string, isDone: () => boolean | 
   limit.cancel();
 }
 
-/** Waits until the faults have ended, and exactly the wanted members are voters, are ready, and accept a write. */
-export async function converge(stage: Stage, episode: string): Promise<void> {
+/** Waits until the faults have ended, exactly the wanted members have their roles, and all are ready and accept a write. */
+export async function converge(
+  stage: Stage,
+  episode: string,
+  voters: readonly Pod[] = stage.fleet.wanted,
+): Promise<void> {
   const { fleet, faults, ledger, sleep } = stage;
-  const { wanted, pods } = fleet;
-  const list = wanted.map(({ name, url }) => `${name}=${url}`).join();
+  const { members, all: pods } = fleet;
+  const list = members
+    .map((pod) => `${pod.name}=${pod.url}${voters.includes(pod) ? "" : " (replica)"}`)
+    .sort()
+    .join();
   const isSettled = (pod: Pod): boolean => (pod.isOn ? listOf(pod) === list && !pod.process?.isStopping : !pod.process);
   await sleep(faults.leftMs);
   await until(stage, `the cluster is whole after "${episode}": ${list}`, async () => {
@@ -40,6 +47,7 @@ export async function converge(stage: Stage, episode: string): Promise<void> {
     const written = await Promise.all(fleet.serving.map((process) => ledger.write(process)));
     return written.every(Boolean) && pods.every(isSettled);
   });
+  for (const pod of members) pod.mayVote = voters.includes(pod);
 }
 
 /** Waits until each of these pods has acknowledged a write, and so has all earlier ones. */
@@ -52,7 +60,10 @@ export async function writeAt(stage: Stage, pods: readonly Pod[]): Promise<void>
 function listOf({ process }: Pod): string | undefined {
   const members = process?.server?.state.cluster.members();
   return members
-    ?.map(({ name, peerURLs, isLearner }) => `${name}=${peerURLs}${isLearner ? " (learner)" : ""}`)
+    ?.map(
+      ({ name, peerURLs, isLearner, isReplica }) =>
+        `${name}=${peerURLs}${isReplica ? " (replica)" : isLearner ? " (learner)" : ""}`,
+    )
     .sort()
     .join();
 }

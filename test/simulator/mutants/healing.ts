@@ -7,8 +7,8 @@ export const healingMutants: readonly Mutant[] = [
   {
     name: "healed-without-a-new-entry",
     file: "src/member/lifecycle/healing/donor.ts",
-    from: `await replica.propose({ clusterMemberAttrSet: { memberID: replica.memberId, memberAttributes } });`,
-    to: `void memberAttributes;`,
+    from: `await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });`,
+    to: `void announcementOf;`,
     why: "The state of a donor that is behind lacks entries that the healed member has acknowledged.",
     seenBy: ["durability"],
     scenario: ["simulator/schedules/members", "does not heal from a donor that lacks a write"],

@@ -1,5 +1,6 @@
 import type { Setup } from "../joining/scene.ts";
 import type { Mutant } from "./mutant.ts";
+import { siteMutants } from "./sites.ts";
 
 function only(episode: string, founders: number, members = founders): Partial<Setup> {
   return { only: episode, episodes: 1, flags: "sized", founders, members };
@@ -42,8 +43,8 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "calls-wait-for-a-silent-member",
     file: "src/member/lifecycle/joining/autopilot.ts",
-    from: `this.#context.channel.survey(urls, CALL_ELECTIONS`,
-    to: `await this.#context.channel.survey(urls, CALL_ELECTIONS`,
+    from: `this.#call(url).catch(`,
+    to: `await this.#call(url).catch(`,
     why: "The only founder has lost its disk, and founds a second cluster while a call to another member hangs.",
     seenBy: ["histories"],
     scenario: ["simulator/schedules/members", "while calls to another member hang"],
@@ -310,4 +311,5 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
     scenario: ["simulator/schedules/archive", "a login is archived without its token"],
     aim: archived("restart of all"),
   },
+  ...siteMutants,
 ];

@@ -9,6 +9,27 @@ const SCRIPTS = "raft/scripts";
 /** Bugs that too few seeds reach for a search. A unit test has the order of events instead. */
 export const regressions: readonly Regression[] = [
   {
+    name: "a-staging-copy-takes-the-replicas",
+    file: "src/datadir/recovery/force-new-cluster.ts",
+    from: `|| !isInPlace ||`,
+    to: `|| isInPlace === undefined ||`,
+    scenario: ["simulator/schedules/sites", "does not stop production"],
+  },
+  {
+    name: "a-missed-demotion-looks-like-a-growth",
+    file: "storage/stored-json.ts",
+    from: `return 2 * roleChanges +`,
+    to: `return 0 * roleChanges +`,
+    scenario: ["simulator/schedules/sites", "has missed its demotion"],
+  },
+  {
+    name: "an-interrupted-move-removes-a-voter",
+    file: "src/member/lifecycle/joining/member-records.ts",
+    from: `.slice(size + extraIn(records))`,
+    to: `.slice(size)`,
+    scenario: ["simulator/schedules/sites", "during an interrupted move"],
+  },
+  {
     name: "a-second-recovery-ignores-the-time",
     file: "src/datadir/recovery/raised-revision.ts",
     from: `Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS`,

@@ -8,7 +8,7 @@ import { createProgress } from "../../../src/platform/logging/progress.ts";
 import { configWith, Machine } from "../../datadir/machine.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
-import { forceNewCluster } from "../joining/episodes.ts";
+import { forceNewCluster } from "../joining/commands.ts";
 import { SeenRevisions } from "../joining/seen-revisions.ts";
 import type { Stage } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";

@@ -5,7 +5,7 @@ import { must } from "../../../../raft/assert.ts";
 import { PATIENT } from "../../../../src/api/call-limits.ts";
 import { Process } from "../../../simulator/joining/process.ts";
 import { createStage } from "../../../simulator/joining/run.ts";
-import { drawSetup } from "../../../simulator/joining/scene.ts";
+import { drawSetup, type Setup } from "../../../simulator/joining/scene.ts";
 import { type Stage, until } from "../../../simulator/joining/stage.ts";
 import { peerUrl } from "../../../simulator/sim-network.ts";
 import { World } from "../../../simulator/world.ts";
@@ -109,16 +109,23 @@ export class Host {
 export const FOUNDERS = `--initial-cluster=${HOSTS.map((host) => `m${host}=${peerUrl(host)}`)}`;
 export type Hosts = [Host, Host, Host];
 
-export async function play(flags: readonly string[], script: (hosts: Hosts, stage: Stage) => Promise<void>) {
+export function play(flags: readonly string[], script: (hosts: Hosts, stage: Stage) => Promise<void>) {
+  return playOnStage({}, (stage) => {
+    const hosts = HOSTS.map((number) => new Host(stage, number, ["--wal-segment-bytes=65536", ...flags])) as Hosts;
+    return script(hosts, stage);
+  });
+}
+
+/** Runs the script without random faults, and without clients. */
+export async function playOnStage(setup: Partial<Setup>, script: (stage: Stage) => Promise<void>) {
   let outcome: unknown;
   const end = (result: unknown): void => {
     outcome ??= result;
     world.finish();
   };
   const world: World = new World((_, error) => end(error));
-  const stage = createStage("1", { ...drawSetup("1"), faults: [] }, world, (_, message) => end(message));
-  const hosts = HOSTS.map((number) => new Host(stage, number, ["--wal-segment-bytes=65536", ...flags])) as Hosts;
-  world.schedule(undefined, 0, "begin", () => void script(hosts, stage).then(() => end("done"), end));
+  const stage = createStage("1", { ...drawSetup("1"), faults: [], ...setup }, world, (_, message) => end(message));
+  world.schedule(undefined, 0, "begin", () => void script(stage).then(() => end("done"), end));
   await world.run();
   if (outcome instanceof Error) throw outcome;
   expect(outcome).toBe("done");

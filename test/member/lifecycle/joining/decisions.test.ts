@@ -143,7 +143,11 @@ test.for([
   [SILENT, true],
   [new NoReply("unusable", "runs without --join, or is no peer URL"), false],
 ] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
-  const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+  const replica = {
+    env: { now: () => 0, wallClock: () => 0 },
+    config: { electionMs: 1_000 },
+    transport: { activeSince: () => 0 },
+  };
   const channel = { survey: async () => answersOf(answer, answer) };
   const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
   expect(await shrinking.isNeeded()).toBe(waits);
@@ -197,7 +201,7 @@ test.for([member(1), empty(1)])(
   async (first) => {
     const lines: string[] = [];
     const channel = { surveyAll: async () => answersOf(first, new NoReply("withdrawn", "has withdrawn"), empty(3)) };
-    const env = { now: () => 0 };
+    const env = { now: () => 0, wallClock: () => 0 };
     const recovery = { env, channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
     await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
     expect(lines).toEqual([`Warning: ${url(2)} has withdrawn: save its data first, as its log says.`]);

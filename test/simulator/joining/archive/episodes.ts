@@ -91,7 +91,7 @@ async function loseAll(stage: Stage): Promise<void> {
   const lies = random.chance(0.6);
   // A short list can hide an object that has no seal yet.
   ledger.keepArchived(lies ? promise.revision : must(own, "a history").last.revision);
-  for (const pod of fleet.wanted) fleet.loseDisk(pod);
+  for (const pod of fleet.members) fleet.loseDisk(pod);
   faults.begin();
   if (lies)
     beginLie(stage, random.chance(0.3) ? new Lie(random, counts, "empty answer") : Lie.toReader(random, counts));
