@@ -15,10 +15,10 @@ import {
   listProblems,
   type Outcome,
   type Result,
-  type Store,
   sizeProblems,
   table,
 } from "./verdict.ts";
+import { startWithReplica } from "./with-replica.ts";
 
 /** The Kubernetes in go.mod is made for etcd 3.7. */
 const ETCD_VERSION = "3.7.4";
@@ -27,9 +27,10 @@ const MEMBER_FLAGS = ["--watch-progress-notify-interval=1s"];
 /** These tests name revisions by number. The others only need a cluster without keys. */
 const NEEDS_NEW_CLUSTER = /^(RunTestList|RunWatchSemantics)(\/|$)/;
 
-const USAGE = `usage: npm run test:conformance -- [WORD...]
+const USAGE = `usage: npm run test:conformance -- [--only-replica] [WORD...]
 Runs Kubernetes' storage tests on three Quorate members, and on three members
-of etcd ${ETCD_VERSION}. With words, runs only the cases that have one in their name.
+of etcd ${ETCD_VERSION}. Then runs them through a replica beside three voters.
+With words, runs only the cases that have one in their name.
 Exit code 1: a test failed, was skipped or is missing. 2: wrong words, a signal,
 or something did not build or start.
 `;
@@ -42,7 +43,7 @@ async function main(words: string[], directory: string): Promise<number> {
   const { values, positionals } = parseArgs({
     args: words,
     allowPositionals: true,
-    options: { help: { type: "boolean" } },
+    options: { help: { type: "boolean" }, "only-replica": { type: "boolean" } },
   });
   if (values.help) {
     process.stdout.write(USAGE);
@@ -56,6 +57,7 @@ async function main(words: string[], directory: string): Promise<number> {
 
   const isWhole = positionals.length === 0;
   const names = isWhole ? program.cases : [...new Set(positionals.flatMap((word) => casesWith(program, word)))];
+  if (values["only-replica"]) return conclude(await replicaProblems(program, names));
   const etcd = join(unpack("etcd", ETCD_VERSION), "etcd");
   const results = await compare(program, names, etcd);
 
@@ -63,7 +65,11 @@ async function main(words: string[], directory: string): Promise<number> {
   console.log(`${names.length} cases call ${functionsOf(names).length} of its ${program.exported.length} functions.`);
   for (const [name, reason] of Object.entries(LEFT_OUT)) console.log(`Left out: ${name} (${reason})`);
   console.log(`\n${table(results)}\n`);
-  return conclude([...caseProblems(results), ...(isWhole ? sizeProblems(results) : [])]);
+  return conclude([
+    ...caseProblems(results),
+    ...(isWhole ? sizeProblems(results) : []),
+    ...(await replicaProblems(program, names)),
+  ]);
 }
 
 function casesWith(program: Program, word: string): string[] {
@@ -72,17 +78,43 @@ function casesWith(program: Program, word: string): string[] {
   return names;
 }
 
+interface Target {
+  readonly label: string;
+  readonly start: () => Promise<Cluster>;
+  readonly endpointsOf: (cluster: Cluster) => readonly string[];
+}
+
+const threeMembers = (label: string, binary: string): Target => ({
+  label,
+  start: () => startCluster(3, MEMBER_FLAGS, binary),
+  endpointsOf: ({ endpoints }) => endpoints,
+});
+
+const REPLICA: Target = {
+  label: "a replica",
+  start: () => startWithReplica(MEMBER_FLAGS),
+  endpointsOf: ({ endpoints }) => endpoints.slice(-1),
+};
+
+async function replicaProblems(program: Program, names: readonly string[]): Promise<string[]> {
+  const outcomes = await runOn(REPLICA, program, names);
+  const problems = outcomes.flatMap(({ state }, i) => (state === "passed" ? [] : `${names[i]}: ${state} on a replica`));
+  const subtests = outcomes.reduce((sum, outcome) => sum + outcome.subtests, 0);
+  console.log(`Through a replica, ${names.length - problems.length} cases and ${subtests} subtests have passed.`);
+  return problems;
+}
+
 /** Runs the cases in order, and returns their outcomes. */
-async function runOn(store: Store, binary: string, program: Program, names: readonly string[]): Promise<Outcome[]> {
+async function runOn(target: Target, program: Program, names: readonly string[]): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   let cluster: Cluster | undefined;
   try {
     for (const name of names) {
-      cluster ??= await startCluster(3, MEMBER_FLAGS, binary);
+      cluster ??= await target.start();
       await cluster.client().unary(rpcs.KVDeleteRange, { key: "\0", rangeEnd: "\0" }, { timeoutMs: 30_000 });
-      const outcome = await runCase(program, name, cluster, interruption.signal);
+      const outcome = await runCase(program, name, cluster, target.endpointsOf(cluster), interruption.signal);
       outcomes.push(outcome);
-      console.error(`${name}: ${outcome.state} on ${store}`);
+      console.error(`${name}: ${outcome.state} on ${target.label}`);
       if (outcome.state !== "passed") console.error(outcome.output);
       if (outcome.state !== "passed" || NEEDS_NEW_CLUSTER.test(names[outcomes.length] ?? "")) {
         await cluster.destroy();
@@ -96,7 +128,10 @@ async function runOn(store: Store, binary: string, program: Program, names: read
 }
 
 async function compare(program: Program, names: readonly string[], etcd: string): Promise<Result[]> {
-  const runs = [runOn("Quorate", quorate, program, names), runOn("etcd", etcd, program, names)] as const;
+  const runs = [
+    runOn(threeMembers("Quorate", quorate), program, names),
+    runOn(threeMembers("etcd", etcd), program, names),
+  ] as const;
   // Both clusters are removed before an error ends the run.
   await Promise.allSettled(runs);
   const [ours, theirs] = await Promise.all(runs);
@@ -104,7 +139,7 @@ async function compare(program: Program, names: readonly string[], etcd: string)
 }
 
 function conclude(problems: readonly string[]): number {
-  console.log(problems.join("\n") || "No differences: each case has passed on Quorate and on etcd.");
+  console.log(problems.join("\n") || "No differences: each case has passed.");
   return problems.length > 0 ? BROKEN : 0;
 }
 

@@ -38,12 +38,18 @@ export async function buildProgram(directory: string, signal: AbortSignal): Prom
   return { path, version: suite.Module.Version, exported, cases: (await run(path, "-cases")).split("\n") };
 }
 
-/** Runs one case on a cluster without keys. */
-export async function runCase(program: Program, name: string, cluster: Cluster, signal: AbortSignal): Promise<Outcome> {
+/** Runs one case on a cluster without keys. The client uses only `endpoints`. */
+export async function runCase(
+  program: Program,
+  name: string,
+  cluster: Cluster,
+  endpoints: readonly string[],
+  signal: AbortSignal,
+): Promise<Outcome> {
   const leader = await cluster.leader();
   // Some subtests wait only 150 ms for an event. Writes of parallel subtests can delay it for longer, also on etcd.
   const words = ["-test.v", "-test.timeout=3m", "-test.parallel=1", `-case=${name}`];
-  words.push(`-endpoints=${cluster.endpoints.join(",")}`);
+  words.push(`-endpoints=${endpoints.join(",")}`);
   const { output, succeeded } = await new Promise<{ output: string; succeeded: boolean }>((resolve) => {
     execFile(program.path, words, { signal, maxBuffer: 2 ** 26 }, (error, stdout, stderr) =>
       resolve({ output: stdout + (error?.message ?? stderr), succeeded: error === null }),
