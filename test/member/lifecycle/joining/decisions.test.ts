@@ -143,11 +143,7 @@ test.for([
   [SILENT, true],
   [new NoReply("unusable", "runs without --join, or is no peer URL"), false],
 ] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
-  const replica = {
-    env: { now: () => 0, wallClock: () => 0 },
-    config: { electionMs: 1_000 },
-    transport: { activeSince: () => 0 },
-  };
+  const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
   const channel = { survey: async () => answersOf(answer, answer) };
   const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
   expect(await shrinking.isNeeded()).toBe(waits);
