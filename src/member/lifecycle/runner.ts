@@ -28,9 +28,10 @@ import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
+import { memberUrlsOf } from "./joining/channel.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
-import { NO_SURVEY, Surveyor } from "./survey.ts";
+import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
 import { Waiting } from "./waiting.ts";
 
 /** The time for running client calls when the member stops, and when it restarts within its process. */
@@ -206,6 +207,9 @@ export class MemberRunner {
     if (!dependsOnPeers(known) || (finding.kind === "intact" && this.#isOriginal)) {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
+    if (isFollowing(finding)) {
+      return { ...known, survey: await this.#current.surveyor.survey(config, { finding }), join: undefined };
+    }
     const [survey, join] = await Promise.all([
       this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
       this.#endpoint?.survey(finding),
@@ -328,6 +332,7 @@ export class MemberRunner {
     await this.#closeData();
     this.#endpoint?.forget();
     this.#endpoint?.hear(member);
+    this.#current.surveyor.learn(this.#deps.config, [...member.urls, ...memberUrlsOf(member)]);
     const advice =
       "its data moves to removed-N. Keep that until you know that the new cluster lacks none of its writes";
     this.#deps.log.warn({ "history-id": successor.id, advice }, "this replica follows the promoted cluster");

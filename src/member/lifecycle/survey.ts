@@ -9,7 +9,7 @@ import type { MemberData } from "../../datadir/start/member-data.ts";
 import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
 import { type Report, reportIn } from "./history/report.ts";
 import type { LoopDeps } from "./host.ts";
-import type { Identity, Inspection } from "./inspect.ts";
+import type { Finding, Identity, Inspection } from "./inspect.ts";
 
 /** A member with intact data does not wait long, because some peers may be down. One that was added cannot start without an answer. */
 export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
@@ -69,6 +69,9 @@ export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Ide
   return others.flatMap(({ peerURLs }) => peerURLs);
 }
 
+/** A replica that follows a promoted cluster asks only the members of that cluster. Each question to the lost site would time out. */
+export const isFollowing = (finding: Finding): boolean => finding.kind === "damaged" && !!finding.isFollowing;
+
 /** Asks the members in the settings and in the data, and from then on also those that these have named. */
 export class Surveyor {
   readonly urls = new Set<string>();
@@ -80,13 +83,14 @@ export class Surveyor {
     this.#deps = deps;
   }
 
+  learn({ advertisePeerUrls: own }: Config, urls: readonly string[]): void {
+    for (const url of urls) if (!own.includes(url) && this.urls.size < MAX_URLS) this.urls.add(url);
+  }
+
   async survey(config: Config, { finding, data }: Inspection, heardOf: readonly string[] = []): Promise<Survey> {
     const deps = this.#deps;
-    const learn = (urls: readonly string[]): void => {
-      for (const url of urls)
-        if (!config.advertisePeerUrls.includes(url) && this.urls.size < MAX_URLS) this.urls.add(url);
-    };
-    learn([...configuredUrls(config), ...storedUrls(config, finding), ...heardOf]);
+    if (!isFollowing(finding))
+      this.learn(config, [...configuredUrls(config), ...storedUrls(config, finding), ...heardOf]);
     const isFirstStart = finding.kind === "empty" && deps.state.name !== "healing";
     const isAdded = isFirstStart && config.initialClusterState === "existing";
     const timeoutMs = ASK_MS[finding.kind === "intact" ? "intact" : isAdded ? "added" : "other"];
@@ -108,7 +112,10 @@ export class Surveyor {
       const own = await this.#memberAt(config.advertisePeerUrls, members, resolves);
       const list = { ...found, url, own, assigned: isAdded ? await assignedId(config, members, deps) : undefined };
       if (conflictWith(finding, list) === undefined)
-        learn(members.flatMap((each) => (each === own ? [] : each.peerURLs)));
+        this.learn(
+          config,
+          members.flatMap((each) => (each === own ? [] : each.peerURLs)),
+        );
       if (data === undefined || finding.kind !== "intact" || found.clusterId !== data.clusterId) return list;
       if (found.claim === finding.historyId)
         return finding.isOnlyVoter ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;

@@ -26,3 +26,17 @@ test("a peer that waits to join is awaited only while no member gives a list", a
   expect(await quietRounds(LIST, busy("healing"))).toBe(0);
   expect(await quietRounds(busy("waiting"), busy("waiting"))).toBe(0);
 });
+
+test("a replica that follows a promoted cluster does not wait for the lost site", async () => {
+  const asked: string[] = [];
+  const askPeer = async (url: string) => {
+    asked.push(url);
+    return busy("waiting");
+  };
+  const surveyor = new Surveyor({ askPeer, log: silent, state: { name: "opening" } } as unknown as LoopDeps);
+  const config = { join: { founders: ["http://lost:1"] }, advertisePeerUrls: ["http://c:1"] } as unknown as Config;
+  const finding = { kind: "damaged", isFollowing: true, members: [{ name: "lost", peerURLs: ["http://lost:2"] }] };
+  surveyor.learn(config, ["http://promoted:1", "http://c:1"]);
+  await surveyor.survey(config, { finding } as unknown as Inspection, ["http://lost:3"]);
+  expect(asked).toEqual(["http://promoted:1"]);
+});
