@@ -14,8 +14,8 @@ const TTL_SECONDS = 20;
  * a request that was unavailable. Any other error or wrong result makes `progress` and `stop` reject.
  */
 export class SiteLoad {
-  /** Each value is equal to its key. `at` is the time of the response. */
-  readonly written: { readonly key: string; readonly revision: number; readonly at: number }[] = [];
+  /** Each value is equal to its key. */
+  readonly #written: { readonly key: string; readonly revision: number }[] = [];
   /** The longest time for a put, a read or a renewal, with all its attempts. */
   longestWaitMs = 0;
   retries = 0;
@@ -46,9 +46,9 @@ export class SiteLoad {
 
   /** Resolves after some more writes, reads and renewals, when the watch has had all writes. */
   async progress(): Promise<void> {
-    const [puts, renewals] = [this.written.length + 3, this.#renewals + 2];
-    await this.#until("writes and renewals", () => this.written.length >= puts && this.#renewals >= renewals);
-    const expected = [...this.written];
+    const [puts, renewals] = [this.#written.length + 3, this.#renewals + 2];
+    await this.#until("writes and renewals", () => this.#written.length >= puts && this.#renewals >= renewals);
+    const expected = [...this.#written];
     await this.#until("watch events", () => expected.every(({ key }) => this.#watched.has(key)));
   }
 
@@ -64,7 +64,7 @@ export class SiteLoad {
   async verify(db: Client): Promise<void> {
     const { pairs } = await db.getAll({ prefix: this.#prefix });
     const stored = new Map(pairs.map(({ key, value }) => [key, value]));
-    deepStrictEqual(stored, new Map(this.written.map(({ key }) => [key, key])));
+    deepStrictEqual(stored, new Map(this.#written.map(({ key }) => [key, key])));
   }
 
   get #isRunning(): boolean {
@@ -80,10 +80,10 @@ export class SiteLoad {
 
   async #write(reader: Client, pauseMs: number): Promise<void> {
     for (; this.#isRunning; await sleep(pauseMs)) {
-      const key = `${this.#prefix}${this.written.length}`;
+      const key = `${this.#prefix}${this.#written.length}`;
       const { revision } = await this.#request(() => this.#db.put(key, key));
-      ok(revision > (this.written.at(-1)?.revision ?? 0), `the revision has gone back to ${revision}`);
-      this.written.push({ key, revision, at: performance.now() });
+      ok(revision > (this.#written.at(-1)?.revision ?? 0), `the revision has gone back to ${revision}`);
+      this.#written.push({ key, revision });
       strictEqual((await this.#request(() => reader.get(key)))?.value, key);
     }
   }
