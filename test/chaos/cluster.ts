@@ -11,6 +11,8 @@ import type { Plan, Settings } from "./plan.ts";
 export class ChaosCluster {
   readonly settings: Settings;
   readonly members: readonly MemberProcess[];
+  /** The other members are replicas. */
+  readonly voters: readonly MemberProcess[];
   /** It belongs to the cluster only during a membership change. Clients do not use it. */
   readonly spare: MemberProcess;
   readonly operator = new Operator();
@@ -26,16 +28,18 @@ export class ChaosCluster {
       (place, index) => new MemberProcess(`m${index + 1}`, place, directory, first, plan.hasPeerTls),
     );
     this.members = all.slice(0, -1);
+    this.voters = all.slice(0, plan.members);
     this.spare = all.at(-1) as MemberProcess;
     this.spare.program = program;
     mkdirSync(join(directory, "data"));
     writeFileSync(this.#authorityFile, this.#authority.cert);
+    writeFileSync(this.#tokenFile, "the-token-of-this-round", { mode: 0o600 });
     if (plan.hasPeerTls) for (const member of all) this.issueCertificate(member);
   }
 
   static async start(settings: Settings, plan: Plan): Promise<ChaosCluster> {
     const placesFor = settings.features.includes("namespaces") ? namespacePlaces : loopbackPlaces;
-    const cluster = new ChaosCluster(settings, plan, await placesFor(plan.members + 1));
+    const cluster = new ChaosCluster(settings, plan, await placesFor(plan.members + settings.replicas + 1));
     for (const member of cluster.members) {
       member.flags = cluster.flagsOf(member, "new");
       member.release();
@@ -53,14 +57,23 @@ export class ChaosCluster {
   }
 
   flagsOf(member: MemberProcess, state: "new" | "existing"): string[] {
-    const all = [...new Set([...this.members, member])];
     const pem = this.pemFileOf(member);
     const tls = [`--peer-cert-file=${pem}`, `--peer-key-file=${pem}`, `--peer-trusted-ca-file=${this.#authorityFile}`];
+    return [...this.#membershipFlags(member, state), ...this.#plan.flags, ...(this.#plan.hasPeerTls ? tls : [])];
+  }
+
+  #membershipFlags(member: MemberProcess, state: "new" | "existing"): string[] {
+    if (this.settings.replicas > 0) {
+      return [
+        `--join=${this.voters.map(({ peerUrl }) => peerUrl)}`,
+        `--join-token-file=${this.#tokenFile}`,
+        `--replica=${!this.voters.includes(member)}`,
+      ];
+    }
+    const all = [...new Set([...this.members, member])];
     return [
       `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`,
       `--initial-cluster-state=${state}`,
-      ...this.#plan.flags,
-      ...(this.#plan.hasPeerTls ? tls : []),
     ];
   }
 
@@ -76,6 +89,10 @@ export class ChaosCluster {
     writeFileSync(`${file}.new`, cert + key, { mode: 0o600 });
     renameSync(`${file}.new`, file);
     return new X509Certificate(cert).fingerprint256;
+  }
+
+  get #tokenFile(): string {
+    return join(this.settings.directory, "data", "token");
   }
 
   get #authorityFile(): string {

@@ -43,6 +43,7 @@ async function setUp(options: Options): Promise<Setup> {
   }
   if (program.isTestBuild) features.push("test build");
   if (program.canHeal) features.push("healing");
+  if (options.replicas === 0) features.push("--initial-cluster");
   if (hasHistory) features.push("git history");
   if (spawnSync("prlimit", ["--version"]).status === 0) features.push("prlimit");
   const lacks = (kind: string): Feature | undefined => FAULTS[kind]?.needs?.find((need) => !features.includes(need));
@@ -52,7 +53,15 @@ async function setUp(options: Options): Promise<Setup> {
     console.log(text);
   }
   const faults = wanted.filter((kind) => lacks(kind) === undefined);
-  return { seconds: options.seconds, members: options.members, faults, features, program, released };
+  return {
+    seconds: options.seconds,
+    members: options.members,
+    replicas: options.replicas,
+    faults,
+    features,
+    program,
+    released,
+  };
 }
 
 async function play(settings: Settings, interrupted: AbortSignal): Promise<void> {
@@ -152,6 +161,7 @@ async function runRounds(options: Options, interrupted: AbortSignal): Promise<bo
     const { faults, operations, failures } = await judge(directory, options);
     console.log(
       `round ${round}/${options.rounds}, seed ${seed}: ${failures.length > 0 ? "FAILED" : "ok"}; ${members} members, ` +
+        (settings.replicas > 0 ? `${settings.replicas} replicas, ` : "") +
         `${sum(Object.values(faults))} faults, ${operations} operations, ${Math.round((now() - startedAt) / 1_000)} s`,
     );
     const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${count}`);

@@ -42,7 +42,7 @@ export class Operator {
     }
   }
 
-  /** A linearizable read. It succeeds only if the member is a voter that has caught up. */
+  /** A linearizable read. It succeeds only if the member is a voter or a replica that has caught up. */
   async revisionAt(member: MemberProcess): Promise<number | undefined> {
     const answer = await this.call(member, "kv/range", { key: btoa("nemesis") });
     return answer && Number(answer.header.revision);

@@ -12,6 +12,7 @@ export const USAGE = `npm run chaos -- [FLAGS]    runs real members under faults
   --seconds N        the time of faults in each round; default: 60
   --seed N           the seed of the first round; default: a random one
   --members 3|5      default: the seed decides
+  --replicas N       also 1 to 3 replicas with clients; no upgrades and membership changes
   --faults LIST      only these kinds, separated by commas; partition-* is all that begin so
   --loopback         no network namespaces, and so no faults of the network
   --program FILE     another build of Quorate; no faults that need the test build
@@ -28,12 +29,14 @@ export type Options = ReturnType<typeof optionsOf>;
 /** Paths are relative to `base`. */
 export function optionsOf(words: readonly string[], base: string) {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
-  const texts = { rounds: text, seconds: text, seed: text, members: text, faults: text, plant: text };
+  const texts = { rounds: text, seconds: text, seed: text, members: text, replicas: text, faults: text, plant: text };
   const paths = { program: text, directory: text, check: text };
   const options = { ...texts, ...paths, loopback: flag, keep: flag, porcupine: flag };
   const { values } = parseArgs({ args: [...words], options });
   const members = whole("members", values.members, 3);
   if (members !== undefined && members !== 3 && members !== 5) throw new UsageError("--members must be 3 or 5");
+  const replicas = whole("replicas", values.replicas, 0) ?? 0;
+  if (replicas > 3) throw new UsageError("--replicas must be at most 3");
   if (values.plant !== undefined && values.program !== undefined) {
     throw new UsageError("--plant changes the test build, so it cannot be used with --program");
   }
@@ -51,6 +54,7 @@ export function optionsOf(words: readonly string[], base: string) {
     faults: values.faults === undefined ? undefined : [...new Set(values.faults.split(",").flatMap(kindsOf))],
     directory: values.directory === undefined ? undefined : resolve(base, values.directory),
     members,
+    replicas,
     program,
     check,
   };

@@ -10,6 +10,8 @@ export interface Settings {
   readonly seconds: number;
   /** Undefined: the seed decides. */
   readonly members: number | undefined;
+  /** In addition to `members`. With replicas, all members use --join. */
+  readonly replicas: number;
   /** The kinds that are wanted and possible. */
   readonly faults: readonly string[];
   readonly features: readonly Feature[];

@@ -17,6 +17,9 @@ function chaos(directory: string, ...flags: string[]) {
   return spawn(process.execPath, words, { cwd: root, stdio: ["ignore", "pipe", "inherit"] });
 }
 
+const TOO_SHORT = /^[^:]+: too little to check/;
+const failuresIn = (output: string): string[] => output.match(/^ {2}(?!faults: |.*report\.html$).*/gm) ?? [];
+
 /** The command lines of the processes that name this directory. */
 function processesOf(directory: string): string[] {
   const commandOf = (pid: string): string => {
@@ -38,9 +41,22 @@ test("a round prints its result, and keeps its directory only if it fails", asyn
   const [output, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
   expect(output).toMatch(/^round 1\/1, seed 1: .*\n {2}faults: defragmentation \d+$/m);
   // On a busy machine, so short a round can have too few operations. It then fails, and its directory stays.
-  const failures = output.match(/^ {2}(?!faults: |.*report\.html$).*/gm) ?? [];
-  expect(failures.filter((line) => !/^[^:]+: too little to check/.test(line))).toEqual([]);
+  const failures = failuresIn(output);
+  expect(failures.filter((line) => !TOO_SHORT.test(line))).toEqual([]);
   expect([code, readdirSync(directory).length]).toEqual(failures.length === 0 ? [0, 0] : [1, 1]);
+});
+
+test("clients on replicas see a linearizable history", { timeout: 420_000 }, async () => {
+  const child = chaos(
+    join(scratch, "replicas"),
+    "--loopback",
+    "--replicas=2",
+    "--seconds=25",
+    "--faults=kill-one,kill-leader,leader-move",
+  );
+  const output = await text(child.stdout);
+  expect(output).toMatch(/^round 1\/1, seed 1: .* 2 replicas, [1-9]\d* faults, [1-9]\d* operations/m);
+  expect(failuresIn(output).filter((line) => !TOO_SHORT.test(line))).toEqual([]);
 });
 
 test.runIf(process.platform === "linux").each([

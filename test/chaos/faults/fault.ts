@@ -5,7 +5,7 @@ import type { Order } from "../inside/orders.ts";
 import type { MemberProcess } from "../member-process.ts";
 import type { NetworkFeature } from "../network.ts";
 
-export type Feature = NetworkFeature | "test build" | "healing" | "git history" | "prlimit";
+export type Feature = NetworkFeature | "test build" | "healing" | "git history" | "prlimit" | "--initial-cluster";
 
 /** What a fault works with. */
 export interface Scene {
@@ -43,7 +43,9 @@ export function effectOn(members: readonly MemberProcess[], detail = ""): Effect
 
 /** The victim and as many others as a majority needs. */
 export function majorityOf({ cluster, random, victim }: Scene): MemberProcess[] {
-  return [victim, ...random.shuffled(cluster.others(victim)).slice(0, cluster.members.length >> 1)];
+  const others = random.shuffled(cluster.voters.filter((voter) => voter !== victim));
+  const minority = (cluster.voters.length - 1) >> 1;
+  return [victim, ...others.slice(0, others.length - minority)];
 }
 
 /** Gives an order to test builds until `during` resolves. Returns those that have carried it out. */

@@ -70,7 +70,7 @@ export const maintenanceFaults: Faults = {
     },
   },
   upgrade: {
-    needs: ["git history"],
+    needs: ["git history", "--initial-cluster"],
     async run({ cluster, random }) {
       const { program } = cluster.settings;
       const member = random.shuffled(cluster.members).find((member) => member.program !== program);

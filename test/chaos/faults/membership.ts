@@ -45,6 +45,7 @@ async function remove(scene: Scene, member: MemberProcess): Promise<void> {
 
 export const membershipFaults: Faults = {
   "member-added-and-removed": {
+    needs: ["--initial-cluster"],
     isExclusive: true,
     async run(scene) {
       const { spare } = scene.cluster;
@@ -55,6 +56,7 @@ export const membershipFaults: Faults = {
     },
   },
   "member-replaced": {
+    needs: ["--initial-cluster"],
     isExclusive: true,
     async run(scene) {
       await remove(scene, scene.victim);
