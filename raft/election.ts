@@ -85,9 +85,11 @@ const STAGGER_TICKS = 3;
 export function leaderGone(raft: Raft, node: NodeId): void {
   if (!raft.config.preVote && isVoter(raft, raft.id)) return;
   if (raft.role !== "follower" || node === NONE || raft.leader !== node || node === raft.id) return;
-  const rank = raft.voters.filter((voter) => voter !== node && voter < raft.id).length;
   raft.leader = NONE;
   raft.electionElapsed = 0;
+  // Only a learner gets here without pre-vote. It may be about to apply its promotion, and must not campaign early then.
+  if (!raft.config.preVote) return;
+  const rank = raft.voters.filter((voter) => voter !== node && voter < raft.id).length;
   raft.electionTimeoutTicks = Math.min(1 + STAGGER_TICKS * rank, raft.config.electionTicks);
 }
 

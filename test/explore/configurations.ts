@@ -239,6 +239,43 @@ export const configurations: readonly Configuration[] = [
     inFlight: 2,
   },
 
+  // Voters become learners, and learners serve clients.
+  {
+    name: "demotion",
+    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}`,
+    events: {
+      "change n1 addLearner:1 | change n1 addLearner:2": 1,
+      "propose n2 a | read n2 r | transfer n1 n2": 1,
+      "campaign n3": 1,
+    },
+    inFlight: 2,
+  },
+  {
+    // n2 does not know that it has lost its vote. n3 and n4 can elect a leader without n1 and n2.
+    name: "unnoticed-demotion",
+    setup: `cluster 4 ${EAGER}; elect n1; read n2 first; deliver; cut n2; change n1 addLearner:2; deliver; heal; ${BUSY}`,
+    events: { "propose n2 a | read n2 r | campaign n2": 1, "campaign n4": 1 },
+    inFlight: 2,
+  },
+  {
+    name: "demoted-voters-outnumber",
+    setup: `cluster 5 ${EAGER}; elect n1; change n1 addLearner:4 addLearner:5; deliver; ${BUSY}`,
+    events: { "propose n4 a": 1, "campaign n3": 1 },
+    inFlight: 2,
+  },
+  {
+    name: "move",
+    setup: `cluster 1 learners=1 ${EAGER}; elect n1; ${BUSY}; slow n1 apply; change n1 addVoter:2`,
+    events: { "transfer n1 n2": 1, "change n2 addLearner:1": 1, "propose n1 a | read n1 r | campaign n1": 1 },
+    inFlight: 2,
+  },
+  {
+    name: "learner-forgets-its-leader",
+    setup: `cluster 2 learners=1 check=all preVote=false; elect n1; ${BUSY}; change n1 addVoter:3`,
+    events: { "gone n3 n1": 1, "submit n3 a | read n3 r": 1, "campaign n3": 1 },
+    inFlight: 2,
+  },
+
   // Transfer of leadership.
   {
     name: "transfer",

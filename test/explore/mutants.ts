@@ -130,6 +130,18 @@ const own: readonly Mistake[] = [
     from: "!isConfirmed(poll, answer.voters)",
     to: "!isConfirmed(poll, raft.voters)",
   },
+  {
+    name: "demoted-voter-still-counts",
+    file: "raft/membership.ts",
+    from: "pr.learner = learners.has(id);",
+    to: "pr.learner = learners.has(id) && (pr.learner || pr.match === 0);",
+  },
+  {
+    name: "demoted-leader-goes-on",
+    file: "raft/membership.ts",
+    from: "!isVoter(raft, raft.id))",
+    to: "!isVoter(raft, raft.id) && !learners.includes(raft.id))",
+  },
 ];
 
 /** Every mutant of raft/, by its name. Each must be in FOUND_BY or in SAFE. */
@@ -185,6 +197,8 @@ export const FOUND_BY: Readonly<Record<string, readonly string[]>> = {
   "learners-outnumber": ["learner-counts-for-commit"],
   grow: ["learner-taken-for-a-voter", "promoted-learner-stays-one"],
   shrink: ["two-changes-at-once", "removed-leader-goes-on", "stands-before-applying-the-change"],
+  demotion: ["demoted-leader-goes-on"],
+  "demoted-voters-outnumber": ["demoted-voter-still-counts"],
   "torn-change": ["torn-write-hides-a-committed-change"],
   "unsynced-commit": ["unsynced-commit-trusted"],
   "snapshot-with-change": ["old-change-applied-over-a-snapshot"],
@@ -208,6 +222,7 @@ export const SAFE: readonly string[] = [
   "change-in-force-before-its-commit-is-stored",
   "unfit-member-campaigns-as-usual",
   "campaign-while-the-disk-hangs",
+  "promoted-learner-campaigns-early",
   "no-candidate-yields",
   "candidates-yield-to-a-deaf-member",
   "loser-waits-as-long-as-its-rival",

@@ -1,13 +1,14 @@
 /**
  * Random schedules: every message may be lost, repeated and overtaken, every write and every applied entry may take its
- * time, members crash and come back with what their disk has, links break, members are added and removed, the log is
- * trimmed and cut. checker.ts watches. In the end everything is mended, and the cluster must get on.
+ * time, members crash and come back with what their disk has, links break, members are added, demoted and removed, the
+ * log is trimmed and cut. checker.ts watches. In the end everything is mended, and the cluster must get on.
  *
  * One seed draws everything; a failure names its seed.
  */
 
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
+import { hasSilentLeader } from "../../raft/election.ts";
 import { canPropose, status } from "../../raft/raft.ts";
 import type { Input, Message, NodeId, RaftConfig } from "../../raft/types.ts";
 import { effort } from "../support/effort.ts";
@@ -42,25 +43,30 @@ interface World {
   readonly members: readonly Member[];
   readonly random: (n: number) => number;
   readonly changesMembers: boolean;
-  readonly answered: { reads: number };
+  /** Members only change between voter and learner, and learners forget a silent leader as replicas do. */
+  readonly hasReplicas: boolean;
+  readonly answered: { reads: number; readsAtLearners: number };
   counter: number;
 }
+
+const isLearner = ({ id, image }: Member): boolean => image.conf.learners.includes(id);
 
 function checkMember(checker: Checker, member: Member): void {
   for (const fact of factsOfMember(member)) checkFact(checker, fact);
 }
 
-function createWorld(seed: number, size: number): World {
+function createWorld(seed: number, size: number, hasReplicas: boolean): World {
   const random = createRandom(seed).below;
   const checker = new Checker();
-  const answered = { reads: 0 };
+  const answered = { reads: 0, readsAtLearners: 0 };
   const cluster: Cluster = newCluster((event) => {
     if (event.kind === "read") answered.reads++;
+    if (event.kind === "read" && isLearner(memberOf(cluster, event.id))) answered.readsAtLearners++;
     for (const fact of factsOfEvent(cluster, event)) checkFact(checker, fact);
   });
   const checkQuorum = random(8) > 0;
   // Without check-quorum there is no lease, and a removed member could disturb the others as long as it likes.
-  const changesMembers = checkQuorum && random(2) === 0;
+  const changesMembers = !hasReplicas && checkQuorum && random(2) === 0;
   const common: Omit<RaftConfig, "id"> = {
     electionTicks: 6,
     heartbeatTicks: 1 + random(2),
@@ -84,7 +90,7 @@ function createWorld(seed: number, size: number): World {
     member.hasBacklog = random(2) === 0;
     return Object.assign(member, { autoPersist: false, autoApply: false, autoRead: false, autoTell: random(2) === 0 });
   });
-  return { cluster, checker, members, random, changesMembers, answered, counter: 0 };
+  return { cluster, checker, members, random, changesMembers, hasReplicas, answered, counter: 0 };
 }
 
 function pick<T>(world: World, list: readonly T[]): T | undefined {
@@ -145,11 +151,21 @@ function propose(world: World, member: Member): void {
 }
 
 function changeMembers(world: World, member: Member): void {
-  if (!world.changesMembers || member.raft === undefined || !canPropose(member.raft)) return;
+  if (!(world.changesMembers || world.hasReplicas) || member.raft === undefined || !canPropose(member.raft)) return;
   const target = pick(world, world.members);
-  const kind = pick(world, ["addVoter", "addVoter", "addLearner", "remove"]);
+  const kind = pick(
+    world,
+    world.hasReplicas ? ["addVoter", "addLearner"] : ["addVoter", "addVoter", "addLearner", "remove"],
+  );
   const data = encodeText(`${kind}:${target?.id}`);
   input(world, member, { kind: "propose", proposals: [{ type: 1, data }] });
+}
+
+function tick(world: World, member: Member): void {
+  input(world, member, { kind: "tick" });
+  const { raft } = member;
+  if (!world.hasReplicas || raft === undefined || !isLearner(member) || !hasSilentLeader(raft)) return;
+  input(world, member, { kind: "gone", node: raft.leader });
 }
 
 function read(world: World, member: Member): void {
@@ -195,7 +211,7 @@ function stepOnce(world: World): void {
   const anyId = (): NodeId => pick(world, members)?.id ?? member.id;
   const dice = random(1_000);
   if (dice < 460) moveMessage(world);
-  else if (dice < 570) input(world, member, { kind: "tick" });
+  else if (dice < 570) tick(world, member);
   else if (dice < 740) finishOne(world, "writes", (it) => finishWrite(cluster, it));
   else if (dice < 850) finishOne(world, "toApply", (it) => applyNext(cluster, it));
   else if (dice < 870) finishOne(world, "toRead", answerLogRead);
@@ -278,7 +294,7 @@ function recover(world: World): void {
       proposedIn = leader.raft.term;
       give(cluster, leader, { kind: "propose", proposals: [{ type: 0, data: encodeText(`last${proposedIn}`) }] });
     }
-    const up = members.filter((member) => voters.includes(member.id));
+    const up = members.filter((member) => world.hasReplicas || voters.includes(member.id));
     if (proposedIn > 0 && up.every((member) => member.image.commands.at(-1)?.startsWith("last"))) return;
   }
   const view = members.map(({ raft }) => (raft === undefined ? "down" : inspect(status(raft), { depth: 3 })));
@@ -298,8 +314,8 @@ function arriveMended(world: World, message: Message): void {
 
 const STEPS = 3_000;
 
-function run(seed: number, size: number): World {
-  const world = createWorld(seed, size);
+function run(seed: number, size: number, hasReplicas = false): World {
+  const world = createWorld(seed, size, hasReplicas);
   let at = 0;
   try {
     for (; at < STEPS; at++) stepOnce(world);
@@ -330,3 +346,14 @@ for (const size of [3, 5]) {
     expect(sum.reads).toBeGreaterThan(SEEDS);
   });
 }
+
+test("members that change between voter and learner keep Raft's promises, and all catch up", () => {
+  const sum = { demotions: 0, readsAtLearners: 0 };
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const { checker, answered } = run(seed, 3 + (seed % 3), true);
+    sum.demotions += checker.committed.filter(({ entry }) => entry.includes("addLearner")).length;
+    sum.readsAtLearners += answered.readsAtLearners;
+  }
+  expect(sum.demotions).toBeGreaterThan(SEEDS);
+  expect(sum.readsAtLearners).toBeGreaterThan(SEEDS / 2);
+});

@@ -4,10 +4,14 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etc
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { STANDING_PATH } from "../../../src/member/cluster/priorities/standing.ts";
+import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
+import { setVoters } from "../../../src/member/lifecycle/sites/set-voters.ts";
 import type { PeerHttpAnswer } from "../../../src/peer/transport.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { JOIN_TOKEN } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";
-import { startAll, tryPut } from "./steps.ts";
+import { createSimEnv } from "../sim-env.ts";
+import { joining, startAll, tryPut } from "./steps.ts";
 
 const flag = (priority = 1): string => `--leader-priority=${priority}`;
 const termOf = ({ server }: Host): number => server.status().raftTerm;
@@ -201,4 +205,26 @@ test("move-leader between two members without a priority holds until its target 
     expect(other.isLeader).toBe(true);
     other.kill();
     expect(await secondsUntilLeads(stage, preferred)).toBeLessThan(10);
+  }));
+
+test("if set-voters is interrupted after its handover, the priorities apply only among the new voters", () =>
+  play(joining(1, 2, 3), async (hosts, stage) => {
+    const [leaving, , preferred] = hosts;
+    for (const [at, host] of hosts.entries()) host.start(flag([3, 0, 2][at]));
+    for (const host of hosts) await host.serves();
+    await secondsUntilLeads(stage, leaving);
+    const owner = { name: "command", dead: false, heldUntil: 0 };
+    const env = createSimEnv(stage.world, owner, leaving.pod.clock, stage.random);
+    const askPeer = stage.network.ask.bind(stage.network, leaving.number, owner);
+    const channel = new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined);
+    const say = (line: string): void => {
+      if (line.endsWith("leads.")) throw new Error(line);
+    };
+    await expect(setVoters({ env, channel, urls: [leaving.pod.url], names: ["m2", "m3"], say })).rejects.toThrow(
+      "m2 leads.",
+    );
+    expect(await secondsUntilLeads(stage, preferred)).toBeLessThan(5);
+    await stage.sleep(45_000);
+    expect(preferred.isLeader).toBe(true);
+    await secondsUntilLeads(stage, leaving);
   }));
