@@ -80,7 +80,7 @@ export const calls = {
 };
 
 /** A call of the service Cluster. */
-export function membersCall(request: MembersRequest): Call {
+export function membersCall(request: Exclude<MembersRequest, { change: "demote" }>): Call {
   const call = <Q, A extends pb.MemberListResponse & { member?: pb.Member | undefined }>(
     rpc: Rpc<Q, A>,
     fields: Partial<Q>,

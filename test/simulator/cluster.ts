@@ -5,6 +5,7 @@ import { getOrCreate } from "./collections.ts";
 import { Machine } from "./machine.ts";
 import { Life, type LifeDeps } from "./member-life.ts";
 import { currentProgram, type Program } from "./program.ts";
+import { priorityOf } from "./roles.ts";
 import { Roster } from "./roster.ts";
 import { ARCHIVE_URL } from "./sim-archive.ts";
 import { hostOf, peerUrl } from "./sim-network.ts";
@@ -87,7 +88,12 @@ export class Cluster {
       .filter(({ retired }) => !retired);
   }
 
-  /** The same, including learners. */
+  /** The same, including replicas. All of them must serve clients. */
+  activeServers(): Machine[] {
+    return [...this.activeVoters(), ...this.activeMembers().filter(({ number }) => this.roster.isReplica(number))];
+  }
+
+  /** The same, including all learners. */
   activeMembers(): Machine[] {
     return this.machines.filter(({ number, retired }) => !retired && this.roster.isMember(number));
   }
@@ -127,6 +133,7 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     ...(plan.users === undefined ? {} : { "client-cert-auth": "true" }),
     ...(plan.leaseCheckpoints ? { "feature-gates": "LeaseCheckpoint=true" } : {}),
     ...(plan.tinyLimits ? { "max-request-bytes": 3_000, "max-txn-ops": 4 } : {}),
+    ...(plan.priorities && { "leader-priority": priorityOf(machine, plan.priorities) }),
     ...(plan.strandedLeaders && { "max-learners": plan.strandedLeaders.learners }),
     ...(plan.membership === undefined
       ? {}

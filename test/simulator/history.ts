@@ -211,12 +211,16 @@ export interface LogEntry {
 }
 
 /** One entry of the member list. */
-export type ListedMember = Omit<pb.Member, "ID" | "isReplica"> & { readonly id: bigint };
+export type ListedMember = Omit<pb.Member, "ID" | "isReplica"> & {
+  readonly id: bigint;
+  readonly isReplica?: boolean | undefined;
+};
 
 export type MembersRequest =
   | { readonly kind: "members"; readonly change: "list"; readonly linearizable: boolean }
   | { readonly kind: "members"; readonly change: "add"; readonly peerURL: string; readonly isLearner: boolean }
   | { readonly kind: "members"; readonly change: "promote" | "remove"; readonly id: bigint }
+  | { readonly kind: "members"; readonly change: "demote"; readonly id: bigint }
   | { readonly kind: "members"; readonly change: "update"; readonly id: bigint; readonly peerURL: string };
 
 /**

@@ -1,5 +1,6 @@
 import { membersCall, outcomeOf } from "./calls.ts";
 import type { MembersRequest, Outcome } from "./history.ts";
+import { demote } from "./roles.ts";
 import type { OpenChange, Roster } from "./roster.ts";
 import { peerUrl } from "./sim-network.ts";
 import type { Simulation } from "./simulation.ts";
@@ -21,8 +22,8 @@ interface Step {
 }
 
 /**
- * Adds, promotes, moves and removes members. Like a careful operator, it knows the real state of the cluster. It sends
- * requests to any member, but never one that could leave fewer sound voters than a quorum, whatever the outcome of the
+ * Adds, promotes, demotes, moves and removes members. Like a careful operator, it knows the real state of the cluster. It
+ * sends requests to any member, but never one that could leave fewer sound voters than a quorum, whatever the outcome of the
  * open requests. At most two requests are in progress at a time.
  */
 export class Operator {
@@ -69,15 +70,13 @@ export class Operator {
   }
 
   async #send({ request, change }: Step): Promise<Outcome> {
-    const { history, port, random, world, counts } = this.#deps;
+    const { history, random, world, counts } = this.#deps;
     if (change !== undefined) this.#roster.open(change, world.now);
     const asked = this.#whomToAsk();
-    const call = membersCall(request);
     const operation = history.invoke(CLIENT, asked, request);
     this.busy++;
-    const result = await port.call(this.#owner, asked, call.rpc, call.message, { timeoutMs: random.pick(TIMEOUTS_MS) });
+    const outcome = await this.#call(asked, request, random.pick(TIMEOUTS_MS));
     this.busy--;
-    const outcome = outcomeOf(call, result);
     history.settle(operation, outcome);
     const said = outcome.kind === "ok" ? "done" : outcome.reason;
     world.note("operator", request.change, `${describe(request, this.#roster)} at ${asked}: ${said}`);
@@ -85,6 +84,12 @@ export class Operator {
     // A change with an unknown outcome stays open.
     if (change !== undefined && outcome.kind !== "unknown") this.#roster.close(change);
     return outcome;
+  }
+
+  async #call(asked: number, request: MembersRequest, timeoutMs: number): Promise<Outcome> {
+    if (request.change === "demote") return await demote(this.#deps, asked, request.id, timeoutMs);
+    const call = membersCall(request);
+    return outcomeOf(call, await this.#deps.port.call(this.#owner, asked, call.rpc, call.message, { timeoutMs }));
   }
 
   #whomToAsk(): number {
@@ -96,7 +101,7 @@ export class Operator {
 
   /** Chooses a step towards the next size, or a replacement, a promotion, a new address or a mistake. */
   #choose(): Step | undefined {
-    const { random, cluster, world } = this.#deps;
+    const { random, cluster, world, plan } = this.#deps;
     const { voters, learners } = this.#roster.newest;
     const { sizes, moves, promotes } = this.#plan;
     if (voters.length === sizes[this.#goal % sizes.length] && random.chance(0.5)) this.#goal++;
@@ -108,6 +113,10 @@ export class Operator {
     this.#roster.forget(world.now);
     if (this.#roster.openChanges.length >= MAX_OPEN) return undefined;
     if (random.chance(0.05)) return this.#mistake();
+    if (plan.demotes !== undefined && random.chance(plan.demotes)) {
+      const others = voters.concat(learners).filter((number) => !this.#roster.isReplica(number));
+      return this.#change("demote", this.#oneOf(others));
+    }
     // May happen before the learner has its log. It must then be refused.
     if (learners.length > 0 && random.chance(promotes)) return this.#change("promote", random.pick(learners));
     if (learners.length > 0 && random.chance(promotes / 5)) return this.#change("remove", random.pick(learners));
@@ -138,10 +147,13 @@ export class Operator {
     return this.#roster.mayChange(step.change) ? step : undefined;
   }
 
-  #change(kind: "remove" | "promote", number: number): Step | undefined {
+  #change(kind: "remove" | "promote" | "demote", number: number): Step | undefined {
     const change = { kind, number };
     const id = this.#idOf(number);
     if (id === undefined || !this.#roster.mayChange(change)) return undefined;
+    // The roster could not tell which of two requests has taken effect, and the other could reverse a later change.
+    const isOpen = this.#roster.openChanges.some((open) => open.number === number);
+    if (isOpen && this.#deps.plan.demotes !== undefined) return undefined;
     return { request: { kind: "members", change: kind, id }, change };
   }
 
@@ -154,12 +166,13 @@ export class Operator {
 
   /** Sends a request that must be refused, now and after any earlier change. */
   #mistake(): Step | undefined {
-    const { random } = this.#deps;
+    const { random, plan } = this.#deps;
     const id = this.#idOf(random.pick(this.#roster.newest.voters));
     if (id === undefined) return undefined;
     const mistakes = [
       { change: "remove", id: 77n },
-      { change: "promote", id },
+      // A voter may be demoted before the request arrives.
+      ...(plan.demotes === undefined ? [{ change: "promote", id } as const] : []),
       { change: "promote", id: 77n },
     ] as const;
     return { request: { kind: "members", ...random.pick(mistakes) } };
@@ -202,6 +215,7 @@ function describe(request: MembersRequest, roster: Roster): string {
     case "update":
       return `${request.id.toString(16)} ${request.peerURL}`;
     case "promote":
+    case "demote":
     case "remove": {
       const known = roster.newest.records.find(({ id }) => id === request.id);
       return known?.peerURLs.join() ?? request.id.toString(16);

@@ -13,7 +13,7 @@ export interface Configuration {
 
 /** A requested change that may be in force now, later or never. */
 export interface OpenChange {
-  readonly kind: "addVoter" | "addLearner" | "promote" | "remove";
+  readonly kind: "addVoter" | "addLearner" | "promote" | "demote" | "remove";
   readonly number: number;
 }
 
@@ -69,6 +69,10 @@ export class Roster {
   isMember(number: number): boolean {
     const { voters, learners } = this.newest;
     return voters.includes(number) || learners.includes(number);
+  }
+
+  isReplica(number: number): boolean {
+    return this.newest.records.some(({ id, isReplica }) => isReplica && this.numberOf(id) === number);
   }
 
   /** The machine has applied a membership, or starts with it. It has either all of the first members or none. */
@@ -147,11 +151,12 @@ export class Roster {
 
   #isDone({ kind, number }: OpenChange): boolean {
     if (kind === "remove") return !this.isMember(number);
+    if (kind === "demote") return this.isReplica(number);
     return kind === "addLearner" ? this.isMember(number) : this.newest.voters.includes(number);
   }
 }
 
 function votersAfter(voters: readonly number[], { kind, number }: OpenChange): readonly number[] {
-  if (kind === "remove") return voters.filter((voter) => voter !== number);
+  if (kind === "remove" || kind === "demote") return voters.filter((voter) => voter !== number);
   return kind === "addLearner" || voters.includes(number) ? voters : [...voters, number];
 }

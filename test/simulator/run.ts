@@ -164,6 +164,7 @@ class Run {
       onOpened: (life, data) => this.#supervisor.opened(life, data),
       onLogged: (life, message) => {
         if (isAboutBranches(message)) fail("branches", `${life.name} logs: ${message}`);
+        if (message.endsWith("with a higher priority")) this.storeCounts.add("priorities: handovers");
         this.#faults.repairTraps.logged(life, message);
       },
       archiveOf: (life) => this.#archive?.archive.seenBy(life, this.#archive.eventsOf(life)),
@@ -269,10 +270,10 @@ class Run {
     const { cluster, fail } = this.simulation;
     const goal = cluster.roster.appliedIndex;
     await Promise.all(
-      cluster.activeVoters().map(async (machine) => {
+      cluster.activeServers().map(async (machine) => {
         const { number } = machine;
         // The member may find its damaged disk only now.
-        const isOut = (): boolean => !cluster.activeVoters().includes(machine);
+        const isOut = (): boolean => !cluster.activeServers().includes(machine);
         const patienceMs = RECOVERY_MS + this.#catchUpMs(machine, goal);
         await this.#until(
           patienceMs,
@@ -282,6 +283,7 @@ class Run {
         const servingMs = RECOVERY_MS + JOINING_ROUND_TRIPS * 2 * distanceMsOf(this.simulation.plan);
         const wrote = await this.#workload.writeOne(number, servingMs);
         const read = wrote && (await this.#workload.readAll(number, servingMs));
+        if (read && cluster.roster.isReplica(number)) this.storeCounts.add("replicas: serving after the faults");
         if (read || isOut()) return;
         fail("liveness", `healed, and member ${number} serves no ${wrote ? "read" : "write"} for ${servingMs} ms`);
       }),
@@ -329,7 +331,7 @@ class Run {
     // Two reads at a time, without others. The second one may arrive during the round of the first.
     const apartMs = 4 * plan.meanLatencyMs;
     await Promise.all(
-      cluster.activeVoters().map(({ number }) => this.#workload.readTwice(number, RECOVERY_MS, apartMs)),
+      cluster.activeServers().map(({ number }) => this.#workload.readTwice(number, RECOVERY_MS, apartMs)),
     );
     world.note("world", "settled");
     history.world({ kind: "settled" });

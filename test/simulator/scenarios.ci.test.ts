@@ -1,19 +1,22 @@
 import { expect, test } from "vitest";
 import { runPassing } from "./bundled.ts";
-import { EXPECTED_OF_RARE_REQUESTS, EXPECTED_OF_STRANDED_LEADERS } from "./expected-looks.ts";
+import { EXPECTED_OF_RARE_REQUESTS, EXPECTED_OF_ROLES, EXPECTED_OF_STRANDED_LEADERS } from "./expected-looks.ts";
 import { directed } from "./mutants/mutant.ts";
 import { interruptedEntries } from "./mutants/plans.ts";
 import { mutantNamed } from "./mutants/table.ts";
+import { withPriorities, withReplicas } from "./roles.ts";
 import { countOf, INTERRUPTIONS } from "./sliced-entries.ts";
 import { EPISODES, withSlowLeaders } from "./slow-leader.ts";
 import { withStrandedLeaders } from "./stranded-leader.ts";
 import { drawPlan, type Plan } from "./swarm.ts";
 
 const withRareRequests = (plan: Plan): Plan => ({ ...plan, safetyMs: 20_000, rareRequests: true });
+const withRoles = (plan: Plan): Plan => withPriorities(withReplicas({ ...plan, safetyMs: 20_000 }));
 
 test.each([
   ["leaders that are cut off with their learners", withStrandedLeaders, EXPECTED_OF_STRANDED_LEADERS],
   ["rare requests", withRareRequests, EXPECTED_OF_RARE_REQUESTS],
+  ["priorities and replicas", withRoles, EXPECTED_OF_ROLES],
 ])("seeds with %s pass, and reach each of their checks", { timeout: 400_000 }, async (_name, direct, expected) => {
   let missing = Object.keys(expected);
   for (let seed = 1; seed <= 20 && missing.length > 0; seed++) {

@@ -106,6 +106,10 @@ export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly strandedLeaders?: StrandedLeaders;
   /** The clients of rare-requests.ts take part. */
   readonly rareRequests?: boolean;
+  /** Each process gets one of these as its --leader-priority (roles.ts). */
+  readonly priorities?: readonly number[];
+  /** The probability that a step of the operator makes a member a replica. */
+  readonly demotes?: number;
 }
 
 /** One in this many plans is a long one. */

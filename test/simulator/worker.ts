@@ -23,6 +23,7 @@ import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
 import { sometimesWithRareRequests } from "./rare-requests.ts";
+import { sometimesWithRoles } from "./roles.ts";
 import { type RunOptions, runPlan } from "./run.ts";
 import { reportOf } from "./seed-report.ts";
 import { sometimesSliced } from "./sliced-entries.ts";
@@ -61,7 +62,7 @@ function planOf(seed: string): Plan {
   if (values.released) return planWithReleased(plan);
   const scripted = sometimesWithStrandedLeaders(sometimesWithSlowLeaders(plan));
   // A scenario needs a leader that stays, and writes that succeed in time.
-  return scripted === plan ? sometimesWithRareRequests(sometimesSliced(plan)) : scripted;
+  return scripted === plan ? sometimesWithRoles(sometimesWithRareRequests(sometimesSliced(plan))) : scripted;
 }
 
 async function answer(plan: Plan): Promise<Answer> {

@@ -140,13 +140,14 @@ function changeOf(id: bigint, before: ListedMember | undefined, now: ListedMembe
   const peerURL = now.peerURLs.join();
   if (before === undefined) return { kind: "members", change: "add", peerURL, isLearner: now.isLearner };
   if (before.isLearner && !now.isLearner) return { kind: "members", change: "promote", id };
+  if (!before.isReplica && now.isReplica) return { kind: "members", change: "demote", id };
   if (before.peerURLs.join() !== peerURL) return { kind: "members", change: "update", id, peerURL };
   return undefined;
 }
 
 function textOf(list: readonly ListedMember[]): string {
-  const rows = list.map(({ id, name, peerURLs, clientURLs, isLearner }) =>
-    [id, name, peerURLs.join(), clientURLs.join(), isLearner].join("|"),
+  const rows = list.map(({ id, name, peerURLs, clientURLs, isLearner, isReplica = false }) =>
+    [id, name, peerURLs.join(), clientURLs.join(), isLearner, isReplica].join("|"),
   );
   return rows.join(";");
 }
