@@ -55,7 +55,7 @@ export const staleReplicas: Rule = (evidence) =>
   });
 
 /** Returns the types. The status of other members leaves out these alarms, but their metrics have them. */
-export function alarmsOfReplica({ leader }: Evidence, { id, vitals }: Patient): string[] {
+function alarmsOfReplica({ leader }: Evidence, { id, vitals }: Patient): string[] {
   const series = leader?.metrics?.series("etcd_debugging_server_alarms") ?? [];
   const measured = series.filter(({ labels, value }) => labels["server_id"] === id && value > 0);
   const own = (vitals?.alarms ?? []).filter(({ memberId }) => memberId === id);

@@ -6,7 +6,6 @@ import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
-import { alarmsOfReplica } from "./sites.ts";
 
 const QUOTA = "capacity.md#disk-quota";
 const MEMORY = "capacity.md#memory";
@@ -195,8 +194,7 @@ export const space: Rule = (evidence) => {
     neverCompacted(evidence) ??
     fragmented(evidence);
   if (problem === undefined) return [];
-  const hasCorruptReplica = evidence.replicas.some((replica) => alarmsOfReplica(evidence, replica).includes("CORRUPT"));
-  if (raisedBy(evidence, "CORRUPT") === undefined && !hasCorruptReplica) return problem;
+  if (raisedBy(evidence, "CORRUPT") === undefined) return problem;
   // `alarm disarm` would also clear CORRUPT, and a compaction would drop history that only one member may have.
   const { command: _, ...rest } = problem;
   return { ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." };
