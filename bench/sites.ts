@@ -13,7 +13,7 @@ Measures the figures of docs/sites.md, in about four minutes. Needs Linux and \`
 Exits with 1 if a client waits 2 s in a planned move, if a promotion takes 10 s, or if watchers on replicas cost the leader over 10 %.`;
 
 /** Each part prints a table, and returns false if it exceeds a limit. The number is that of its rounds. */
-const PARTS = { moves: [moves, 3], "round-trips": [roundTrips, 5], "leader-cost": [leaderCost, 7] } as const;
+const PARTS = { moves: [moves, 3], "round-trips": [roundTrips, 5], "leader-cost": [leaderCost, 5] } as const;
 
 await runProgram(USAGE, async (interrupted) => {
   const { values, positionals } = parseArgs({ options: { rounds: { type: "string" } }, allowPositionals: true });

@@ -1,4 +1,4 @@
-/** The leader's CPU time for a put, with replicas and with watchers on them. The rate is fixed and low, so puts share no batches. */
+/** The leader's CPU time for a put, with replicas and with watchers on them. The rate is fixed and low, so puts seldom share a sync. */
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WatchCreateRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
