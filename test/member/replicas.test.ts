@@ -9,7 +9,8 @@ import { Observer } from "../../src/platform/metrics/observer.ts";
 import { SpareFollowers } from "../../src/replica/spare-followers.ts";
 import { alarmProposal } from "../../src/state/alarms.ts";
 import { type Stage, until } from "../simulator/joining/stage.ts";
-import { joining, tryPut } from "../simulator/schedules/steps.ts";
+import { joining, restartEmpty, tryPut } from "../simulator/schedules/steps.ts";
+import { ARCHIVE_URL } from "../simulator/sim-archive.ts";
 import { type Host, type Hosts, play } from "./lifecycle/history/branch-scene.ts";
 
 const { NONE, NOSPACE, CORRUPT } = AlarmType;
@@ -120,3 +121,25 @@ test("the requests of a replica do not end the batching for voters", ({ onTestFi
     expect(new Set(received.mock.calls.map(([{ from }]) => from))).toEqual(new Set([voter.server.memberId]));
   });
 });
+
+test("the archive restores a log with a new replica, a demotion and an alarm of a replica", () =>
+  play(
+    [...joining(1), `--archive=${ARCHIVE_URL}`, "--archive-interval=1s", "--archive-restore"],
+    async (hosts, stage) => {
+      const [voter, replica, demoted] = hosts;
+      voter.start();
+      await voter.logs("verified the archive");
+      replica.start("--replica");
+      demoted.start();
+      for (const host of hosts) await host.serves();
+      await (voter.server.membership as Membership).demote(demoted.server.memberId, PATIENT);
+      for (const host of [replica, demoted]) host.links("cut");
+      await voter.server.propose(activation(voter, replica.server.memberId, CORRUPT), PATIENT);
+      await voter.put("key", 3);
+      await stage.sleep(10_000);
+      for (const host of hosts) host.kill();
+      restartEmpty(voter);
+      await voter.serves();
+      expect([voter.count("key"), alarmsAt(voter), await tryPut(voter, "after")]).toEqual([3, [], "acknowledged"]);
+    },
+  ));
