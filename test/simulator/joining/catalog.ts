@@ -52,7 +52,7 @@ export const EXPECTED_WITH_SITES: Readonly<Record<string, number>> = {
   "sites compared": 5,
   "last copies found": 1,
   "retired members": 0.3,
-  "interrupted moves": 0.05,
+  "interrupted moves": 0.01,
   ...Object.fromEntries(SITE_EPISODES.map(({ name }) => [`whole after: ${name}`, 0.02])),
 };
 
