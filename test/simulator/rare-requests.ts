@@ -57,12 +57,12 @@ async function moveLeader(deps: Deps): Promise<void> {
   await client.send(leader ?? anyMember(deps), calls.moveLeader({ targetID: anyId(deps) }));
 }
 
-/** CORRUPT names no member, because that member would refuse reads, or heal. */
+/** CORRUPT names no member, because that member would refuse reads, or heal. The model does not know the alarms of replicas. */
 async function raiseAlarms(deps: Deps): Promise<void> {
   const { client, plan, random, world } = deps;
   for (let left = random.between(1, 3); left > 0 && !isHealed(deps); left--) {
     const alarm = random.chance(0.25) ? AlarmType.CORRUPT : AlarmType.NOSPACE;
-    const memberID = alarm === AlarmType.CORRUPT ? STRANGER : anyId(deps);
+    const memberID = alarm === AlarmType.CORRUPT || plan.demotes !== undefined ? STRANGER : anyId(deps);
     const action = random.pick([ACTIVATE, ACTIVATE, ACTIVATE, DEACTIVATE, GET]);
     await client.send(anyMember(deps), calls.alarm({ action, alarm, memberID }));
   }
