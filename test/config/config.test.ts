@@ -182,8 +182,8 @@ describe.each(boolFlags)("boolean flag --$flag", ({ flag, key, fallback }) => {
 describe("Go's rules for flags", () => {
   test("every flag of kind bool is in the table above", () => {
     // The rotation of logs also needs a file in --log-outputs, and is tested in logging.test.ts. Older versions of Node
-    // do not support shared ports. The flags of the archive need other flags, and have their own tests.
-    const others = ["enable-log-rotation", "socket-reuse-port", "archive-restore", "archive-read-only"];
+    // do not support shared ports. The flags of the archive and --replica need other flags, and have their own tests.
+    const others = ["enable-log-rotation", "socket-reuse-port", "archive-restore", "archive-read-only", "replica"];
     const tested = new Set([...boolFlags.map(({ flag }) => flag), ...others]);
     expect(flags.filter(({ name, kind }) => kind === "bool" && !tested.has(name))).toEqual([]);
   });

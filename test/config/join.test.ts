@@ -1,9 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { assert, expect, onTestFinished, test } from "vitest";
 import { parseConfig } from "../../src/config/config.ts";
 import { readJoinToken } from "../../src/config/join.ts";
+import { sharedSettings } from "../../src/config/shared-settings.ts";
 
 const JOIN = "--join=http://a:1 --join-token-file=t";
 const TLS =
@@ -17,6 +18,7 @@ test.for([
     `${TLS} --peer-trusted-ca-file=ca --listen-peer-urls=https://0.0.0.0:1,http://0.0.0.0:2`,
     "needs a --join-token-file",
   ],
+  ["--replica", "--replica needs --join"],
   ["--cluster-size=3", "--cluster-size needs --join"],
   [`${JOIN} --stop-wait=1m`, "--stop-wait needs --cluster-size"],
   [`${JOIN} --cluster-size=3 --stop-wait=-1s`, "stop-wait"],
@@ -52,4 +54,15 @@ test("a token is the same however an editor has saved it", () => {
   }
   expect(() => read("short\n")).toThrow("at least 16 characters");
   expect(() => read("x".repeat(5_000))).toThrow("more than 4096 bytes");
+});
+
+test.for([
+  ["--replica=false", false, "none"],
+  ["--replica", true, undefined],
+  ["--replica --cluster-size=3", true, "3"],
+] as const)("%s sets the role, and the size that peers compare", ([flags, asReplica, size]) => {
+  const parsed = parse(`${JOIN} ${flags}`);
+  assert(parsed.kind === "run");
+  expect(parsed.config.join?.asReplica).toBe(asReplica);
+  expect(sharedSettings(parsed.config).get("cluster-size")).toBe(size);
 });
