@@ -77,6 +77,10 @@ async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   const { fleet, faults } = stage;
   for (const pod of fleet.pods) fleet.loseDisk(pod);
   for (const pod of fleet.wanted) Object.assign(pod, { asReplica: true, mayVote: false });
+  // Their --join names only the first site, so the new cluster must call them. It needs their present addresses for that.
+  for (const { process } of fleet.standby) {
+    if (!fleet.founders().every(({ url }) => process?.config.join?.founders.includes(url))) process?.end("kill");
+  }
   faults.begin();
   await converge(stage, "the return of the old site", voters);
   await moveVoters(stage, fleet.wanted);
