@@ -122,6 +122,6 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
   return { finding, data };
 }
 
-export function isNamedCorrupt({ machine, memberId }: MemberData): boolean {
+export function isNamedCorrupt({ machine, memberId }: Pick<MemberData, "machine" | "memberId">): boolean {
   return machine.alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === memberId);
 }

@@ -14,6 +14,7 @@ import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting } from "../decisions/follow-or-retire.ts";
+import { isNamedCorrupt } from "../inspect.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
@@ -124,6 +125,7 @@ export class Autopilot implements Part {
       lastIndex: this.#replica.status().lastIndex,
       revision: machine.mvcc.currentRevision,
       lagMs: this.#cluster.lag.ms,
+      isCorrupt: this.#replica.hasReplicaRole ? isNamedCorrupt(this.#replica) : undefined,
       promotion: history?.supersedes && history,
     };
   };

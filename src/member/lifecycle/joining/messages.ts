@@ -32,6 +32,8 @@ export interface View {
   readonly revision?: number | undefined;
   /** Of a replica: it has every write that was acknowledged this long ago. */
   readonly lagMs?: number | undefined;
+  /** Of a replica: its store differs from those of the voters. */
+  readonly isCorrupt?: boolean | undefined;
   /** The history, if it supersedes others. */
   readonly promotion?: History | undefined;
 }
@@ -198,6 +200,7 @@ const presence = shape<Presence>({
       lastIndex: count,
       revision: optional(count),
       lagMs: optional(count),
+      isCorrupt: optional(flag),
       promotion: optional((value) => asHistory(value) !== undefined),
     }),
   ),

@@ -66,7 +66,8 @@ export async function recover(recovery: Recovery): Promise<void> {
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
   const [latest] = runningMembers(answers);
-  if (latest && isReplica(latest) && latest.view.leaderId === undefined) say(ageText(latest, answers, askedAt));
+  if (latest && isReplica(latest) && latest.view.leaderId === undefined)
+    say(ageText(latest, answers, askedAt, recovery.env.wallClock()));
   const { chosen, others } = chooseSurvivor(answers, isLossConfirmed);
   const { name, view } = chosen;
   if (view.revision === undefined && !keepsRevision) {
@@ -250,6 +251,11 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
   if (replicas !== "" && !isLossConfirmed) {
     throw refusal(
       `these replicas do not answer, and may have later writes: ${replicas}. Start them, or add --confirm-lost`,
+    );
+  }
+  if (chosen.view.isCorrupt && survivors.some(({ view }) => !view.isCorrupt)) {
+    throw refusal(
+      `${chosen.name} has the latest log, but also the alarm CORRUPT: stop it, so that another member is chosen`,
     );
   }
   const leftOut = survivors.filter((each) => each.name !== chosen.name && !isReplica(each));

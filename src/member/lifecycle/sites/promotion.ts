@@ -53,12 +53,12 @@ export function newVoters(
 }
 
 /** Says how old the state of a replica is. It has the latest log, so the smallest lag of all replicas also holds for it. */
-export function ageText({ name, view }: Running, answers: Answers, surveyedAt: number): string {
+export function ageText({ name, view }: Running, answers: Answers, surveyedAt: number, now: number): string {
   const lagMs = Math.min(...runningMembers(answers).map((each) => each.view.lagMs ?? Number.POSITIVE_INFINITY));
   const state = `The state of ${name} is at revision ${view.revision}`;
   if (!(lagMs >= 0 && lagMs <= surveyedAt)) {
     return `${state}. Its age is unknown, because no replica has been up to date since its start.`;
   }
   const time = new Date(surveyedAt - lagMs).toISOString().replace(/\.\d+/, "");
-  return `${state}, and at most ${Math.ceil(lagMs / 1_000)} s old: it has all writes until ${time}.`;
+  return `${state}, and at most ${Math.ceil((now - surveyedAt + lagMs) / 1_000)} s old: it has all writes until ${time}.`;
 }

@@ -215,3 +215,11 @@ test("a member yields only to a running copy of itself whose address the member 
   expect(yieldsTo(member(4, { memberId: "1" }))).toBe(false);
   expect(yieldsTo(member(1))).toBe(false);
 });
+
+test("a recovery continues with a corrupt replica only if no other member has data", () => {
+  const listed = [record(1), ...[2, 3].map((n) => record(n, { isLearner: true, isReplica: true }))];
+  const corrupt = member(2, { records: listed, lastIndex: 99, isCorrupt: true });
+  const intact = member(3, { records: listed });
+  expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact), true)).toThrow("also the alarm CORRUPT");
+  expect(chooseSurvivor(answersOf(empty(1), corrupt, empty(3)), true).chosen.name).toBe("m2");
+});
