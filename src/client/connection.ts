@@ -252,6 +252,13 @@ export class Connection {
     await pause(backoffMs(attempt), signal);
   }
 
+  /** Like `recover`, for a caller with its own retries. The returned error is `Unavailable` if a new login or another member can help. */
+  streamFailed(thrown: unknown, origin: Origin | undefined): RequestError {
+    const error = this.#errorOf(thrown);
+    if (origin !== undefined) this.#recordFailure(error, origin);
+    return this.#isRetryable(error) ? new RequestError("Unavailable", error.message) : error;
+  }
+
   /** Whether the request failed only because of its token. The next request then logs in again. */
   renewsLogin(error: RequestError, credentials: Credentials): boolean {
     return OLD_TOKEN.has(error.reason) && this.#login.forget(credentials);

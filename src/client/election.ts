@@ -6,6 +6,7 @@ import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
 import { warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import { HOLD_OPTIONS, type HoldOptions, type Leading, lead } from "./recipes/lead.ts";
 import { CompactedError } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
@@ -52,6 +53,17 @@ export class Election<Value> {
       if (!succeeded) throw new LeaseLostError("this program leads no longer");
     };
     return Object.assign(turn, { proclaim });
+  }
+
+  /**
+   * Calls `work` whenever this program becomes the leader. The function must end when its signal is aborted. The client then
+   * campaigns again, and also if a request of the function fails because of an outage. Resolves after the signal of the options
+   * or the end of the client, and when the function returns while it leads. Rejects with any other error of the function, and with
+   * an error that no retry can cure.
+   */
+  lead(value: Value, work: (leading: Leading) => unknown, options: HoldOptions = {}): Promise<void> {
+    warnOfUnknown("lead()", options, HOLD_OPTIONS);
+    return lead(this.#scope.connection, (given) => this.campaign(value, given), work, options);
   }
 
   /** Returns undefined if there is no leader. */

@@ -25,6 +25,10 @@ export {
 } from "./operations.ts";
 export type { PageOptions, ReadOptions } from "./pages.ts";
 export { type Pair, ValueError } from "./pair.ts";
+export type { HoldOptions, Leading } from "./recipes/lead.ts";
+export type { LiveCopy, LiveCopyOptions } from "./recipes/live-copy.ts";
+export type { Registration } from "./recipes/registration.ts";
+export type { RetryOptions } from "./recipes/retries.ts";
 export { type CodeName, CompactedError, HistoryChangedError, type Reason, RequestError } from "./request-error.ts";
 export type { Outcome, Transaction, WriteOptions } from "./transaction.ts";
 export type { Turn, TurnOptions } from "./turn.ts";

@@ -19,6 +19,9 @@ import {
 import { warnOfUnknown } from "./option-warnings.ts";
 import { PAGE_OPTIONS, type PageOptions, Pages, READ_OPTIONS, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import { HOLD_OPTIONS, type HoldOptions } from "./recipes/lead.ts";
+import { LIVE_COPY_OPTIONS, LiveCopy, type LiveCopyOptions } from "./recipes/live-copy.ts";
+import { type Registration, register } from "./recipes/registration.ts";
 import type { Scope } from "./scope.ts";
 import { transact } from "./transact.ts";
 import { Transaction, WRITE_OPTIONS, type WriteOptions } from "./transaction.ts";
@@ -133,6 +136,18 @@ export class Keys<Value> {
   watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
     warnOfUnknown("watch()", options, WATCH_OPTIONS);
     return Watch.open(this.#scope, range, options);
+  }
+
+  /** Keeps a copy of a key or a range in memory, through outages, compactions and restores. Resolves when the copy is loaded. */
+  liveCopy(range: Key | KeyRange, options: LiveCopyOptions<Value> = {}): Promise<LiveCopy<Value>> {
+    warnOfUnknown("liveCopy()", options, LIVE_COPY_OPTIONS);
+    return LiveCopy.open(this.#scope, range, options);
+  }
+
+  /** Keeps a key in the cluster while this program lives, and writes it again if it disappears. Resolves when it is written. */
+  register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration> {
+    warnOfUnknown("register()", options, HOLD_OPTIONS);
+    return register(this.#scope, key, value, options);
   }
 
   #pages(range: KeyRange, options: PageOptions, keysOnly = false): Pages {

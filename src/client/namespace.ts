@@ -5,6 +5,8 @@ import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
 import { warnOfUnknown, warnOnce } from "./option-warnings.ts";
+import { claimRun } from "./recipes/claim-run.ts";
+import { RETRY_OPTIONS, type RetryOptions } from "./recipes/retries.ts";
 import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { bytes, text, type ValueCodec } from "./value-codec.ts";
@@ -53,6 +55,15 @@ export class Namespace extends Keys<string> {
   tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
     warnOfUnknown("tryLock()", options, TURN_OPTIONS);
     return Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
+  }
+
+  /**
+   * Returns true for at most one call with this name and time, in all programs. Pass the time for which the run was scheduled, not
+   * the present time. The key `name` records the claims. The call waits during an outage, until its signal rejects it.
+   */
+  claimRun(name: string, scheduled: Date | number, options: RetryOptions = {}): Promise<boolean> {
+    warnOfUnknown("claimRun()", options, RETRY_OPTIONS);
+    return claimRun(this.#scope, name, scheduled, options);
   }
 
   election(name: string): Election<string>;

@@ -30,13 +30,17 @@ const DESCENDING = 2;
 
 /** Reads a range in several requests, all at the revision of the first. */
 export class Pages {
-  readonly #connection: Connection;
+  readonly #connection: Pick<Connection, "call">;
   readonly #range: WireRange;
   readonly #options: PageOptions & { readonly keysOnly: boolean };
   /** 0 before the first page, unless it was given. */
   revision: number;
 
-  constructor(connection: Connection, range: WireRange, options: PageOptions & { readonly keysOnly: boolean }) {
+  constructor(
+    connection: Pick<Connection, "call">,
+    range: WireRange,
+    options: PageOptions & { readonly keysOnly: boolean },
+  ) {
     this.#connection = connection;
     this.#range = range;
     this.#options = options;

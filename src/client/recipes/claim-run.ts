@@ -1,0 +1,70 @@
+import { randomBytes } from "node:crypto";
+import { inspect, types } from "node:util";
+import { parseAs } from "../../platform/json-shape.ts";
+import { abortable } from "../abortable.ts";
+import { compareValue, isMissing } from "../conditions.ts";
+import type { Connection } from "../connection.ts";
+import { Keys } from "../keys.ts";
+import { put } from "../operations.ts";
+import { ValueError } from "../pair.ts";
+import type { Scope } from "../scope.ts";
+import { isClaimed, isClaimedRuns, NO_CLAIMS, withClaim } from "./claimed-runs.ts";
+import { Retries, type RetryOptions } from "./retries.ts";
+
+/** The last claim of each job. The claims that gather during an outage take turns, because all of them change one key. */
+const lastClaims = new WeakMap<Connection, Map<string, Promise<unknown>>>();
+
+export async function claimRun(
+  scope: Scope<string>,
+  name: string,
+  scheduled: Date | number,
+  options: RetryOptions,
+): Promise<boolean> {
+  const time = types.isDate(scheduled) ? scheduled.getTime() : scheduled;
+  if (!Number.isSafeInteger(time)) {
+    throw new TypeError(`the scheduled time must be a Date or whole milliseconds, not ${inspect(scheduled)}`);
+  }
+  const key = scope.prefix.key(name);
+  const id = randomBytes(9).toString("base64");
+  const retries = new Retries("claimRun()", scope.connection, options);
+  const claim = () => retries.run(() => tryClaim(new Keys(scope), name, time, id, retries.signal));
+  try {
+    return (await abortable(inTurn(scope.connection, key, claim), retries.signal)) === true;
+  } finally {
+    retries.stop();
+  }
+}
+
+function inTurn<Result>(connection: Connection, key: string, claim: () => Promise<Result>): Promise<Result> {
+  const last = lastClaims.get(connection) ?? new Map<string, Promise<unknown>>();
+  lastClaims.set(connection, last);
+  const own: Promise<Result> = (last.get(key) ?? Promise.resolve()).then(claim, claim).finally(() => {
+    if (last.get(key) === own) last.delete(key);
+  });
+  last.set(key, own);
+  return own;
+}
+
+async function tryClaim(
+  keys: Keys<string>,
+  name: string,
+  time: number,
+  id: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (;;) {
+    const pair = await keys.get(name, { signal });
+    const claims = pair ? parseAs(isClaimedRuns, Buffer.from(pair.value)) : NO_CLAIMS;
+    if (claims === undefined) {
+      throw new ValueError(name, pair?.modRevision ?? 0, "it is no record of claims, so give the job another name");
+    }
+    if (isClaimed(claims, time)) return claims.winners.includes(id);
+    // After a restore, the same revision can have another value.
+    const { succeeded } = await keys
+      .transaction()
+      .if(pair ? compareValue(name, "=", pair.value) : isMissing(name))
+      .do(put(name, JSON.stringify(withClaim(claims, time, id))))
+      .commit({ signal, repeat: true });
+    if (succeeded) return true;
+  }
+}

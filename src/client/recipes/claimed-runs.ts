@@ -1,0 +1,39 @@
+/** The value of the key that records the claims of one job. Its size is limited, and yet it never forgets a claim. Pure. */
+import { count, list, shape, text } from "../../platform/json-shape.ts";
+
+/** All times from the first to the second count as claimed. */
+type Span = readonly [from: number, to: number];
+
+export interface ClaimedRuns {
+  /** In ascending order. */
+  readonly spans: readonly Span[];
+  /** The random ids of the latest calls that have won. A call that has lost its answer looks for its id here. */
+  readonly winners: readonly string[];
+}
+
+const MAX_SPANS = 16;
+const MAX_WINNERS = 32;
+
+export const NO_CLAIMS: ClaimedRuns = { spans: [], winners: [] };
+
+const isSpan = (value: unknown): boolean => Array.isArray(value) && value.length === 2 && value.every(count);
+export const isClaimedRuns = shape<ClaimedRuns>({ spans: list(isSpan), winners: list(text) });
+
+export function isClaimed({ spans }: ClaimedRuns, time: number): boolean {
+  return spans.some(([from, to]) => from <= time && time <= to);
+}
+
+/**
+ * Makes room by joining the two nearest spans, which are usually consecutive runs. Keeping only the latest time would be simpler,
+ * but one instance whose clock is a year ahead would then stop the job for a year.
+ */
+export function withClaim(claims: ClaimedRuns, time: number, winner: string): ClaimedRuns {
+  const spans = [...claims.spans, [time, time] as const].sort(([a], [b]) => a - b);
+  if (spans.length > MAX_SPANS) {
+    const at = (place: number) => spans[place] as Span;
+    const gaps = spans.slice(1).map(([from], place) => from - at(place)[1]);
+    const nearest = gaps.indexOf(Math.min(...gaps));
+    spans.splice(nearest, 2, [at(nearest)[0], at(nearest + 1)[1]]);
+  }
+  return { spans, winners: [...claims.winners, winner].slice(-MAX_WINNERS) };
+}

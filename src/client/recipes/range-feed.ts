@@ -1,0 +1,104 @@
+/** Reads a range from one member, and then gets its changes over the same connection. */
+import { WatchCreateRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { onAbort, pause } from "../abortable.ts";
+import { type Change, changeOf, checkedResponse } from "../change.ts";
+import type { Connection } from "../connection.ts";
+import type { Endpoint } from "../endpoint.ts";
+import type { WireRange } from "../key-range.ts";
+import { Pages } from "../pages.ts";
+import { type Pair, pairOf } from "../pair.ts";
+import { HistoryChangedError, RequestError } from "../request-error.ts";
+import type { Scope } from "../scope.ts";
+
+/** A member whose disk hangs keeps its streams open, and sends no changes. A linearizable read this often reveals such a member. */
+const PROBE_MS = 5_000;
+
+export interface FeedReader<Value> {
+  readonly range: WireRange;
+  readonly pageSize: number | undefined;
+  loaded(pairs: readonly Pair<Value>[], revision: number): Promise<void>;
+  /** Gets whole revisions. */
+  changed(changes: readonly Change<Value>[]): void;
+}
+
+/**
+ * Runs until the connection fails or the signal is aborted, and then rejects. It never resumes on another connection, because no
+ * check reveals every restore, and changes of one history must not be applied to the keys of another.
+ */
+export async function feedRange<Value>(
+  scope: Scope<Value>,
+  reader: FeedReader<Value>,
+  signal: AbortSignal,
+): Promise<never> {
+  const { connection } = scope;
+  const { range, pageSize } = reader;
+  const pairs: Pair<Value>[] = [];
+  let revision = 0;
+  const load = async (endpoint: Endpoint): Promise<void> => {
+    const options = { signal, keysOnly: false, ...(pageSize !== undefined && { pageSize }) };
+    const pages = new Pages(memberAt(connection, endpoint), range, options);
+    for await (const pair of pages.items((encoded) => pairOf(encoded, scope))) pairs.push(pair);
+    revision = pages.revision;
+  };
+  const stream = await connection.openChecked(rpcs.WatchWatch, load, signal);
+  const responses = stream.call[Symbol.asyncIterator]();
+  const ended = new AbortController();
+  const receive = async () => {
+    try {
+      const { done, value } = await responses.next();
+      ended.signal.throwIfAborted();
+      if (done === true) throw new RequestError("Unavailable", "the member ended the watch");
+      return checkedResponse(value);
+    } catch (thrown) {
+      throw connection.streamFailed(ended.signal.reason ?? thrown, signal.aborted ? undefined : stream);
+    }
+  };
+
+  onAbort(ended.signal, () => stream.call.cancel());
+  const removeListener = onAbort(signal, () => ended.abort(signal.reason));
+  try {
+    const request = WatchCreateRequest.create({ ...range, startRevision: revision + 1 });
+    stream.call.write({ requestUnion: { kind: "createRequest", value: request } });
+    probe(memberAt(connection, stream.endpoint), range.key, revision, ended.signal).catch((error) =>
+      ended.abort(error),
+    );
+    await receive();
+    // The emptied list does not keep values in memory that change later.
+    await reader.loaded(pairs.splice(0), revision);
+    for (;;) {
+      const { events } = await receive();
+      reader.changed(events.map((event) => changeOf(event, scope)));
+    }
+  } finally {
+    removeListener();
+    ended.abort();
+  }
+}
+
+function memberAt(connection: Connection, endpoint: Endpoint): Pick<Connection, "call"> {
+  return {
+    call: (rpc, request, options) =>
+      connection.callAt(endpoint, rpc, request, {
+        signal: options?.signal,
+        needsNoLeader: false,
+        waitsForLeader: false,
+      }),
+  };
+}
+
+async function probe(
+  member: Pick<Connection, "call">,
+  key: string,
+  loadedAt: number,
+  signal: AbortSignal,
+): Promise<never> {
+  for (let reached = loadedAt; ; ) {
+    await pause(PROBE_MS, signal);
+    const { header } = await member.call(rpcs.KVRange, { key, countOnly: true }, { signal });
+    const revision = header?.revision ?? 0;
+    // A proxy keeps the connection open while the cluster behind it is replaced.
+    if (revision < reached) throw new HistoryChangedError("the cluster has gone back to an earlier revision");
+    reached = revision;
+  }
+}
