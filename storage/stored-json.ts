@@ -20,7 +20,7 @@ export interface MemberRecord {
   readonly isReplica?: boolean;
   /** How often the member has changed between replica and voter. */
   readonly roleChanges?: number;
-  /** Its promotion is to be followed by a demotion. Until the next demotion, the cluster may have a voter more than --cluster-size. */
+  /** Its promotion is to be followed by a demotion. Until a voter is demoted or removed, the cluster may have a voter more than --cluster-size. */
   readonly isExtra?: boolean;
 }
 

@@ -18,6 +18,9 @@ const LOCAL = 50_000;
 const TYPES: readonly number[] = [AlarmType.NOSPACE, AlarmType.CORRUPT];
 const isLocal = (storedType: number): boolean => TYPES.includes(storedType - LOCAL);
 
+/** For a key of the store. */
+export const isLocalAlarm = (key: string): boolean => isLocal(decode(AlarmMember, Buffer.from(key, "latin1")).alarm);
+
 /** Returns the request as it must be proposed. */
 export function alarmProposal(request: AlarmRequest, cluster: Pick<Cluster, "member">): AlarmRequest {
   const { action, alarm, memberID } = request;

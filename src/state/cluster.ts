@@ -31,7 +31,7 @@ export type MemberChange =
   | { readonly kind: "promote"; readonly id: bigint; readonly isExtra: boolean }
   | { readonly kind: "demote"; readonly id: bigint }
   | { readonly kind: "update"; readonly id: bigint; readonly peerURLs: readonly string[] }
-  | { readonly kind: "remove"; readonly id: bigint };
+  | { readonly kind: "remove"; readonly id: bigint; readonly endsExtra?: boolean };
 
 export type MemberChangePlan =
   | { readonly kind: "valid"; readonly change: MemberChange }
@@ -139,7 +139,9 @@ export class ClusterState implements Cluster {
         if (known === undefined) return refused(errors.memberNotFound);
         // A cluster without voters could never commit anything again.
         if (!known.isLearner && this.#voterCount() === 1) return refused(errors.notEnoughStartedMembers);
-        return valid({ kind: change.type === ConfChangeType.ConfChangeDemote ? "demote" : "remove", id });
+        if (change.type === ConfChangeType.ConfChangeDemote) return valid({ kind: "demote", id });
+        // The removals of a forced cluster have no request id. Those voters will join again.
+        return valid({ kind: "remove", id, endsExtra: !known.isLearner && change.id !== 0n });
       case ConfChangeType.ConfChangeUpdateNode: {
         if (known === undefined) return refused(errors.memberNotFound);
         const context = parseContext(change);
@@ -162,13 +164,14 @@ export class ClusterState implements Cluster {
         this.#store({ ...promoted(this.#known(change.id)), ...(change.isExtra && { isExtra: true }) });
         break;
       case "demote":
-        for (const { isExtra, ...member } of this.members()) if (isExtra) this.#store(member);
+        this.#endExtra();
         this.#store(demoted(this.#known(change.id)));
         break;
       case "update":
         this.#store({ ...this.#known(change.id), peerURLs: change.peerURLs });
         break;
       case "remove":
+        if (change.endsExtra) this.#endExtra();
         this.#members.delete(change.id);
         this.#removed.add(change.id);
         this.#sorted = undefined;
@@ -210,6 +213,10 @@ export class ClusterState implements Cluster {
     this.downgrade = { enabled, targetVersion: enabled ? targetVersion : "" };
     this.#backend.put("cluster", DOWNGRADE, Buffer.from(downgradeJson(this.downgrade)));
     return undefined;
+  }
+
+  #endExtra(): void {
+    for (const { isExtra, ...member } of this.members()) if (isExtra) this.#store(member);
   }
 
   #known(id: bigint): ClusterMember {

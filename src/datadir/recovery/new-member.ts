@@ -29,6 +29,7 @@ import { createWal } from "../../../storage/wal/wal-log.ts";
 import { clusterIdOf, hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import type { Progress } from "../../platform/logging/progress.ts";
+import { isLocalAlarm } from "../../state/alarms.ts";
 import { ensurePlaceholder } from "../etcd/placeholder.ts";
 import {
   install,
@@ -175,6 +176,10 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
 /** Removes the data of the old cluster. */
 async function stripCluster(backend: Backend): Promise<void> {
   await closing(backend.snapshot(), async (snapshot) => {
+    // A member of the new cluster may get the id of a former replica.
+    for await (const rows of slices(snapshot, "alarm", undefined, 1_000)) {
+      for (const [key] of rows) if (isLocalAlarm(key)) backend.delete("alarm", key);
+    }
     for (const bucket of BUCKETS) {
       if (CONTENT.includes(bucket)) continue;
       for await (const rows of slices(snapshot, bucket, undefined, 1_000)) {

@@ -68,6 +68,8 @@ export function blamed(answers: readonly Answer[], members: number): readonly Bl
     content === "more" || content === "fewer" || (hash !== undefined && hash !== own.hash);
   const ifMajority = ({ id, hash }: Answer, others: readonly Answer[]): Blame[] =>
     2 * others.length > members ? [{ id, hash, others, fuller: [] }] : [];
+  if (members === 1 && isOnlyVoterInDoubt(answers))
+    return [{ id: NONE, hash: own.hash, others: answers.slice(1), fuller: [] }];
   if (own.isReplica) return ifMajority(own, deciding.filter(differs));
 
   const blames = blamedAmong(deciding, members);
@@ -75,6 +77,13 @@ export function blamed(answers: readonly Answer[], members: number): readonly Bl
   const agreeing = deciding.filter((each) => each.hash !== undefined && !differs(each));
   const replicas = answers.filter((each) => each.isReplica && differs(each));
   return [...blames, ...replicas.flatMap((replica) => ifMajority(replica, agreeing))];
+}
+
+/** If several replicas agree and none agrees with the only voter, its store is probably the wrong one, and must not replace theirs. */
+function isOnlyVoterInDoubt(answers: readonly Answer[]): boolean {
+  const ofVoter = answers.find(({ isReplica }) => !isReplica)?.hash;
+  const ofReplicas = answers.flatMap(({ isReplica, hash }) => (isReplica && hash !== undefined ? hash : []));
+  return ofVoter !== undefined && !ofReplicas.includes(ofVoter) && new Set(ofReplicas).size < ofReplicas.length;
 }
 
 /**

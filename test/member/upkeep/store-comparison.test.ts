@@ -24,3 +24,12 @@ test.each([
   );
   expect(blamed(answers, 3).map(({ id }) => id)).toEqual(expected);
 });
+
+test.for([
+  [[1, 2, 2], [0n]],
+  [[1, 1, 2], [3n]],
+] as const)("the hashes %j of an only voter and two replicas", ([hashes, expected]) => {
+  const rest = { revision: 5, position: undefined, content: "same or unknown" } as const;
+  const answers = hashes.map((hash, at) => ({ ...rest, id: BigInt(at + 1), isReplica: at > 0, hash }));
+  expect(blamed(answers, 1).map(({ id }) => id)).toEqual(expected);
+});
