@@ -6,10 +6,12 @@ import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
 import { warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
-import { HOLD_OPTIONS, type HoldOptions, type Leading, lead } from "./recipes/lead.ts";
+import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
+import { type Candidacy, type Leading, lead } from "./recipes/lead.ts";
 import { CompactedError } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
+import { bytes } from "./value-codec.ts";
 import { retryWhileUnavailable } from "./wait-queue.ts";
 
 export interface Leader<Value> {
@@ -63,7 +65,14 @@ export class Election<Value> {
    */
   lead(value: Value, work: (leading: Leading) => unknown, options: HoldOptions = {}): Promise<void> {
     warnOfUnknown("lead()", options, HOLD_OPTIONS);
-    return lead(this.#scope.connection, (given) => this.campaign(value, given), work, options);
+    // The value of another candidate need not be readable.
+    const raw = new Election({ ...this.#scope, codec: bytes }, this.#name);
+    const candidacy: Candidacy = {
+      connection: this.#scope.connection,
+      campaign: (given) => this.campaign(value, given),
+      isFirst: async ({ id }, signal) => (await raw.#first({ signal })).pair?.lease === id,
+    };
+    return lead(candidacy, work, options);
   }
 
   /** Returns undefined if there is no leader. */

@@ -25,7 +25,8 @@ export {
 } from "./operations.ts";
 export type { PageOptions, ReadOptions } from "./pages.ts";
 export { type Pair, ValueError } from "./pair.ts";
-export type { HoldOptions, Leading } from "./recipes/lead.ts";
+export type { HoldOptions } from "./recipes/hold-options.ts";
+export type { Leading } from "./recipes/lead.ts";
 export type { LiveCopy, LiveCopyOptions } from "./recipes/live-copy.ts";
 export type { Registration } from "./recipes/registration.ts";
 export type { RetryOptions } from "./recipes/retries.ts";

@@ -19,7 +19,7 @@ import {
 import { warnOfUnknown } from "./option-warnings.ts";
 import { PAGE_OPTIONS, type PageOptions, Pages, READ_OPTIONS, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
-import { HOLD_OPTIONS, type HoldOptions } from "./recipes/lead.ts";
+import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
 import { LIVE_COPY_OPTIONS, LiveCopy, type LiveCopyOptions } from "./recipes/live-copy.ts";
 import { type Registration, register } from "./recipes/registration.ts";
 import type { Scope } from "./scope.ts";

@@ -2,7 +2,7 @@ import "../dispose-symbols.ts";
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../abortable.ts";
 import type { Change } from "../change.ts";
-import { type Key, type KeyRange, wireKey } from "../key-range.ts";
+import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import { type Pair, ValueError } from "../pair.ts";
 import type { Scope } from "../scope.ts";
@@ -10,7 +10,7 @@ import { type FeedReader, feedRange } from "./range-feed.ts";
 import { isCurable, RETRY_OPTIONS, Retries, type RetryOptions, startInBackground } from "./retries.ts";
 
 export interface LiveCopyOptions<Value> extends RetryOptions {
-  /** Called after the copy has changed, but not for its first content. After an outage, it gets the differences. */
+  /** Called after the copy has changed, but not for its first content. After an outage, it gets the differences. It is not awaited. */
   onChange?(changes: readonly Change<Value>[]): void;
   /** Called when the copy loses the cluster, and when it is current again. */
   onStatus?(isCurrent: boolean): void;
@@ -48,6 +48,8 @@ export class LiveCopy<Value> implements AsyncDisposable {
     options: LiveCopyOptions<Value>,
   ): Promise<LiveCopy<Value>> {
     const range = scope.prefix.range(keys);
+    const hasEnd = range.rangeEnd !== "" && range.rangeEnd !== OPEN;
+    if (hasEnd && range.rangeEnd <= range.key) throw new RangeError("`to` must be after `from`");
     const retries = new Retries("liveCopy()", scope.connection, options);
     const copy = new LiveCopy(retries, options);
     // One bad value must not end all running instances. They keep their last state until the value is corrected.

@@ -10,9 +10,7 @@ import { Pages } from "../pages.ts";
 import { type Pair, pairOf } from "../pair.ts";
 import { HistoryChangedError, RequestError } from "../request-error.ts";
 import type { Scope } from "../scope.ts";
-
-/** A member whose disk hangs keeps its streams open, and sends no changes. A linearizable read this often reveals such a member. */
-const PROBE_MS = 5_000;
+import { PROBE_MS } from "./retries.ts";
 
 export interface FeedReader<Value> {
   readonly range: WireRange;

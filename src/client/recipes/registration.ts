@@ -5,7 +5,7 @@ import { Lease, LeaseLostError } from "../lease.ts";
 import { RequestError } from "../request-error.ts";
 import type { Scope } from "../scope.ts";
 import { Watch } from "../watch.ts";
-import { type HoldOptions, REVOKE_MS } from "./lead.ts";
+import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
 import { Retries, startInBackground } from "./retries.ts";
 
 /** A key that the client writes again whenever it has disappeared. */

@@ -22,6 +22,9 @@ export interface RetryOptions {
 
 export const RETRY_OPTIONS: OptionNames<RetryOptions> = { signal: true, onRetry: true };
 
+/** A member whose disk hangs keeps its streams open, and sends no changes. So a copy and a candidate also read this often. */
+export const PROBE_MS = 5_000;
+
 const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 2_000;
 const WARN_EVERY_MS = 60_000;
@@ -41,6 +44,7 @@ const PASSING_REASONS: ReadonlySet<Reason | undefined> = new Set([
   "futureRevision",
   "leaseNotFound",
   "corrupt",
+  "tooManyRequests",
   "oldAuthRevision",
   "invalidAuthToken",
   "notSupportedForLearner",

@@ -35,7 +35,7 @@ test("a copy of 100,000 keys loads in pages, and its memory stays flat over a mi
   let changes = 0;
   const copy = await db.liveCopy({ prefix: "k/" }, { onChange: ({ length }) => (changes += length) });
   expect(copy.size).toBe(KEYS);
-  const metrics = await (await fetch(`${endpoints[0]}/metrics`)).text();
+  const metrics = await (await fetch(`http://${endpoints[0]}/metrics`)).text();
   expect(Number(/^grpc_server_started_total\{.*"Range".*\} (\d+)$/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(100);
 
   const used: number[] = [];

@@ -33,7 +33,7 @@ describe("lead", () => {
     const work = async (leading: Leading) => {
       periods.push(leading);
       await once(leading.signal, "abort");
-      throw new Error("the way in which some library reports an abort");
+      throw leading.signal.reason;
     };
     const leading = db.election("e").lead("a", work, { signal: stopping.signal });
     await eventually(() => periods.length).toBe(1);
@@ -47,11 +47,18 @@ describe("lead", () => {
     expect(await db.count({ prefix: "" })).toBe(0);
   });
 
+  test("campaigns again if its function notices the loss before the watch does", async () => {
+    const db = client();
+    const work = vi.fn().mockImplementationOnce(({ key }) => db.delete(key));
+    await db.election("e").lead("a", work);
+    expect(work).toHaveBeenCalledTimes(2);
+  });
+
   test("repeats a function that meets an outage, and rejects with its other errors", async () => {
     const db = client();
     const work = vi
       .fn()
-      .mockRejectedValueOnce(new RequestError("Unavailable", "away"))
+      .mockRejectedValueOnce(new RequestError("Unknown", "etcdserver: too many requests"))
       .mockRejectedValue(new Error("bug"));
     await expect(db.election("e").lead("a", work)).rejects.toThrow("bug");
     expect(await db.count({ prefix: "" })).toBe(0);
