@@ -81,6 +81,8 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "join-token-file",
   "root-password-file",
   "cluster-size",
+  "replica",
+  "leader-priority",
   "stop-wait",
   "scrub-interval",
   "rpc-transport",
