@@ -280,13 +280,16 @@ describeConsole("the page Cluster", (stage) => {
     await api.unary(rpcs.AuthAuthDisable, {}, { metadata: { token } });
   });
 
-  test("backs up without a majority, and refuses changes", async () => {
+  test("backs up without a majority, and offers no change of the members", async () => {
     const [cluster, page] = await Promise.all([stage.cluster(), stage.open("cluster")]);
     await shows(page, "3 of 3 voters work");
     await Promise.all(cluster.members.slice(1).map((member) => member.kill()));
     await shows(page, "No leader answers");
     await shows(page, "0 of 3 voters work");
-    const dialog = await begin(page, "Remove: m5");
+    await shows(page, "A leader needs a majority: 1 of 3 voters answer, and 2 are needed");
+    expect(await button(page, /^(Add|Replace|Remove)/).count()).toBe(0);
+    await picture(page, "cluster-no-majority");
+    const dialog = await begin(page, "Compact…");
     await shows(dialog, "1 of 3 voters answer, and 2 are needed");
     await click(dialog, "Cancel");
     await axe(page);

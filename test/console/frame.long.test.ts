@@ -15,7 +15,7 @@ describeConsole("the frame and the page Health", (stage) => {
     const page = await stage.open("");
     await summary(page, /^The cluster is healthy: 3 members, led by m\d\.$/);
     await axe(page);
-    expect(await page.getByText("serving", { exact: true }).count()).toBe(3);
+    await eventually(() => page.getByText("serving", { exact: true }).count()).toBe(3);
     await picture(page, "health-ok");
     const focused = () => page.evaluate("document.activeElement.textContent");
     await press(page, "Tab");
@@ -84,6 +84,8 @@ describeConsole("the frame and the page Health", (stage) => {
     const late = await stage.open("elsewhere", { at: await stage.console(["--user=ann:secret"]) });
     await late.getByRole("link", { name: "What to do" }).click();
     await summary(late, /^2 of 3 members unreachable/);
+    await shows(page.locator(".health-state"), "no leader");
+    expect(await page.getByText("serving", { exact: true }).count()).toBe(0);
     await picture(late, "health-no-majority");
 
     for (const member of [first, second]) member.start();

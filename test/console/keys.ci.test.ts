@@ -31,6 +31,8 @@ const DEMO = [
 
 const row = (page: Page, name: string | RegExp) => page.getByRole("treeitem", { name, exact: true });
 const names = (page: Page) => texts(page, "[role=treeitem] .grow");
+const listed = (page: Page) => texts(page, ".key-pairs a");
+const values = (page: Page) => texts(page, ".key-pairs [data-title=Value]");
 const focused = (page: Page) => texts(page, ":focus .grow");
 
 const fileOf = (pairs: readonly (readonly string[])[]) => {
@@ -91,6 +93,21 @@ describeConsole("keys", (stage) => {
     await row(page, "config/billing/tax- 1 key").waitFor();
   });
 
+  stage.testOnce("the first view lists a limited number of keys and bytes, and follows changes", async () => {
+    const page = await stage.open("keys");
+    await listed(page).toEqual(DEMO.slice(0, 20));
+    await shows(page, "These are the first keys.");
+    await picture(page, "keys-first");
+    await row(page, /^services/).click();
+    await values(page).toEqual(["{}", "{}", "{}", "{}"]);
+    expect(await page.getByText("These are the first keys.").count()).toBe(0);
+    await client.put("services/api/eu-2", "");
+    await client.put("services/api/us-1", "x".repeat(600_000));
+    await values(page).toEqual(["{}", "empty", `${"x".repeat(120)}… 600 kB`, "Select the key to load its value."]);
+    await picture(page, "keys-large");
+    await client.cluster.compact((await client.put("services/api/us-1", "{}")).revision);
+  });
+
   stage.testOnce("a search finds keys that no page has shown, and a phone shows them as text", async () => {
     const page = await stage.open("keys", { ...PHONE, colorScheme: "dark" });
     await page.getByLabel("Search all keys").fill("S/24");
@@ -101,6 +118,7 @@ describeConsole("keys", (stage) => {
     await page.getByLabel("Search all keys").fill("");
     await row(page, /^odd/).click();
     await names(page).toEqual(["config/", "jobs/", "odd/", ...ODD.map(([, , name]) => name), "services/"]);
+    await values(page).toContain("<script>alert(1)</script>");
     expect(await page.locator("main img, main script").count()).toBe(0);
     await axe(page);
     await row(page, "\\xff\\xfe").click();
@@ -236,7 +254,13 @@ describeConsole("keys", (stage) => {
     await access.enable();
     const page = await stage.open("keys", { at: await stage.console(["--user=ann:pw", "--command-timeout=30s"]) });
     await shows(page, "only those that you may read");
-    await names(page).toEqual(["config/", "services/"]);
+    // A tree as small as this one starts expanded, and a folder that the user closes stays closed.
+    const config = ["config/", "api/", "limits", "routes"];
+    await names(page).toEqual([...config, "services/", "api/", "eu-1", "eu-2", "us-1", "search/", "eu-1"]);
+    await listed(page).toEqual(DEMO.filter((key) => /^(config\/api|services)/.test(key)));
+    await picture(page, "keys-small");
+    await row(page, /^services/).press("ArrowLeft");
+    await names(page).toEqual([...config, "services/"]);
     await row(page, "config/ 2 keys").waitFor();
     expect(JSON.parse(String(await exported(page, /JSON/))).count).toBe(6);
   });

@@ -148,7 +148,8 @@ describeConsole("live and permissions", (stage) => {
     member.start();
     await member.ready();
     for (const key of ["lost1", "lost2", "lost3"]) await put(key);
-    const [keys, live] = [await stage.open("keys", { at }), await stage.open("live", { at })];
+    // A prefix without keys adds no reads of values to the requests that are counted below.
+    const [keys, live] = [await stage.open("keys?prefix=none/", { at }), await stage.open("live", { at })];
     await shows(keys, "4 keys in all");
     const checks = async () =>
       sumOf(await metricsOf(member), "grpc_server_handled_total", { grpc_method: "Range", grpc_code: "OK" });

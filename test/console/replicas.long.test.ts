@@ -19,7 +19,7 @@ async function expectMemberList(endpoint: string): Promise<void> {
   await page.goto(`${running.url}#/cluster`);
   const row = page.locator(".members tr", { hasText: "standby" });
   await expect.poll(() => row.innerText(), PATIENT).toMatch(/replica\s+priority 7\s.*up to \d+ s/s);
-  expect(await row.getByRole("button").allInnerTexts()).toEqual(["Remove…"]);
+  await expect.poll(() => row.getByRole("button").allInnerTexts(), PATIENT).toEqual(["Remove…"]);
   await axe(page);
   await picture(page, "replicas");
   await page.close();

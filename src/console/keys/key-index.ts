@@ -68,6 +68,13 @@ export class KeyIndex {
     return copy.overview(views.map(({ prefix, from }) => children(copy.names, prefix, separator, from)));
   }
 
+  /** The first page of the keys with a prefix, without folders. */
+  async firstKeys(prefix: string, signal: AbortSignal): Promise<Overview> {
+    // The loading begins with the first of all keys, so they need no request of their own.
+    const copy = await this.#prepared("", prefix === "" ? [] : [{ prefix, from: "" }], signal);
+    return copy.overview([children(copy.names, prefix, "", "")]);
+  }
+
   async search(text: string, from: string, signal: AbortSignal): Promise<Overview> {
     const copy = await this.#prepared("", [{ prefix: text, from }], signal);
     return copy.overview([copy.matches(text, from)]);

@@ -9,6 +9,7 @@ import { keyText } from "../../client/key-range.ts";
 import { isDenied } from "../../client/request-error.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
 import { csvExport, jsonExport } from "./export-file.ts";
+import { firstPairs } from "./first-pairs.ts";
 import { checkPuts, writePuts } from "./import-batch.ts";
 import { KeyIndex, type Overview } from "./key-index.ts";
 
@@ -48,6 +49,8 @@ export const keyRoutes = {
   search: stream({ text: v.pipe(short(1_000), v.nonEmpty()), from: bytes }, (cluster, { text, from }, signal) =>
     changesOf(() => cluster.kept(KeyIndex).search(text, from, signal), SEARCH_REST, signal),
   ),
+
+  firstPairs: route({ prefix: bytes }, (cluster, { prefix }, signal) => firstPairs(cluster, prefix, signal)),
 
   /** Asks the cluster, not the index. Fails unless the user may read all of the prefix. */
   count: route({ prefix: bytes }, ({ connection }, { prefix }, signal) =>

@@ -17,6 +17,7 @@ import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
 import { LargestPrefixes } from "../keys/largest-prefixes.tsx";
+import { href } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
 import { LastHour } from "./last-hour.tsx";
@@ -45,12 +46,14 @@ export function ClusterPage() {
 function Overview({ state, choose }: { readonly state: ClusterState; readonly choose: (choice: Choice) => void }) {
   const { members, alarms, revision, compacted } = state;
   const voters = members.filter(({ isLearner }) => !isLearner);
+  const obstacle = obstacleOf(voters);
   const button = (kind: Choice["kind"], label: string) => <Button label={label} onClick={() => choose({ kind })} />;
   return (
     <>
-      {!members.some(({ isLeader }) => isLeader) && (
+      {obstacle !== undefined && (
         <p class="note">
-          No leader answers, so members cannot be changed. You can still back up a member that answers.
+          {obstacle} The page <a href={href("health")}>Health</a> says what to do. You can still back up a member that
+          answers.
         </p>
       )}
       {alarms.length > 0 && (
@@ -72,14 +75,14 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
               {revision !== undefined && (compacted ? `, with history from ${compacted}.` : ".")}
             </p>
           </div>
-          {button("add", "Add a member…")}
+          {obstacle === undefined && button("add", "Add a member…")}
           {button("compact", "Compact…")}
           {button("defragment", "Defragment…")}
           {button("backup", "Back up…")}
         </div>
         <Table
           label="Members"
-          columns={columnsOf(members, choose)}
+          columns={obstacle === undefined ? [...columnsOf(members), actionsColumn(choose)] : columnsOf(members)}
           rows={members}
           keyOf={({ id }) => id}
           empty="No member answers."
@@ -89,9 +92,19 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
   );
 }
 
+/** Says why the members cannot be changed now. */
+function obstacleOf(voters: readonly MemberState[]): string | undefined {
+  if (voters.some(({ isLeader }) => isLeader)) return undefined;
+  const reason = "No leader answers, so members cannot be added, replaced or removed.";
+  const answering = voters.filter(({ isReachable }) => isReachable).length;
+  const needed = majority(voters.length);
+  if (voters.length === 0 || answering >= needed) return reason;
+  return `${reason} A leader needs a majority: ${answering} of ${voters.length} voters answer, and ${needed} are needed.`;
+}
+
 const UNKNOWN = <span class="muted">unknown</span>;
 
-const columnsOf = (members: readonly MemberState[], choose: (choice: Choice) => void): Column<MemberState>[] => [
+const columnsOf = (members: readonly MemberState[]): Column<MemberState>[] => [
   {
     title: "Name",
     cell: (member) => (
@@ -118,30 +131,31 @@ const columnsOf = (members: readonly MemberState[], choose: (choice: Choice) => 
   { title: "Version", cell: (member) => <Version {...member} /> },
   { title: "Lag", numeric: true, cell: (member) => <Lag {...member} /> },
   { title: "Size", cell: (member) => <Size {...member} /> },
-  {
-    title: "Actions",
-    cell: (member) => {
-      const { isLearner, isLeader, isWorking, name } = member;
-      const action = (kind: Choice["kind"], label: string) => (
-        <Button
-          label={`${label}…`}
-          class="small"
-          aria-label={`${label}: ${labelOf(member)}`}
-          onClick={() => choose({ kind, member })}
-        />
-      );
-      return (
-        <div class="actions">
-          {name === "" && action("add", "Start")}
-          {isOrdinaryLearner(member) && name !== "" && action("promote", "Promote")}
-          {!isLearner && !isLeader && isWorking && action("lead", "Make leader")}
-          {!isLearner && action("replace", "Replace")}
-          {action("remove", "Remove")}
-        </div>
-      );
-    },
-  },
 ];
+
+const actionsColumn = (choose: (choice: Choice) => void): Column<MemberState> => ({
+  title: "Actions",
+  cell: (member) => {
+    const { isLearner, isLeader, isWorking, name } = member;
+    const action = (kind: Choice["kind"], label: string) => (
+      <Button
+        label={`${label}…`}
+        class="small"
+        aria-label={`${label}: ${labelOf(member)}`}
+        onClick={() => choose({ kind, member })}
+      />
+    );
+    return (
+      <div class="actions">
+        {name === "" && action("add", "Start")}
+        {isOrdinaryLearner(member) && name !== "" && action("promote", "Promote")}
+        {!isLearner && !isLeader && isWorking && action("lead", "Make leader")}
+        {!isLearner && action("replace", "Replace")}
+        {action("remove", "Remove")}
+      </div>
+    );
+  },
+});
 
 function Version({ program, version }: MemberState) {
   if (version === undefined) return UNKNOWN;

@@ -83,6 +83,9 @@ function Member({ member, problems, isCurrent }: MemberProps) {
   const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
   const tone = !isReachable && role !== "replica" ? "critical" : (own?.severity ?? member.stateSeverity);
+  // The lifecycle state "serving" only says that the member has started. It stays the same without a leader.
+  const showsLifecycle =
+    lifecycleState === "serving" ? member.stateSeverity === "ok" && tone !== "critical" : lifecycleState !== state;
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
       <div class="row">
@@ -93,7 +96,7 @@ function Member({ member, problems, isCurrent }: MemberProps) {
           <bdi>{name}</bdi>
         </strong>
         {role !== "unknown" && <span class={role === "leader" ? "badge notice" : "badge"}>{role}</span>}
-        {lifecycleState !== state && <span class="badge">{lifecycleState}</span>}
+        {showsLifecycle && <span class="badge">{lifecycleState}</span>}
       </div>
       <p class="health-state">{state}</p>
       <p class="mono muted">{address}</p>

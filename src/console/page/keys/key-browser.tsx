@@ -16,6 +16,7 @@ type Trail = readonly string[];
 type OpenFolders = ReadonlyMap<string, Trail>;
 
 const MOST_OPEN = 64;
+const SMALL_TREE_KEYS = 30;
 
 interface Props {
   readonly onOverview: (overview: Overview) => void;
@@ -36,14 +37,17 @@ export function KeyTree({ separator, onOverview }: Props & { readonly separator:
   }
   const { overview, listings } = shown.current;
 
-  // A folder that is alone needs no click.
+  // A folder opens by itself if it is alone or the tree is small. It does so only once, so that the user can close it.
   const offered = useRef(new Set<string>());
   useEffect(() => {
+    const isSmall = value?.state === "complete" && value.knownKeys <= SMALL_TREE_KEYS;
     for (const { entries, count } of value?.listings ?? []) {
-      const [first] = entries;
-      if (first?.count !== count || offered.current.has(first.key)) continue;
-      offered.current.add(first.key);
-      setOpen((last) => opened(last, [first.key]));
+      for (const entry of entries) {
+        if (entry.count === undefined || offered.current.has(entry.key)) continue;
+        if (!isSmall && entry.count !== count) continue;
+        offered.current.add(entry.key);
+        setOpen((last) => (isSmall && last.size >= MOST_OPEN ? last : opened(last, [entry.key])));
+      }
     }
   }, [value]);
 

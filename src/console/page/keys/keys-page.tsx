@@ -6,10 +6,11 @@ import { Button, TextField } from "../controls.tsx";
 import { href, setParams, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 import { KeyView } from "../values/key-view.tsx";
-import { PrefixUndo } from "../values/prefix-undo.tsx";
+import { PrefixUndo, UnsavedNotes } from "../values/prefix-undo.tsx";
 import { ImportKeys } from "./import-dialog.tsx";
 import { KeyTree, SearchResults } from "./key-browser.tsx";
 import { CreateKey, DeletePrefix, ExportKeys } from "./key-dialogs.tsx";
+import { PairTable } from "./pair-table.tsx";
 import { useSeparator } from "./separator.ts";
 
 const DIALOGS = { create: CreateKey, import: ImportKeys, export: ExportKeys, delete: DeletePrefix };
@@ -89,6 +90,8 @@ export function KeysPage() {
               <Button label="Export" onClick={() => setDialog("export")} />
               {prefix !== "" && <Button label="Delete prefix" onClick={() => setDialog("delete")} />}
             </div>
+            <UnsavedNotes />
+            <PairTable key={closedDialogs} prefix={prefix} />
             {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
             {(past === "offered" || past === "counting") && (
               <p>

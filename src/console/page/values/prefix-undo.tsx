@@ -17,13 +17,25 @@ import { PastEnd, usePast } from "./past.tsx";
 import { restore } from "./restore.tsx";
 import { UndoDialog, type UndoTarget } from "./undo-dialog.tsx";
 
+export function UnsavedNotes() {
+  const unsaved = useShared(drafts).filter(({ cluster, isTouched }) => isTouched && cluster === place.value.cluster);
+  return (
+    <>
+      {unsaved.map(({ key }) => (
+        <p key={key} class="note warning">
+          Your changes of <KeyLink start={key} /> are not saved yet.
+        </p>
+      ))}
+    </>
+  );
+}
+
 /** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
 export function PrefixUndo({ prefix }: { readonly prefix: string }) {
   const [undoing, setUndoing] = useState<UndoTarget>();
   const [result, setResult] = useState<UndoProgress>();
   const [round, setRound] = useState(0);
   const changes = usePast("values.changes", { prefix, from: 0, isThorough: false });
-  const unsaved = useShared(drafts).filter(({ cluster, isTouched }) => isTouched && cluster === place.value.cluster);
   const refresh = (): void => {
     setRound((last) => last + 1);
     changes.loaded.reload();
@@ -34,11 +46,6 @@ export function PrefixUndo({ prefix }: { readonly prefix: string }) {
   };
   return (
     <>
-      {unsaved.map(({ key }) => (
-        <p key={key} class="note warning">
-          Your changes of <KeyLink start={key} /> are not saved yet.
-        </p>
-      ))}
       <Deleted {...{ prefix, round }} onRestored={changes.loaded.reload} onUndo={setUndoing} />
       <section class="stack value-section" aria-label="Recent changes">
         <div class="row">
