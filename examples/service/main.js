@@ -1,11 +1,10 @@
 import { hostname } from "node:os";
 import { connect } from "quorate/client";
-import { Greeter } from "./service.js";
+import { startGreeter } from "./service.js";
 
 const db = connect((process.env.ENDPOINTS ?? "http://127.0.0.1:2379").split(","));
-const greeter = new Greeter(db, `${hostname()}-${process.pid}`, (greeting) => console.log(greeting));
-greeter.start();
-process.once("SIGINT", async () => {
-  await greeter.stop();
-  db.close();
-});
+export const greeter = await startGreeter(db, `${hostname()}-${process.pid}`);
+
+for (const signal of ["SIGINT", "SIGTERM"]) {
+  process.once(signal, () => greeter.stop().then(() => process.exit()));
+}

@@ -1,79 +1,42 @@
-import { EventEmitter } from "node:events";
-import { json } from "quorate/client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { exists, put } from "quorate/client";
 
-const SETTINGS = "/greeter/settings";
-const LEADER = "/greeter/leader";
+/** Starts one instance. It waits through outages. An error that no retry can cure ends the process as an unhandled rejection. */
+export async function startGreeter(db, name, { ttlSeconds = 10, log = console.log } = {}) {
+  const keys = db.namespace("/greeter/");
+  const stopping = new AbortController();
+  const { signal } = stopping;
 
-/**
- * One instance of a service that greets. Several instances run, and one of them leads. Emits "settings" when new settings
- * arrive, and "leading" when this instance becomes the leader.
- */
-export class Greeter extends EventEmitter {
-  settings = { greeting: "hello", everyMs: 1_000 };
-  #db;
-  #name;
-  #greet;
-  #stopping = new AbortController();
-  #work;
+  const registration = await keys.register(`instances/${name}`, "up", { signal, ttlSeconds });
+  const instances = await keys.liveCopy({ prefix: "instances/" }, { signal });
+  const settings = await keys.liveCopy({ prefix: "settings/" }, { signal });
+  const campaign = keys.election("leader").lead(name, greetEachSecond, { signal, ttlSeconds });
 
-  /** `greet` is called with each greeting. */
-  constructor(db, name, greet) {
-    super();
-    this.#db = db;
-    this.#name = name;
-    this.#greet = greet;
-  }
-
-  start() {
-    this.#work = Promise.all([this.#followSettings(), this.#leadWhenPossible()]);
-    this.#work.catch((error) => {
-      if (!this.#stopping.signal.aborted) this.emit("error", error);
-    });
-  }
-
-  async stop() {
-    this.#stopping.abort();
-    await this.#work.catch(() => undefined);
-  }
-
-  async #followSettings() {
-    const { signal } = this.#stopping;
-    const keys = this.#db.as(json());
-    const { pairs, revision } = await keys.getAll({ prefix: SETTINGS }, { signal });
-    for (const { value } of pairs) this.#use(value);
-    // From that revision on, so that no change is missed in between.
-    for await (const change of await keys.watch(SETTINGS, { after: revision, signal })) {
-      if (change.type === "put") this.#use(change.value);
+  async function greetEachSecond(leading) {
+    while (!leading.signal.aborted) {
+      await greet(leading);
+      await sleep(1_000, undefined, { signal: leading.signal });
     }
   }
 
-  #use(settings) {
-    this.settings = settings;
-    this.emit("settings", settings);
+  /** A paused instance may not know yet that another one leads, so the cluster checks the leader's key. */
+  async function greet({ key, token }) {
+    const text = `${settings.get("settings/greeting")?.value ?? "hello"} from ${name} with token ${token}`;
+    const { succeeded } = await keys.transaction().if(exists(key)).do(put("greeting", text)).commit({ signal });
+    log(succeeded ? text : `token ${token} was refused`);
   }
 
-  async #leadWhenPossible() {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      const leadership = await this.#db.election(LEADER).campaign(this.#name, { signal });
-      this.emit("leading");
-      await this.#greetUntil(AbortSignal.any([signal, leadership.signal]));
-      await leadership.release();
+  /** Every instance calls this with the same scheduled time, and at most one of them reports. */
+  async function report(scheduled) {
+    if (await keys.claimRun("jobs/report", scheduled, { signal })) {
+      log(`report of ${scheduled.toISOString()}: ${instances.size} running`);
     }
   }
 
-  #greetUntil(signal) {
-    return new Promise((resolve) => {
-      let timer;
-      const next = () => {
-        this.#greet(`${this.settings.greeting} from ${this.#name}`);
-        timer = setTimeout(next, this.settings.everyMs);
-      };
-      signal.addEventListener("abort", () => {
-        clearTimeout(timer);
-        resolve();
-      });
-      next();
-    });
+  async function stop() {
+    stopping.abort();
+    await Promise.all([campaign, registration.ended]);
   }
+
+  return { instances, settings, greet, report, stop };
 }

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { after, afterEach, before, beforeEach, test } from "node:test";
-import { json } from "quorate/client";
+import { setTimeout as sleep } from "node:timers/promises";
 import { testCluster } from "quorate/testing";
-import { Greeter } from "./service.js";
+import { startGreeter } from "./service.js";
 
 let cluster;
 let running;
-let greetings;
+let lines;
 
 before(async () => {
   cluster = await testCluster();
@@ -17,35 +16,39 @@ after(() => cluster.stop());
 beforeEach(async () => {
   await cluster.reset();
   running = [];
-  greetings = [];
+  lines = [];
 });
 afterEach(() => Promise.all(running.map((greeter) => greeter.stop())));
 
-function start(name, db = cluster.connect()) {
-  const greeter = new Greeter(db, name, (greeting) => greetings.push(greeting));
-  greeter.start();
+async function start(name, db = cluster.connect()) {
+  const greeter = await startGreeter(db, name, { log: (line) => lines.push(line) });
   running.push(greeter);
   return greeter;
 }
 
-test("all instances follow the settings", async () => {
-  const instances = ["a", "b"].map((name) => start(name));
-  const told = instances.map((instance) => once(instance, "settings"));
-  await cluster.connect().as(json()).put("/greeter/settings", { greeting: "good evening", everyMs: 5 });
-  await Promise.all(told);
-  assert.deepEqual(instances[1].settings, { greeting: "good evening", everyMs: 5 });
+const logged = (text) => lines.filter((line) => line.startsWith(text));
+
+async function until(condition) {
+  const signal = AbortSignal.timeout(30_000);
+  while (!condition()) await sleep(5, undefined, { signal });
+}
+
+test("another instance takes over from a crashed leader, with the present settings", async () => {
+  const db = cluster.connect();
+  await start("a", db);
+  await until(() => logged("hello from a").length > 0);
+  const b = await start("b");
+  await db.put("/greeter/settings/greeting", "good evening");
+  assert.equal(b.instances.size, 2);
+
+  await cluster.crash(db);
+  await cluster.advance("11s", { keepAlive: true });
+  await until(() => logged("good evening from b").length > 0 && b.instances.size === 1);
 });
 
-test("another instance leads when the leader is lost", async () => {
-  const db = cluster.connect();
-  const leader = start("a", db);
-  await once(leader, "leading");
-  const next = once(start("b"), "leading");
-  assert.deepEqual(greetings, ["hello from a"]);
-  // Like a crash: nobody renews the lease of the leader any more.
-  leader.on("error", () => undefined);
-  db.close();
-  await cluster.advance("30s");
-  await next;
-  assert.deepEqual(greetings, ["hello from a", "hello from b"]);
+test("one instance reports for each scheduled time", async () => {
+  const greeters = [await start("a"), await start("b")];
+  const scheduled = new Date("2030-01-01T00:00:00Z");
+  await Promise.all(greeters.map((greeter) => greeter.report(scheduled)));
+  assert.equal(logged("report of 2030-01-01").length, 1);
 });

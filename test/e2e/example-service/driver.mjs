@@ -1,0 +1,18 @@
+/** Runs beside a copy of examples/service, in place of cron.js. Its scheduler has a wrong clock, and it answers the test. */
+import { connect } from "quorate/client";
+import { startGreeter } from "./service.js";
+
+const TICK_MS = 500;
+const { name, endpoints, ttlSeconds, clockOffsetMs } = JSON.parse(process.argv[2]);
+
+process.on("disconnect", () => process.exit());
+const greeter = await startGreeter(connect(endpoints), name, { ttlSeconds, log: (line) => process.send({ line }) });
+const copies = [greeter.instances, greeter.settings];
+process.on("message", (leading) => greeter.greet(leading).catch((error) => console.error(error)));
+
+let tick = Math.ceil((Date.now() + clockOffsetMs) / TICK_MS) * TICK_MS;
+setInterval(() => {
+  // After a pause, the instance tries all ticks that it has missed.
+  for (; tick <= Date.now() + clockOffsetMs; tick += TICK_MS) greeter.report(new Date(tick));
+  process.send({ pairs: copies.filter((copy) => copy.isCurrent).flatMap((copy) => copy.pairs()) });
+}, TICK_MS / 2);

@@ -1,0 +1,136 @@
+/** Three instances of examples/service live through each fault. The seed chooses the order, the victims and the clocks. */
+import { rm, writeFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, test } from "vitest";
+import type { Pair } from "../../../src/client/exports.ts";
+import { quorate, startCluster } from "../../support/cluster.ts";
+import { effort } from "../../support/effort.ts";
+import { etcdBinary } from "../../support/etcdctl.ts";
+import { createRandom } from "../../support/random.ts";
+import { restoreFlags, succeed } from "../data-moves.ts";
+import { Deployment } from "./deployment.ts";
+import { type Instance, installExample, TTL_SECONDS } from "./instance.ts";
+
+async function killedMember(service: Deployment): Promise<void> {
+  const member = await service.cluster.leader();
+  await member.kill();
+  await service.expectProgress();
+  await service.cluster.start([member]);
+}
+
+async function pausedMember(service: Deployment): Promise<void> {
+  const member = service.random.pick(service.cluster.members);
+  member.signal("SIGSTOP");
+  await service.expectProgress();
+  await service.expectEqualCopies();
+  member.signal("SIGCONT");
+}
+
+async function lostMajority({ cluster, random }: Deployment): Promise<void> {
+  const majority = cluster.others(random.pick(cluster.members));
+  await Promise.all(majority.map((member) => member.kill()));
+  // The outage outlasts every lease.
+  await sleep(2 * TTL_SECONDS * 1_000);
+  await cluster.start(majority);
+}
+
+/** One instance loses its connections, and the changes that it has missed are compacted. */
+async function compaction(service: Deployment): Promise<void> {
+  const { child } = service.random.pick(service.instances);
+  child.kill("SIGSTOP");
+  await service.cluster.restart();
+  await service.expectProgress();
+  await service.expectOnlyLeadersWrote();
+  await service.db.cluster.compact(service.checkedRevision);
+  child.kill("SIGCONT");
+}
+
+/** The revision is not raised, so the same revisions come again with other content. */
+async function restore(service: Deployment): Promise<void> {
+  const { cluster } = service;
+  const file = `${cluster.directory}/saved.db`;
+  const savedTicks = new Set(service.ticks);
+  const savedRevision = service.checkedRevision;
+  // After a linearizable read, each member has the claims of these ticks.
+  await Promise.all(cluster.clients.map((client) => client.range({ key: "any" }, 60_000)));
+  await writeFile(file, service.db.cluster.snapshot());
+  await service.expectProgress();
+  await service.expectOnlyLeadersWrote();
+  await Promise.all(cluster.members.map((member) => member.kill()));
+  for (const member of cluster.members) {
+    await rm(member.dataDir, { recursive: true });
+    await succeed(
+      member.binary === quorate ? quorate : "etcdutl",
+      "snapshot",
+      "restore",
+      file,
+      ...restoreFlags(member),
+    );
+  }
+  service.expectNoRepeatedTick();
+  service.lostClaims = service.ticks.filter((tick) => !savedTicks.has(tick));
+  service.checkedRevision = savedRevision;
+  await cluster.start();
+}
+
+/** The leading instance wakes up after another one has taken over, and writes with its old token. */
+async function pausedInstance(service: Deployment): Promise<void> {
+  let leader: Pair<string> | undefined;
+  await service.until("an instance leads", async () => {
+    leader = await service.leader();
+    return leader !== undefined;
+  });
+  const { key, value, createRevision: token } = leader as Pair<string>;
+  const { child, lines } = service.instances.find(({ name }) => name === value) as Instance;
+  child.kill("SIGSTOP");
+  await service.expectProgress();
+  const seen = lines.length;
+  child.kill("SIGCONT");
+  // A write can also fail because of its connection, so the instance tries until the cluster answers.
+  await service.until("the cluster refuses the old token", async () => {
+    child.send({ key, token });
+    await service.expectOnlyLeadersWrote();
+    return lines.includes(`token ${token} was refused`, seen);
+  });
+}
+
+const FAULTS = [killedMember, pausedMember, lostMajority, compaction, restore, pausedInstance];
+
+const SERVERS = [
+  { server: "Quorate", binary: quorate },
+  { server: "etcd", binary: etcdBinary },
+];
+
+describe.each(effort([1], [1, 2, 3, 4]))("seed %i", (seed) => {
+  test.concurrent.for(SERVERS)(
+    "the example survives all faults with $server",
+    { timeout: 400_000 },
+    async ({ binary }, { onTestFinished }) => {
+      const cluster = await startCluster(3, [], binary);
+      onTestFinished(() => cluster.destroy());
+      await installExample(cluster.directory);
+      const service = new Deployment(cluster, createRandom(seed));
+      onTestFinished(() => service.close());
+      await service.expectProgress();
+      await service.expectEqualCopies();
+
+      const remaining = new Set(FAULTS);
+      while (remaining.size > 0) {
+        const fault = service.random.pick([...remaining]);
+        remaining.delete(fault);
+        try {
+          await fault(service);
+          await service.expectEqualCopies();
+          await service.expectProgress();
+          await service.expectOnlyLeadersWrote();
+          service.expectNoRepeatedTick();
+        } catch (cause) {
+          throw new Error(`the example has failed at the fault ${fault.name}`, { cause });
+        }
+      }
+      await service.expectEqualCopies();
+      expect(service.ticks.length).toBeGreaterThan(20);
+      expect(service.tokens.size).toBeGreaterThan(2);
+    },
+  );
+});
