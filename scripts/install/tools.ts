@@ -9,6 +9,8 @@ const NEWER_ETCD_VERSION = "3.6.17";
 const NEWEST_ETCD_VERSION = "3.7.4";
 /** Its major version is that of the Dockerfile and of the release workflow. */
 export const SHIPPED_NODE_VERSION = "24.24.0";
+const BUN_VERSION = "1.4.5";
+const DENO_VERSION = "2.9.10";
 const KUBERNETES_VERSION = "1.34";
 
 const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
@@ -90,8 +92,10 @@ const TOOLS = {
   },
   actionlint: fromConda("actionlint", ["actionlint"]),
   age: fromConda("age", ["age"], ["age", "age-keygen"]),
+  bun: (): void => install("runtime", "bun", BUN_VERSION),
   chromium,
   curl: fromPackage("curl", "curl"),
+  deno: (): void => install("runtime", "deno", DENO_VERSION),
   helm: fromConda("helm", ["kubernetes-helm=4"]),
   ip: fromPackage("iproute2", "ip", "tc"),
   jq: fromPackage("jq", "jq"),

@@ -98,6 +98,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: ["nginx", "rust client", "seaweedfs", "vault"],
     cores: 1,
   },
+  runtimes: { tier: "release", files: ["client/runtimes.release"], tools: ["bun", "deno"], cores: 1 },
   programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
   seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },

@@ -43,8 +43,9 @@ export function explainFailure(
   let isAskedForCertificate = false;
   if (isSecure) {
     // A client learns these algorithms only from a request for its certificate. TLS 1.2 can fail before "secureConnect".
+    // Deno lacks the method.
     const note = (): void => {
-      isAskedForCertificate ||= socket.getSharedSigalgs()?.length > 0;
+      isAskedForCertificate ||= socket.getSharedSigalgs?.()?.length > 0;
     };
     socket.on("keylog", note).once("secureConnect", note);
   }

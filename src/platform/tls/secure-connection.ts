@@ -2,9 +2,10 @@ import { isIP } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import type { Address } from "../network/address.ts";
 import { preventGuessing } from "./peer-chains.ts";
+import { HAS_OPENSSL } from "./runtime.ts";
 import type { ShownCertificate } from "./shown-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
-import { judgeCertificate, NOT_JUDGED, takeCertificate } from "./verdict.ts";
+import { judgeCertificate, NOT_JUDGED, takeCertificate, verifyAgain } from "./verdict.ts";
 
 export interface ServerRules {
   /** False accepts any certificate. */
@@ -26,6 +27,7 @@ export function connectSecurely(
   { verifiesServer, otherName, refusal }: ServerRules,
 ): TLSSocket {
   const host = address.kind === "unix" ? "localhost" : address.host;
+  let isAccepted = !verifiesServer;
   const socket: TLSSocket = connect({
     ...options,
     // The server name (SNI) must not be an IP address, and has no final dot (RFC 6066).
@@ -34,16 +36,24 @@ export function connectSecurely(
     rejectUnauthorized: verifiesServer,
     checkServerIdentity(_, shown) {
       if (!verifiesServer) return undefined;
-      const certificate = takeCertificate(socket);
+      const certificate = HAS_OPENSSL ? takeCertificate(socket) : verifyAgain(socket, context);
       if (certificate === undefined) return new Error(NOT_JUDGED);
+      if (certificate instanceof Error) return certificate;
       if (!certificate.isFor(host) && (otherName === undefined || !certificate.isFor(otherName))) {
         const advice = `the certificate is not for ${host}: it needs that name as a subject alternative name`;
         return checkServerIdentity(host, shown) ?? new Error(advice);
       }
       const reason = refusal?.(certificate);
-      return reason === undefined ? undefined : new Error(reason);
+      isAccepted = reason === undefined;
+      return isAccepted ? undefined : new Error(reason);
     },
   });
+  if (!HAS_OPENSSL) {
+    // A runtime that skips the function above, for example for a resumed session, must not get an unchecked connection.
+    return socket.prependOnceListener("secureConnect", () => {
+      if (!isAccepted) socket.destroy(new Error("this runtime has not let Quorate verify the certificate"));
+    });
+  }
   // The socket gets a new handle for each address that it tries, so only the last one counts.
   socket.prependOnceListener("secure", () => {
     preventGuessing(socket);

@@ -1,6 +1,7 @@
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { type ChainLink, linkOf } from "./chain-link.ts";
 import type { IsRevoked } from "./revocation-list.ts";
+import { HAS_OPENSSL } from "./runtime.ts";
 import { systemAuthorities } from "./system-authorities.ts";
 
 /** The blocks that OpenSSL reads from a CA file: at the start of a line, or after a byte order mark. */
@@ -23,7 +24,7 @@ export class TlsContext {
 
   /** Without `ca`, the authorities of the operating system are trusted. Throws if OpenSSL cannot use `own`. */
   constructor(own: SecureContextOptions, ca: Buffer | undefined, isRevoked: IsRevoked = () => false) {
-    this.#own = withSecurityLevel(own);
+    this.#own = HAS_OPENSSL ? withSecurityLevel(own) : own;
     this.isRevoked = isRevoked;
     this.#ca = ca;
     // Without settings there is nothing to check, and the first context of a process takes 20 ms.

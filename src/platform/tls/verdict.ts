@@ -51,7 +51,7 @@ export function judgeCertificate(socket: TLSSocket, context: TlsContext, use: Us
       return null;
     }
     // The purpose may be acceptable, and then it would be the wrong reason.
-    return error && error.code !== "INVALID_PURPOSE" ? error : Object.assign(new Error(FAULTS[chain]), { code: chain });
+    return error && error.code !== "INVALID_PURPOSE" ? error : errorOf(chain);
   };
 }
 
@@ -63,6 +63,17 @@ export function takeCertificate(socket: TLSSocket): ShownCertificate | undefined
   accepted.delete(socket);
   return certificate;
 }
+
+/**
+ * Verifies the chain of a server by the rules of Go, after Bun or Deno has accepted it. Their refusals are never overruled,
+ * and constraints that only OpenSSL evaluates are refused.
+ */
+export function verifyAgain(socket: TLSSocket, context: TlsContext): ShownCertificate | Error {
+  const { candidates, chain } = examine(socket, context, "serverAuth", false);
+  return typeof chain === "string" ? errorOf(chain) : new ShownCertificate(chain[0], [...chain, ...candidates]);
+}
+
+const errorOf = (fault: Fault): Error => Object.assign(new Error(FAULTS[fault]), { code: fault });
 
 /** For reports about a server that is not judged: its valid chain, or else the chain that the names suggest. */
 export function chainForReport(socket: TLSSocket, context: TlsContext): readonly X509Certificate[] {
