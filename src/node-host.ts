@@ -58,6 +58,7 @@ const COPY_REPORT_MS = 5_000;
 const METRICS_CONNECTIONS = 64;
 
 export interface NodeHost extends Host {
+  readonly state: CurrentState;
   readonly auditLog?: AuditLog | undefined;
   /** See src/datadir/start/predecessor.ts. */
   waitForPredecessor(): Promise<void>;

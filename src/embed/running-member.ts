@@ -24,18 +24,25 @@ export class RunningMember {
     this.ended = new Promise((resolve) => {
       this.#setEnd = resolve;
     });
+    const onRemoved = (): void => void this.#end({ reason: "removed" }, () => this.#runner.stop());
     this.#runner = new MemberRunner(config, host, {
       onFatal: (error) => {
         this.#log.error({ error }, "this member cannot go on and stops");
         void this.#end({ reason: "failed", error }, () => this.#runner.kill());
       },
-      onRemoved: () => void this.#end({ reason: "removed" }, () => this.#runner.stop()),
+      onRemoved,
+      onRemovedWithJoin: () => {
+        // Only a voter of a cluster with a declared size can join again without a new start.
+        if (config.join?.size === undefined || config.join.asReplica) onRemoved();
+      },
     });
   }
 
-  /** Resolves when the member serves clients. Rejects if it has ended before that. Called once. */
-  async start(): Promise<void> {
-    const starting = this.#runner.start();
+  /** Resolves when the member serves clients. Rejects if it has ended before that, which `signal` can cause. Called once. */
+  async start(signal?: AbortSignal): Promise<void> {
+    const cancel = (): void => void this.#end({ reason: "failed", error: signal?.reason }, () => this.#runner.kill());
+    signal?.addEventListener("abort", cancel);
+    const starting = signal?.aborted ? Promise.reject(signal.reason) : this.#runner.start();
     this.#started = starting.catch(() => undefined);
     try {
       await starting;
@@ -43,6 +50,7 @@ export class RunningMember {
       // The runner has ended the member. This releases the rest.
       void this.#end({ reason: "failed", error }, () => Promise.resolve());
     }
+    signal?.removeEventListener("abort", cancel);
     if (this.#ending === undefined) return;
     const end = await this.ended;
     throw end.reason === "failed" ? end.error : new Error(`the member was ${end.reason} before it served clients`);

@@ -8,7 +8,10 @@ import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
 import type { CurrentState, MemberState, StateName } from "../../platform/member-state.ts";
 import type { Member, MemberDeps } from "../member.ts";
 
-export type RunnerEvents = Pick<MemberDeps, "onFatal" | "onRemoved">;
+export interface RunnerEvents extends Pick<MemberDeps, "onFatal" | "onRemoved"> {
+  /** Replaces `onRemoved` for a member with --join that was removed while it ran. The loop continues unless it is stopped. */
+  readonly onRemovedWithJoin?: () => void;
+}
 
 /** The machine on which a member runs: clock, disk, network and client port. */
 export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "createAutopilot"> {

@@ -359,6 +359,7 @@ export class MemberRunner {
     this.#configure({ forceNewCluster: false });
     this.#current = this.#prepare(restart.forceOrder, restart.follow);
     this.#inspection = restart.finding && { finding: restart.finding };
+    if (restart.finding?.kind === "removed" && restart.finding.wasRunning) this.#deps.onRemovedWithJoin?.();
   }
 
   async #fetch(action: Fetch, { kind }: Finding): Promise<void> {
