@@ -50,8 +50,8 @@ beforeAll(async () => {
 
 afterAll(() => sites.destroy());
 
-beforeEach(({ skip, onTestFailed }) => {
-  skip(hasFailed, "an earlier step has failed");
+beforeEach(({ onTestFailed }) => {
+  if (hasFailed) throw new Error("an earlier step has failed");
   onTestFailed(() => {
     hasFailed = true;
     for (const { name, log } of cluster.members) console.error(`${name}:\n${log.slice(-8_000)}`);
