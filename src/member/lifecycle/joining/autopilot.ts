@@ -173,7 +173,7 @@ export class Autopilot implements Part {
       await this.#timers.sleep(Math.min(config.electionMs, leftMs()));
       for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
         if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
-        await this.#timers.sleep(Math.min(config.electionMs / 4, leftMs()));
+        await this.#timers.sleep(Math.max(0, Math.min(config.electionMs / 4, leftMs())));
       }
     }
     this.phase = "stopped";
