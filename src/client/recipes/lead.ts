@@ -13,7 +13,7 @@ export interface Leading {
   readonly signal: AbortSignal;
   /** A fencing token, as in `Turn`. */
   readonly token: number;
-  /** A transaction with the condition `exists(key)` succeeds only during this period. */
+  /** A transaction with the condition `exists(key)` fails once another program leads, unless a restore has brought the key back. */
   readonly key: string;
 }
 
