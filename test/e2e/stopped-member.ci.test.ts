@@ -10,7 +10,7 @@ let cluster: Cluster;
 let member: MemberProcess;
 
 beforeAll(async () => {
-  cluster = await startCluster(1);
+  cluster = await startCluster(1, ["--backend-batch-interval=1m"]);
   member = cluster.member(0);
 });
 afterAll(() => cluster?.destroy());
@@ -26,7 +26,8 @@ test("a running member is refused; after a crash and after a stop, the hash is t
   const client = cluster.client(member);
   for (let i = 0; i < 30; i++) await client.put(`key${i % 7}`, `value ${i}`);
   await client.unary(rpcs.KVDeleteRange, { key: "key3" });
-  await client.unary(rpcs.KVCompact, { revision: 12 });
+  // The hash of `status` includes compacted rows until their removal is on disk.
+  await client.unary(rpcs.KVCompact, { revision: 12, physical: true });
   await client.put("last", "written just before the crash");
   const { hash, hashRevision, compactRevision } = await client.hashKv();
   const expected = { hash, hashRevision, compactRevision };
