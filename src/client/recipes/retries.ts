@@ -53,6 +53,8 @@ const PASSING_REASONS: ReadonlySet<Reason | undefined> = new Set([
 /** Whether the same program, with the same user, can succeed later. */
 export function isCurable(error: unknown): error is Error {
   if (error instanceof LeaseLostError || error instanceof HistoryChangedError) return true;
+  // The function of `lead` may limit its requests with AbortSignal.timeout().
+  if ((error as Error | undefined)?.name === "TimeoutError") return true;
   if (!(error instanceof RequestError) || isAboveMessageLimit(error)) return false;
   // An etcd that stops passes on the errors of its libraries, which have neither a code nor a known text.
   if (error.code === "Unknown" && error.reason === undefined) return true;

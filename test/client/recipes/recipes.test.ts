@@ -59,6 +59,7 @@ describe("lead", () => {
     const work = vi
       .fn()
       .mockRejectedValueOnce(new RequestError("Unknown", "etcdserver: too many requests"))
+      .mockRejectedValueOnce(new DOMException("late", "TimeoutError"))
       .mockRejectedValue(new Error("bug"));
     await expect(db.election("e").lead("a", work)).rejects.toThrow("bug");
     expect(await db.count({ prefix: "" })).toBe(0);
