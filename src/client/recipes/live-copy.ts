@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { pause } from "../abortable.ts";
 import type { Change } from "../change.ts";
 import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
+import { Keys } from "../keys.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import { type Pair, ValueError } from "../pair.ts";
 import type { Scope } from "../scope.ts";
@@ -34,6 +35,8 @@ export class LiveCopy<Value> implements AsyncDisposable {
   #revision = 0;
   #isCurrent = false;
   #hasLoaded = false;
+  /** The key whose value has ended the last attempt. */
+  #unreadable: string | undefined;
   #ended = Promise.resolve();
 
   private constructor(retries: Retries, options: LiveCopyOptions<Value>) {
@@ -67,7 +70,7 @@ export class LiveCopy<Value> implements AsyncDisposable {
         },
         changed: (changes) => copy.#apply(changes),
       };
-      return retries.run(() => feedRange(scope, reader, retries.signal).finally(() => copy.#lose()), mayRetry);
+      return retries.run(() => copy.#follow(scope, reader), mayRetry);
     });
     copy.#ended = ended;
     return copy;
@@ -109,6 +112,20 @@ export class LiveCopy<Value> implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
+  }
+
+  async #follow(scope: Scope<Value>, reader: FeedReader<Value>): Promise<never> {
+    const { signal } = this.#retries;
+    try {
+      // This read fails until the value is corrected, and spares the cluster a read of the whole range by every instance.
+      if (this.#unreadable !== undefined) await new Keys(scope).get(this.#unreadable, { signal });
+      return await feedRange(scope, reader, signal);
+    } catch (error) {
+      // The error has no exact name for a key that is not UTF-8.
+      this.#unreadable = error instanceof ValueError && !error.key.includes("\ufffd") ? error.key : undefined;
+      this.#lose();
+      throw error;
+    }
   }
 
   #replace(pairs: readonly Pair<Value>[], revision: number): void {

@@ -1,12 +1,15 @@
 import { rpcs } from "../../../proto/generated/services.ts";
-import { onAbort, settledWithin } from "../abortable.ts";
+import { onAbort, pause, settledWithin } from "../abortable.ts";
 import type { Key } from "../key-range.ts";
+import { Keys } from "../keys.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
-import { RequestError } from "../request-error.ts";
+import { RequestError, throwBusyAsUnavailable } from "../request-error.ts";
 import type { Scope } from "../scope.ts";
+import { bytes } from "../value-codec.ts";
+import { retryWhileUnavailable } from "../wait-queue.ts";
 import { Watch } from "../watch.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
-import { Retries, startInBackground } from "./retries.ts";
+import { PROBE_MS, Retries, startInBackground } from "./retries.ts";
 
 /** A key that the client writes again whenever it has disappeared. */
 export interface Registration extends AsyncDisposable {
@@ -33,6 +36,7 @@ export async function register<Value>(
     if (lease === undefined || lease.signal.aborted) {
       lease = await Lease.grant(connection, { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) });
     }
+    const probing = new AbortController();
     try {
       const { header } = await connection.call(
         rpcs.KVPut,
@@ -40,13 +44,15 @@ export async function register<Value>(
         { signal, isRepeatable: true },
       );
       const after = { revision: header?.revision ?? 0, changes: 0 };
-      const watch = await Watch.open(scope, key, { after, only: "delete", signal });
+      await using watch = await Watch.open(scope, key, { after, only: "delete", signal });
       started();
-      throw await lossOf(watch, lease);
+      throw await Promise.race([lossOf(watch, lease), probe(scope, key, probing.signal)]);
     } catch (error) {
       // The renewals would notice only later that the lease is gone.
       if (error instanceof RequestError && error.reason === "leaseNotFound") await lease.revoke({ signal });
       throw error;
+    } finally {
+      probing.abort();
     }
   };
 
@@ -69,4 +75,14 @@ async function lossOf<Value>(deletions: Watch<Value>, lease: Lease): Promise<Err
   } finally {
     removeListener();
   }
+}
+
+/** Waits until the key is missing. No watch reports a key that a restore has removed. */
+async function probe<Value>(scope: Scope<Value>, key: Key, signal: AbortSignal): Promise<Error> {
+  // The value of another client need not be readable.
+  const keys = new Keys({ ...scope, codec: bytes });
+  const read = () => keys.get(key, { signal }).catch(throwBusyAsUnavailable);
+  do await pause(PROBE_MS, signal);
+  while ((await retryWhileUnavailable(read, signal)) !== undefined);
+  return new LeaseLostError("the registered key has disappeared");
 }

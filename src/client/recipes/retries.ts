@@ -22,7 +22,7 @@ export interface RetryOptions {
 
 export const RETRY_OPTIONS: OptionNames<RetryOptions> = { signal: true, onRetry: true };
 
-/** A member whose disk hangs keeps its streams open, and sends no changes. So a copy and a candidate also read this often. */
+/** A member whose disk hangs keeps its streams open, and sends no changes. So the recipes that watch also read this often. */
 export const PROBE_MS = 5_000;
 
 const FIRST_PAUSE_MS = 50;
