@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { exists, put } from "quorate/client";
+import { put } from "quorate/client";
 
 /** Starts one instance. It waits through outages. An error that no retry can cure ends the process as an unhandled rejection. */
 export async function startGreeter(db, name, { ttlSeconds = 10, log = console.log } = {}) {
@@ -19,10 +19,10 @@ export async function startGreeter(db, name, { ttlSeconds = 10, log = console.lo
     }
   }
 
-  /** A paused instance may not know yet that another one leads, so the cluster checks the leader's key. */
-  async function greet({ key, token }) {
+  /** A paused instance may not know yet that another one leads, so the cluster checks the guard. */
+  async function greet({ guard, token }) {
     const text = `${settings.get("settings/greeting")?.value ?? "hello"} from ${name} with token ${token}`;
-    const { succeeded } = await keys.transaction().if(exists(key)).do(put("greeting", text)).commit({ signal });
+    const { succeeded } = await keys.transaction().if(guard).do(put("greeting", text)).commit({ signal });
     log(succeeded ? text : `token ${token} was refused`);
   }
 

@@ -1,5 +1,4 @@
 import { rpcs } from "../../proto/generated/services.ts";
-import { compare } from "./conditions.ts";
 import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { Keys } from "./keys.ts";
 import { LeaseLostError } from "./lease.ts";
@@ -49,7 +48,7 @@ export class Election<Value> {
       turn.signal.throwIfAborted();
       const { succeeded } = await this.#keys
         .transaction()
-        .if(compare(turn.key, "createRevision", "=", turn.token))
+        .if(turn.guard)
         .do(put(turn.key, next, { keepLease: true }))
         .commit({ repeat: true, signal: turn.signal });
       if (!succeeded) throw new LeaseLostError("this program leads no longer");
@@ -70,7 +69,7 @@ export class Election<Value> {
     const candidacy: Candidacy = {
       connection: this.#scope.connection,
       campaign: (given) => this.campaign(value, given),
-      isFirst: async ({ id }, signal) => (await raw.#first({ signal })).pair?.lease === id,
+      first: async (signal) => (await raw.#first({ signal })).pair,
     };
     return lead(candidacy, work, options);
   }

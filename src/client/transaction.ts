@@ -41,9 +41,9 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
     this.#plan = plan;
   }
 
-  /** Adds conditions. Without any, the operations of `do` are carried out. */
-  if(...conditions: readonly Condition<Value>[]): Transaction<Value, Then, Else> {
-    return new Transaction(this.#scope, { ...this.#plan, conditions: [...this.#plan.conditions, ...conditions] });
+  /** Adds conditions, or lists of them. Without any, the operations of `do` are carried out. */
+  if(...conditions: readonly (Condition<Value> | readonly Condition<Value>[])[]): Transaction<Value, Then, Else> {
+    return new Transaction(this.#scope, { ...this.#plan, conditions: this.#plan.conditions.concat(...conditions) });
   }
 
   /** Adds operations for the case that all conditions hold. */

@@ -1,4 +1,5 @@
 import { settledWithin } from "./abortable.ts";
+import type { Condition } from "./conditions.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
 import type { OptionNames } from "./option-warnings.ts";
 import type { Scope } from "./scope.ts";
@@ -24,11 +25,10 @@ export const TURN_OPTIONS: OptionNames<TurnOptions> = { signal: true, ttlSeconds
 
 /** A held lock or leadership. It lasts as long as this program is the first in the queue of its name. */
 export class Turn implements AsyncDisposable {
-  /**
-   * The key of this program in the queue. A transaction with the condition `exists(key)` succeeds only while this program
-   * holds the lock or leadership.
-   */
+  /** The key of this program in the queue. */
   readonly key: string;
+  /** A transaction with `.if(guard)`, in the same namespace, succeeds only while this program holds the lock or leadership. */
+  readonly guard: readonly Condition<never>[];
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
    * late writes of a former holder. Tokens can repeat if an operator sets the cluster back, for example with
@@ -40,8 +40,9 @@ export class Turn implements AsyncDisposable {
   readonly #signal: AbortSignal;
   readonly #release: () => Promise<void>;
 
-  constructor({ key, revision }: Place, lease: Lease, release: () => Promise<void>) {
+  constructor({ key, revision }: Place, guard: Turn["guard"], lease: Lease, release: () => Promise<void>) {
     this.key = key;
+    this.guard = guard;
     this.token = revision;
     this.#lease = lease;
     this.#signal = AbortSignal.any([lease.signal, this.#ended.signal]);
@@ -78,7 +79,7 @@ export class Turn implements AsyncDisposable {
         return undefined;
       }
       await queue.wait(place, whileWaiting);
-      const turn = new Turn(place, lease, () => leave(place.key));
+      const turn = new Turn(place, queue.guardOf(place), lease, () => leave(place.key));
       turn.#watch(queue, place);
       return turn;
     } catch (error) {

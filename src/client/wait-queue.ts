@@ -4,7 +4,7 @@ import type { RangeRequest, RangeResponse } from "../../proto/generated/etcdserv
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
-import { isMissing } from "./conditions.ts";
+import { type Condition, compare, isMissing } from "./conditions.ts";
 import { type Key, keyBytes } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
@@ -77,6 +77,14 @@ export class WaitQueue<Value> {
 
   async isFirst({ revision }: Place, signal: AbortSignal): Promise<boolean> {
     return (await this.#predecessor(revision, signal)) === undefined;
+  }
+
+  /** The conditions that a place is the first. Its key alone does not prove that, because a restore can bring back earlier keys. */
+  guardOf({ key, revision }: Place): readonly Condition<never>[] {
+    return [
+      compare(key, "createRevision", "=", revision),
+      compare({ prefix: `${this.#name}/` }, "createRevision", ">", revision - 1),
+    ];
   }
 
   /** Resolves when the key of a place was deleted. */

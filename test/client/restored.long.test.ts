@@ -1,7 +1,14 @@
 /** Programs keep running while an operator restores a snapshot without raising the revision. */
 import { rm, writeFile } from "node:fs/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type Client, CompactedError, connect, HistoryChangedError, type Watch } from "../../src/client/exports.ts";
+import {
+  type Client,
+  CompactedError,
+  connect,
+  HistoryChangedError,
+  type Turn,
+  type Watch,
+} from "../../src/client/exports.ts";
 import { restoreFlags, succeed } from "../e2e/data-moves.ts";
 import { quorate, startCluster } from "../support/cluster.ts";
 import { etcdBinary, run } from "../support/etcdctl.ts";
@@ -26,13 +33,14 @@ describe.each([
     const db = clientOf(member.endpoint);
     const file = `${cluster.directory}/saved.db`;
     await db.put("p/a", "saved");
-    await writeFile(file, db.cluster.snapshot());
+    const save = () => writeFile(file, db.cluster.snapshot());
+    await save();
     const restore = async (...flags: string[]): Promise<void> => {
       await member.kill();
       await rm(member.dataDir, { recursive: true });
       await succeed(restorer, "snapshot", "restore", file, ...flags, ...restoreFlags(member));
     };
-    return { cluster, member, db, restore };
+    return { cluster, member, db, save, restore };
   }
 
   test("watches, locks, elections and commands end at a cluster that has gone back", async () => {
@@ -74,6 +82,23 @@ describe.each([
     await db.put("p/a", "newer");
     await expect(busy.next()).rejects.toThrow("other content");
     await expect(nextOf(quiet)).rejects.toThrow("other content");
+  });
+
+  test("only one guard holds after a restore has brought back the former holder of a lock", async () => {
+    const { cluster, db, save, restore } = await savedMember();
+    const keys = db.namespace("n/");
+    const holds = async ({ guard }: Turn) => (await keys.transaction().if(guard).commit({ repeat: true })).succeeded;
+    const first = await keys.lock("lock", { ttlSeconds: 3_600 });
+    const waiting = keys.lock("lock", { ttlSeconds: 3_600 });
+    await expect.poll(() => keys.count({ prefix: "lock/" })).toBe(2);
+    await save();
+    await first.release();
+    const second = await waiting;
+    expect([await holds(first), await holds(second)]).toEqual([false, true]);
+    await restore("--bump-revision=1000", "--mark-compacted");
+    await cluster.start();
+    expect(await keys.count({ prefix: "lock/" })).toBe(2);
+    expect([await holds(first), await holds(second)]).toEqual([true, false]);
   });
 
   test("a raised revision ends a watch as compacted", async () => {

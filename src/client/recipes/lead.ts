@@ -1,7 +1,9 @@
 import { inspect } from "node:util";
 import { onAbort, pause, settledWithin } from "../abortable.ts";
+import type { Condition } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
+import type { Pair } from "../pair.ts";
 import { throwBusyAsUnavailable } from "../request-error.ts";
 import { retryWhileUnavailable } from "../wait-queue.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
@@ -13,15 +15,17 @@ export interface Leading {
   readonly signal: AbortSignal;
   /** A fencing token, as in `Turn`. */
   readonly token: number;
-  /** A transaction with the condition `exists(key)` fails once another program leads, unless a restore has brought the key back. */
+  /** A transaction with `.if(guard)`, in the namespace of the election, fails while another program leads. */
+  readonly guard: readonly Condition<never>[];
+  /** The key of this program in the election. */
   readonly key: string;
 }
 
 export interface Candidacy {
   readonly connection: Connection;
   campaign(options: { readonly lease: Lease; readonly signal: AbortSignal }): Promise<Leading>;
-  /** Whether the first key of the election has this lease. */
-  isFirst(lease: Lease, signal: AbortSignal): Promise<boolean>;
+  /** Reads the key of the election that was created first. */
+  first(signal: AbortSignal): Promise<Pair<unknown> | undefined>;
 }
 
 type Work = (leading: Leading) => unknown;
@@ -37,7 +41,7 @@ export async function lead(candidacy: Candidacy, work: Work, { ttlSeconds, ...op
       await lease?.revoke({ signal });
       lease = await Lease.grant(candidacy.connection, { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) });
       await leadOnce(candidacy, lease, work, retries);
-    });
+    }, isCausedByOutage);
   } finally {
     retries.stop();
     if (lease !== undefined) await settledWithin(REVOKE_MS, lease.revoke());
@@ -52,8 +56,7 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
     const removeListener = onAbort(source, () => ended.abort(source.reason));
     onAbort(signal, removeListener);
   };
-  const isFirst = () =>
-    retryWhileUnavailable(() => candidacy.isFirst(lease, signal).catch(throwBusyAsUnavailable), signal);
+  const isFirst = async () => (await leadingLease(candidacy, signal)) === lease.id;
   let isLeading = false;
   endWith(retries.signal);
   probe(isFirst, () => isLeading, signal).catch((error) => ended.abort(error));
@@ -63,6 +66,7 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
     endWith(turn.signal);
     const leading: Leading = {
       key: turn.key,
+      guard: turn.guard,
       token: turn.token,
       get signal() {
         if (turn.signal.aborted) ended.abort(turn.signal.reason);
@@ -85,6 +89,17 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
   }
 }
 
+/** Rejects if the first key has no lease. It is not a candidate's key, and all candidates would wait behind it for ever. */
+async function leadingLease(candidacy: Candidacy, signal: AbortSignal): Promise<bigint | undefined> {
+  const first = await retryWhileUnavailable(() => candidacy.first(signal).catch(throwBusyAsUnavailable), signal);
+  if (first !== undefined && first.lease === undefined) {
+    throw new LeaseLostError(
+      `the key ${JSON.stringify(first.key)} blocks the election and has no lease: delete it, or give the election another name`,
+    );
+  }
+  return first?.lease;
+}
+
 const NOT_FIRST = "this program is no longer the first in its election";
 
 /** Rejects if the queue differs from what the watches have shown. A restore, for example, can bring back the key of a former leader. */
@@ -98,9 +113,17 @@ async function probe(isFirst: () => Promise<boolean>, isLeading: () => boolean, 
   }
 }
 
+/** The function of the program may wrap the error of a request in its own. */
+function isCausedByOutage(error: unknown): error is Error {
+  const chain = new Set([error]);
+  // The loop also visits what it adds, and the set ends a cycle.
+  for (const link of chain) chain.add((link as Error | undefined)?.cause);
+  return [...chain].some(isCurable);
+}
+
 /** Each library has its own error for an aborted signal, so no error may end the program here. But it may also be a bug. */
 function warnUnlessAbort(error: unknown, { reason }: AbortSignal): void {
-  if (error === reason || (error as Error | undefined)?.name === "AbortError" || isCurable(error)) return;
+  if (error === reason || (error as Error | undefined)?.name === "AbortError" || isCausedByOutage(error)) return;
   process.emitWarning(`the function of lead() failed after the end of its leadership: ${inspect(error)}`, {
     code: "QUORATE_LEAD_FAILED",
   });

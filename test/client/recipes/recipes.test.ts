@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Endpoint } from "../../../src/client/endpoint.ts";
-import { type Client, exists, json, type Leading, put, RequestError } from "../../../src/client/exports.ts";
+import { type Client, json, type Leading, put, RequestError } from "../../../src/client/exports.ts";
 import { isClaimed, NO_CLAIMS, withClaim } from "../../../src/client/recipes/claimed-runs.ts";
 import { type TestCluster, testCluster } from "../../../src/embed/test-cluster.ts";
 
@@ -41,7 +41,7 @@ describe("lead", () => {
     await eventually(() => periods.length).toBe(2);
     const [first, second] = periods as [Leading, Leading];
     expect(second.token).toBeGreaterThan(first.token);
-    expect((await db.transaction().if(exists(first.key)).commit()).succeeded).toBe(false);
+    expect((await db.transaction().if(first.guard).commit()).succeeded).toBe(false);
     stopping.abort();
     await leading;
     expect(await db.count({ prefix: "" })).toBe(0);
@@ -60,6 +60,7 @@ describe("lead", () => {
       .fn()
       .mockRejectedValueOnce(new RequestError("Unknown", "etcdserver: too many requests"))
       .mockRejectedValueOnce(new DOMException("late", "TimeoutError"))
+      .mockRejectedValueOnce(new Error("cannot send", { cause: new RequestError("Unavailable", "away") }))
       .mockRejectedValue(new Error("bug"));
     await expect(db.election("e").lead("a", work)).rejects.toThrow("bug");
     expect(await db.count({ prefix: "" })).toBe(0);
@@ -94,6 +95,16 @@ describe("a live copy", () => {
     ]);
     db.close();
     await copy.ended;
+  });
+
+  test("reads only the unreadable key while it waits for the correction", async () => {
+    const db = client();
+    await db.put("a", "1");
+    const [validate, onRetry] = [vi.fn((value) => value), vi.fn()];
+    await db.as(json(validate)).liveCopy({ prefix: "" }, { onRetry });
+    await db.put("b", "{");
+    await eventually(() => onRetry.mock.calls.length).toBeGreaterThan(2);
+    expect(validate).toHaveBeenCalledTimes(1);
   });
 
   test("ends with the error of its callback", async () => {

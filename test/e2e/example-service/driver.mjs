@@ -6,9 +6,23 @@ const TICK_MS = 500;
 const { name, endpoints, ttlSeconds, clockOffsetMs } = JSON.parse(process.argv[2]);
 
 process.on("disconnect", () => process.exit());
-const greeter = await startGreeter(connect(endpoints), name, { ttlSeconds, log: (line) => process.send({ line }) });
+const db = connect(endpoints);
+
+/** Each leadership by its token, so that the test can ask for a write of a former one. */
+const leaderships = new Map();
+const elections = Object.getPrototypeOf(db.election("any"));
+const { lead } = elections;
+elections.lead = function (value, work, options) {
+  const recordedWork = (leading) => {
+    leaderships.set(leading.token, leading);
+    return work(leading);
+  };
+  return lead.call(this, value, recordedWork, options);
+};
+
+const greeter = await startGreeter(db, name, { ttlSeconds, log: (line) => process.send({ line }) });
 const copies = [greeter.instances, greeter.settings];
-process.on("message", (leading) => greeter.greet(leading).catch((error) => console.error(error)));
+process.on("message", ({ token }) => greeter.greet(leaderships.get(token)).catch((error) => console.error(error)));
 
 let tick = Math.ceil((Date.now() + clockOffsetMs) / TICK_MS) * TICK_MS;
 setInterval(() => {

@@ -54,7 +54,8 @@ async function restore(service: Deployment): Promise<void> {
   // After a linearizable read, each member has the claims of these ticks.
   await Promise.all(cluster.clients.map((client) => client.range({ key: "any" }, 60_000)));
   await writeFile(file, service.db.cluster.snapshot());
-  await service.expectProgress();
+  // The restore brings back the key of a leader that has a successor.
+  await pausedInstance(service);
   await service.expectOnlyLeadersWrote();
   await Promise.all(cluster.members.map((member) => member.kill()));
   for (const member of cluster.members) {
@@ -78,9 +79,10 @@ async function pausedInstance(service: Deployment): Promise<void> {
   let leader: Pair<string> | undefined;
   await service.until("an instance leads", async () => {
     leader = await service.leader();
-    return leader !== undefined;
+    const greeting = await service.keys.get("greeting");
+    return greeting?.value.endsWith(`${leader?.value} with token ${leader?.createRevision}`) === true;
   });
-  const { key, value, createRevision: token } = leader as Pair<string>;
+  const { value, createRevision: token } = leader as Pair<string>;
   const { child, lines } = service.instances.find(({ name }) => name === value) as Instance;
   child.kill("SIGSTOP");
   await service.expectProgress();
@@ -88,7 +90,7 @@ async function pausedInstance(service: Deployment): Promise<void> {
   child.kill("SIGCONT");
   // A write can also fail because of its connection, so the instance tries until the cluster answers.
   await service.until("the cluster refuses the old token", async () => {
-    child.send({ key, token });
+    child.send({ token });
     await service.expectOnlyLeadersWrote();
     return lines.includes(`token ${token} was refused`, seen);
   });
