@@ -1,14 +1,20 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
+import { createServer } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { ConnectOptions } from "../../src/client/exports.ts";
 import { testCluster } from "../../src/embed/test-cluster.ts";
 import { type Certificate, CertificateFiles, createAuthority } from "../support/certificates.ts";
 import { run } from "../support/etcdctl.ts";
+import { freePorts } from "../support/ports.ts";
+import { KINDS, TRUSTED } from "../tls/kinds.ts";
 
 const authority = createAuthority();
 const { cert, key } = authority.issue("app", "clientAuth");
 const tls = { ca: authority.cert, cert, key };
 const valid = authority.issue("member", "both");
+const env = { DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1" };
 const UNKNOWN_CA = /unknown CA/;
 
 /** Starts a member that shows this certificate and requires one of its clients. Returns its URL. */
@@ -22,6 +28,24 @@ async function memberWith(certificate: Certificate): Promise<string> {
   return cluster.endpoints[0] ?? "";
 }
 
+/** Shows a certificate to one connection. Resolves to whether the client sends anything after the handshake. */
+async function isTrusted({ cert, key }: Certificate, port: number): Promise<boolean> {
+  const server = createServer({ cert, key, ALPNProtocols: ["h2"], ciphers: "DEFAULT:@SECLEVEL=0" });
+  onTestFinished(() => void server.close());
+  let hasSent = false;
+  server.on("secureConnection", (secure) => {
+    // A client that refuses may reset the connection.
+    secure.on("error", () => secure.destroy());
+    secure.on("data", () => {
+      hasSent = true;
+      secure.destroy();
+    });
+  });
+  await once(server.listen(port, "127.0.0.1"), "connection");
+  await once(server.close(), "close");
+  return hasSent;
+}
+
 describe.each([
   ["bun", ["--no-install"]],
   ["deno", ["run", "--allow-all", "--no-lock"]],
@@ -29,7 +53,6 @@ describe.each([
   async function outcomes(...clients: ConnectOptions[]): Promise<string[]> {
     const program = join(import.meta.dirname, "runtime-program.mjs");
     const options = JSON.stringify(clients.map((each) => ({ timeoutMs: 60_000, ...each })));
-    const env = { DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1" };
     const result = await run(runtime, [...words, program, options], { env });
     expect(result).toMatchObject({ code: 0, stderr: "" });
     return result.stdout.trim().split("\n");
@@ -74,10 +97,23 @@ describe.each([
     expect(refusal).toMatch(reason);
   });
 
+  test("sends nothing to a server with any kind of certificate that it refuses under Node", async () => {
+    const refused = KINDS.filter(({ accepted, host }) => host === "127.0.0.1" && !["all", "server"].includes(accepted));
+    const kinds = [...refused, valid];
+    const ports = await freePorts(kinds.length);
+    const trusted = kinds.map(async (kind, at) => ((await isTrusted(kind, ports[at] as number)) ? kind.name : []));
+    const options = JSON.stringify({ ca: TRUSTED + authority.cert, ports });
+    const program = join(import.meta.dirname, "runtime-dialler.mjs");
+    const child = spawn(runtime, [...words, program, options], { env: { ...process.env, ...env }, stdio: "inherit" });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    expect((await Promise.all(trusted)).flat()).toEqual([valid.name]);
+    expect(refused.length).toBeGreaterThan(50);
+  });
+
   test("does not reuse the trust or the certificate of another client in the process", async () => {
     const endpoints = await memberWith(forLocalhost);
     const byName = endpoints.replace("127.0.0.1", "localhost");
-    const timeoutMs = 1_000;
+    const timeoutMs = 5_000;
     const refused = expect.stringContaining("no member can be reached");
     const found = await outcomes(
       { endpoints: byName, tls },
@@ -85,6 +121,11 @@ describe.each([
       { endpoints: byName, tls: { ...tls, ca: createAuthority().cert }, timeoutMs },
       { endpoints: byName, tls: { ca: tls.ca }, timeoutMs },
     );
-    expect(found).toEqual(["works", refused, refused, refused]);
+    expect(found).toEqual([
+      "works",
+      expect.stringMatching(/does not match|is not for/),
+      expect.stringMatching(UNKNOWN_CA),
+      refused,
+    ]);
   });
 });
