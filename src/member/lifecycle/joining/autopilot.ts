@@ -167,13 +167,14 @@ export class Autopilot implements Part {
     if (shrinking !== undefined && !this.#replica.hasReplicaRole && withoutReplicas(this.view().records).length > 1) {
       const { stopWaitMs } = this.#join;
       const start = env.now();
-      const leftMs = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS) - env.now();
+      const endsAt = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS);
+      const leftMs = () => Math.max(0, endsAt() - env.now());
       this.phase = "stopping";
       // Other members may be told to stop a moment later. Without this pause, they would still answer that they run.
       await this.#timers.sleep(Math.min(config.electionMs, leftMs()));
       for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
         if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
-        await this.#timers.sleep(Math.max(0, Math.min(config.electionMs / 4, leftMs())));
+        await this.#timers.sleep(Math.min(config.electionMs / 4, leftMs()));
       }
     }
     this.phase = "stopped";
