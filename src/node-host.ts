@@ -214,7 +214,7 @@ export async function createNodeHost(
     },
     freeBytes: nodeDiskUsage.freeBytes,
     resolveHost,
-    discover: (given) => discoverMembers(given, env, log),
+    discover: (given, signal) => discoverMembers(given, env, log, signal),
     ...access,
     createTransport: (identity, callbacks) =>
       openPeerTransport({ listener, identity, ownAddress: config.ownAddress, callbacks }),
@@ -312,13 +312,13 @@ async function openTokenSigner({ authToken }: Config): Promise<TokenSigner | und
 }
 
 /** Only a new member needs these modules. */
-async function discoverMembers(config: Config, env: Env, log: Logger): Promise<Config> {
+async function discoverMembers(config: Config, env: Env, log: Logger, signal: AbortSignal): Promise<Config> {
   const { discover } = await import("./datadir/discovery/discover.ts");
   const { resolveService } = await import("./platform/network/service-records.ts");
   const { GrpcRegistry } = await import("./client-port/rpc/grpc-registry.ts");
   const openRegistry = (given: RegistryConfig) =>
     new GrpcRegistry(given, new TlsFiles(given.tls, log).current().client);
-  return await discover(config, { env, log, resolveHost, resolveService, openRegistry });
+  return await discover(config, { env, log, signal, resolveHost, resolveService, openRegistry });
 }
 
 /** Returns one address of the host. Prefers IPv4, like etcd. */

@@ -59,7 +59,8 @@ export interface EmbeddedMember extends AsyncDisposable {
   connect(options?: Omit<ConnectOptions, "endpoints">): Client;
   /**
    * Resolves when the member no longer runs, also if it was removed from its cluster or has failed. Never rejects, and the
-   * program continues. With `clusterSize`, a removed voter keeps running, and joins again when the cluster has room.
+   * program continues. With `clusterSize` and without `replica`, a removed member keeps running, and joins again when the
+   * cluster has room.
    */
   readonly ended: Promise<MemberEnd>;
   /**

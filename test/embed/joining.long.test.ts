@@ -61,6 +61,24 @@ test("a signal cancels a start at its beginning, and does not stop a member that
   expect(await member.ended).toEqual({ reason: "stopped" });
 });
 
+test("a signal cancels a start that waits for others in a discovery service", async () => {
+  const registryOptions = await memberOptions("registry");
+  await using registry = (await start(registryOptions)).connect({ namespace: "/_etcd/registry/t/" });
+  await registry.put("_config/size", "3");
+  const options = await memberOptions("a");
+  const discovery = {
+    initialCluster: undefined,
+    discoveryEndpoints: registryOptions.listenClientUrls,
+    discoveryToken: "t",
+  };
+  const cancel = new AbortController();
+  const starting = start({ ...options, ...discovery, signal: cancel.signal });
+  await expect.poll(() => registry.count({ prefix: "members/" }), PATIENT).toBe(1);
+  cancel.abort("enough");
+  await expect(starting).rejects.toBe("enough");
+  await start(options);
+});
+
 test("a removed member ends, and joins again at its next start", async () => {
   const [first, second] = await twoFounders();
   const [a, b] = await Promise.all([start(first), start(second)]);

@@ -27,6 +27,8 @@ export class RegistryRefusal extends Error {
 export interface RegistryDeps {
   readonly env: Env;
   readonly log: Logger;
+  /** Ends the search, which then rejects with its reason. */
+  readonly signal: AbortSignal;
 }
 
 const ROOT = "/_etcd/registry";
@@ -65,7 +67,7 @@ export async function clusterInRegistry(
   await look();
   const own = [...config.advertisePeerUrls].sort().map((url) => `${config.name}=${url}`);
   await ask(() => registry.put(ownKey, own.join()));
-  for (let known = 0; ; await pause(POLL_MS, deps.env)) {
+  for (let known = 0; ; await pause(POLL_MS, deps)) {
     const found = await look();
     if (found.length !== known) {
       const fields = { "discovery-token": token, "cluster-size": size, "found-peers": found.map(({ value }) => value) };
@@ -103,19 +105,29 @@ function failure(what: string, advice: string): ConfigError {
 }
 
 /** Repeats the request until the registry responds. Rejects with ConfigError if it refuses the request. */
-async function withRetries<Result>(request: () => Promise<Result>, { env, log }: RegistryDeps): Promise<Result> {
+async function withRetries<Result>(request: () => Promise<Result>, deps: RegistryDeps): Promise<Result> {
   for (let retryMs = FIRST_RETRY_MS; ; retryMs = Math.min(2 * retryMs, LAST_RETRY_MS)) {
+    deps.signal.throwIfAborted();
     try {
       return await request();
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
       if (error instanceof RegistryRefusal) throw new ConfigError(`failed to join discovery cluster (${text})`);
-      log.warn({ error: text, "backoff-ms": retryMs }, "retry connecting to discovery service");
-      await pause(retryMs, env);
+      deps.log.warn({ error: text, "backoff-ms": retryMs }, "retry connecting to discovery service");
+      await pause(retryMs, deps);
     }
   }
 }
 
-function pause(delayMs: number, env: Env): Promise<void> {
-  return new Promise((resolve) => env.setTimer(resolve, delayMs));
+/** Resolves early if the signal is aborted. */
+function pause(delayMs: number, { env, signal }: RegistryDeps): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = env.setTimer(end, signal.aborted ? 0 : delayMs);
+    signal.addEventListener("abort", end);
+  });
 }

@@ -29,7 +29,7 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
   readonly joinToken?: string | undefined;
   readonly resolveHost: (host: string) => Promise<string>;
   /** Finds the other members for the flags --discovery-... */
-  readonly discover?: (config: Config) => Promise<Config>;
+  readonly discover?: (config: Config, signal: AbortSignal) => Promise<Config>;
   /** Opens all ports that are not open yet. */
   readonly openPorts?: () => Promise<void>;
   /**

@@ -257,10 +257,12 @@ export class MemberRunner {
         const adoption = must(this.#deps.adoption, "the host can adopt an etcd");
         return await this.#create({ adopted: await adoptEtcd(config, { ...this.#deps, adoption }) });
       }
-      case "discover":
+      case "discover": {
         // A member can register only once.
         if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
-        return this.#configure({ ...(await must(discover, "the host can search")(config)), isDiscovered: true });
+        const found = await must(discover, "the host can search")(config, this.#stopping.signal);
+        return this.#configure({ ...found, isDiscovered: true });
+      }
       case "apply": {
         const refusal = await this.#endpoint?.apply(action.url);
         if (refusal !== undefined) await this.#wait(finding.kind === "removed" ? "removed" : "waiting", refusal);

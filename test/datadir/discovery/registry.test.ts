@@ -50,6 +50,7 @@ function start(registry: Registry, name: string, port: number, ...flags: string[
   return discover(configWith(`--name=${name}`, `--initial-advertise-peer-urls=${url}`, ...discovery, ...flags), {
     env,
     log: silent,
+    signal: new AbortController().signal,
     resolveHost: async (host) => host,
     resolveService: async () => [],
     openRegistry: () => registry,

@@ -23,6 +23,7 @@ async function find(records: Readonly<Record<string, readonly ServiceRecord[]>>,
   return await discover(configWith("--name=m", "--discovery-srv=test", ...flags), {
     env: createNodeEnv(),
     log: silent,
+    signal: new AbortController().signal,
     resolveHost: async (host) => {
       const address = /^[\d.]+$/.test(host) ? host : HOSTS[host];
       if (address === undefined) throw new Error(`no address for ${host}`);
