@@ -2,7 +2,7 @@ import { styleText } from "node:util";
 import { DOCTOR_EXIT_CODES } from "../cli/etcdctl/bundled-commands.ts";
 import type { Action } from "../cli/etcdctl/command.ts";
 import { badArguments, CommandFailure, Exit } from "../cli/etcdctl/failure.ts";
-import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts";
+import { type Diagnosis, type MemberHealth, type Problem, type Severity, shownLifecycle } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
 import { doctorOptions } from "./options.ts";
 import { hasPriorities, lagText } from "./roles.ts";
@@ -58,6 +58,11 @@ function labeled(label: string, text: string): string[] {
   return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(LABEL_WIDTH)}${line}`);
 }
 
+function stateText(member: MemberHealth): string {
+  const lifecycle = shownLifecycle(member);
+  return lifecycle === undefined ? member.state : `${member.state} (${lifecycle})`;
+}
+
 function memberLines(members: readonly MemberHealth[]): string[] {
   if (members.length === 0) return [];
   const columns: Record<string, (member: MemberHealth) => string> = {
@@ -69,7 +74,7 @@ function memberLines(members: readonly MemberHealth[]): string[] {
     ...(members.some(({ role }) => role === "replica") && {
       LAG: (member) => (member.role === "replica" ? lagText(member) : ""),
     }),
-    STATE: ({ state, lifecycleState = state }) => (lifecycleState === state ? state : `${state} (${lifecycleState})`),
+    STATE: stateText,
   };
   const table = [Object.keys(columns), ...members.map((member) => Object.values(columns).map((cell) => cell(member)))];
   const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0));

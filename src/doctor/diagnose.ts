@@ -8,6 +8,7 @@ import type { Diagnosis, MemberHealth, Problem, Severity } from "./diagnosis.ts"
 import type { Rule } from "./evidence.ts";
 import { type Evidence, isMoved, namesOf, type Patient } from "./evidence.ts";
 import { type Look, needsLogin } from "./look.ts";
+import { isUpToDate } from "./roles.ts";
 import {
   badEndpoints,
   causeOf,
@@ -147,6 +148,8 @@ function stateOf({ survey }: Evidence, member: Patient, problems: readonly Probl
   if (own !== undefined) return [own, "warning"];
   if (!vitals.hasLeader) return ["has no leader", "warning"];
   if (named !== undefined) return named;
+  // A worse problem may hide the finding about the lag.
+  if (member.isReplica && member.metrics !== undefined && !isUpToDate(member)) return ["behind", "warning"];
   const look = survey.looks.find(({ url }) => url === member.address);
   const hasGaps = look !== undefined && (look.refusal !== undefined || lacksCertificates(look));
   if (member.metrics === undefined || hasGaps) return [`partly checked, ${programOf(vitals)}`, "notice"];

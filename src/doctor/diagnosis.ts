@@ -1,4 +1,4 @@
-/** The result of an examination. Its texts have no control characters. The page of the console imports these types. */
+/** The result of an examination. Its texts have no control characters. The page of the console imports this file. */
 import type { StateName } from "../platform/member-state.ts";
 import type { RoleFigures } from "./roles.ts";
 
@@ -63,4 +63,10 @@ export interface MemberHealth extends RoleFigures {
   readonly stateSeverity: Severity;
   /** Missing if the member does not tell it. */
   readonly lifecycleState?: StateName | undefined;
+}
+
+/** Returns the lifecycle state to show beside `state`. A member keeps the state "serving" even when it cannot serve. */
+export function shownLifecycle({ state, stateSeverity, lifecycleState }: MemberHealth): StateName | undefined {
+  const hasTrouble = stateSeverity === "warning" || stateSeverity === "critical";
+  return lifecycleState === state || (lifecycleState === "serving" && hasTrouble) ? undefined : lifecycleState;
 }

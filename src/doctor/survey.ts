@@ -226,14 +226,15 @@ export const idAt = ({ status, metrics }: Look): string | undefined =>
   status?.header === undefined ? idIn(metrics) : hexId(status.header.memberId);
 
 /** Returns the members that answer, and those that their metrics name. */
-function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] {
+export function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] {
   const peers = pages
     .flatMap((page) => [...page.series("etcd_network_known_peers"), ...page.series("etcd_network_active_peers")])
     .flatMap(({ labels, value }) => (value > 0 ? [labels["Remote"]] : []));
   const ids = [...new Set([...looks.map(idAt), ...pages.map(idIn), ...peers])];
   const applied = (page: Metrics): number => page.get("etcd_server_proposals_applied_total") ?? 0;
   const roles = pages.toSorted((a, b) => applied(b) - applied(a))[0]?.series("quorate_member_info") ?? [];
-  const replicas = roles.filter(({ labels }) => labels["role"] === "replica").map(({ labels }) => labels["server_id"]);
+  const idsOf = (role: string) => roles.flatMap(({ labels }) => (labels["role"] === role ? [labels["server_id"]] : []));
+  const [replicas, learners] = [idsOf("replica"), idsOf("learner")];
   return ids
     .filter((id) => id !== undefined && /^[0-9a-f]{1,16}$/.test(id))
     .slice(0, MAX_ADDRESSES)
@@ -244,6 +245,7 @@ function mentioned(looks: readonly Look[], pages: readonly Metrics[]): Member[] 
       clientURLs: [],
       isLearner:
         replicas.includes(id) ||
+        learners.includes(id) ||
         looks.some((look) => idAt(look) === id && look.status?.isLearner) ||
         pages.some((page) => idIn(page) === id && page.get("etcd_server_is_learner") === 1),
       isReplica: replicas.includes(id),

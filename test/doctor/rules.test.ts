@@ -11,6 +11,7 @@ import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
 import { NOT_COUNTED, ONLY_ROOT } from "../../src/cli/usage/reader.ts";
 import { requestErrorOf } from "../../src/client/request-error.ts";
 import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
+import { shownLifecycle } from "../../src/doctor/diagnosis.ts";
 import type { SurveyedMember } from "../../src/doctor/survey.ts";
 import { type Measured, type Peer, vitalsOf as readVitals } from "../../src/doctor/vitals.ts";
 import { HOUR_MS, MINUTE_MS } from "../../src/doctor/wording.ts";
@@ -394,4 +395,11 @@ test("a member whose address was taken needs a new one, whether it runs or not",
     expect(problems).toMatchObject([{ kind: "member-moved", nextStep: expect.stringContaining("member update c") }]);
     expect(JSON.stringify(problems)).not.toMatch(/remove|replace/i);
   }
+});
+
+test("a member without a leader is not shown as serving, but keeps that state in JSON", () => {
+  const membersWith = (hasLeader: boolean) => diagnose({ all: { state: "serving", hasLeader } }).members;
+  expect(membersWith(true).map(shownLifecycle)).toEqual(["serving", "serving", "serving"]);
+  expect(membersWith(false).map(shownLifecycle)).toEqual([undefined, undefined, undefined]);
+  expect(membersWith(false)[0]).toMatchObject({ state: "has no leader", lifecycleState: "serving" });
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { Metrics } from "../../src/cli/etcdctl/metrics.ts";
+import { mentioned } from "../../src/doctor/survey.ts";
 import { type Case, diagnose, IDS, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual } from "./visit.ts";
 
@@ -52,6 +53,24 @@ test("after the loss of the voters, the advice names the promotion and its dange
   const lost = { all: { hasLeader: false }, changed: { a: SILENT, b: REPLICA, c: REPLICA }, history: [sample(0)] };
   expect(findings(lost)).toEqual(["no-majority critical"]);
   expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster --confirm-lost.*stop it first/);
+});
+
+test.each([60_000, undefined])("a worse problem does not make a replica with the lag %s healthy", (lagMs) => {
+  const lost = { changed: { a: SILENT, b: REPLICA, c: { ...REPLICA, lagMs } }, history: [sample(0)] };
+  expect(findings(lost)).toEqual(["no-majority critical"]);
+  expect(diagnose(lost).members[2]).toMatchObject({ state: "behind", stateSeverity: "warning" });
+});
+
+test("without the list of members, silent learners and replicas do not count as voters", () => {
+  const lines = Object.entries({ a: "voter", b: "learner", c: "replica" }).flatMap(([id, role]) => [
+    `etcd_network_known_peers{Local="a",Remote="${id}"} 1`,
+    `quorate_member_info{server_id="${id}",role="${role}"} 1`,
+  ]);
+  expect(mentioned([], [new Metrics(lines.join("\n"))])).toMatchObject([
+    { isLearner: false, isReplica: false },
+    { isLearner: true, isReplica: false },
+    { isLearner: true, isReplica: true },
+  ]);
 });
 
 test("a superseded site is not told to start its peers or to heal", () => {

@@ -1,7 +1,7 @@
 import "./health.css";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { MemberHealth, Problem, Severity } from "../../../doctor/diagnosis.ts";
+import { type MemberHealth, type Problem, type Severity, shownLifecycle } from "../../../doctor/diagnosis.ts";
 import type { HealthChange, HealthReport } from "../../health.ts";
 import { Command } from "../copy.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
@@ -80,12 +80,10 @@ interface MemberProps {
 }
 
 function Member({ member, problems, isCurrent }: MemberProps) {
-  const { name, id, address, role, isReachable, state, lifecycleState = state } = member;
+  const { name, id, address, role, isReachable, state } = member;
   const own = problems.find(({ severity, members }) => severity !== "notice" && members.includes(name));
   const tone = !isReachable && role !== "replica" ? "critical" : (own?.severity ?? member.stateSeverity);
-  // The lifecycle state "serving" only says that the member has started. It stays the same without a leader.
-  const showsLifecycle =
-    lifecycleState === "serving" ? member.stateSeverity === "ok" && tone !== "critical" : lifecycleState !== state;
+  const lifecycle = shownLifecycle(member);
   return (
     <li class={`card ${isCurrent ? tone : ""}`}>
       <div class="row">
@@ -96,7 +94,7 @@ function Member({ member, problems, isCurrent }: MemberProps) {
           <bdi>{name}</bdi>
         </strong>
         {role !== "unknown" && <span class={role === "leader" ? "badge notice" : "badge"}>{role}</span>}
-        {showsLifecycle && <span class="badge">{lifecycleState}</span>}
+        {lifecycle && <span class="badge">{lifecycle}</span>}
       </div>
       <p class="health-state">{state}</p>
       <p class="mono muted">{address}</p>
