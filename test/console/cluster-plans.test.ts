@@ -4,7 +4,7 @@ import { RequestError } from "../../src/client/request-error.ts";
 import { failureOf } from "../../src/console/cluster/failures.ts";
 import { type NewMember, startCommandOf } from "../../src/console/cluster/new-member.ts";
 import { confirm, factsOf, type Operation, planOf, successorOf } from "../../src/console/cluster/plans.ts";
-import type { ClusterState, MemberState } from "../../src/console/cluster/state.ts";
+import { type ClusterState, type MemberState, obstacleOf } from "../../src/console/cluster/state.ts";
 import { forPage } from "../../src/console/page-words.ts";
 
 const DOWN = { isReachable: false, isWorking: false };
@@ -195,4 +195,21 @@ test("the plans for the leadership follow the priorities of the voters", () => {
   expect(planOf({ kind: "lead", member: "2" }, state).warnings.join()).toContain("than m3. This move holds for ten");
   expect(planOf({ kind: "lead", member: "3" }, state).warnings).toEqual([]);
   expect(successorOf(state)?.name).toBe("m3");
+});
+
+test.each([
+  [900, []],
+  [40_000, ["The age of this replica's data is up to 40 s."]],
+  [undefined, ["The age of this replica's data is unknown."]],
+])("the backup of a replica with a lag of %s ms warns with %j", (lagMs, warnings) => {
+  const state = clusterOf({ ...DOWN, isLeader: false }, { ...REPLICA, lagMs });
+  expect(planOf({ kind: "backup", member: "2" }, state).warnings).toEqual(warnings);
+});
+
+test("a leader out of reach is no lost majority, and only voters count for a majority", () => {
+  const silent = { ...DOWN, isLeader: false };
+  expect(obstacleOf(oneDown)).toBeUndefined();
+  expect(obstacleOf(clusterOf(silent, silent, {}))).toMatch(/cannot reach that leader\.$/);
+  const lost = clusterOf(silent, LEARNER, { ...REPLICA, isWorking: false });
+  expect(obstacleOf(lost)).toContain("0 of 1 voters answer, and 1 is needed.");
 });

@@ -3,7 +3,7 @@ import { majority } from "../../../raft/quorum.ts";
 import { isOrdinaryLearner, roleOf } from "../../api/member-role.ts";
 import { temporaryLeadText } from "../../cli/etcdctl/leader-priority.ts";
 import { sizeText } from "../../cli/size-text.ts";
-import { outranks } from "../../doctor/roles.ts";
+import { isUpToDate, lagText, outranks } from "../../doctor/roles.ts";
 import { counted } from "../../doctor/wording.ts";
 import { hexId, integer, Refusal } from "../route.ts";
 import { announced, joinOf, mistakeOf, type NewMember, newMember, uses } from "./new-member.ts";
@@ -15,6 +15,7 @@ import {
   hasCaughtUp,
   type MemberState,
   nameOf,
+  neededText,
 } from "./state.ts";
 
 export const change = v.variant("kind", [
@@ -42,7 +43,7 @@ export function planOf(operation: Operation, state: ClusterState): Plan {
   if (!state.members.some(({ isLeader }) => isLeader)) {
     const voters = votersOf(state.members);
     throw new Refusal(
-      `This needs a leader, and none answers. ${voters.filter(({ isReachable }) => isReachable).length} of ${voters.length} voters answer, and ${majority(voters.length)} are needed. Start the others; the Health page has the steps. A backup works without a leader.`,
+      `This needs a leader, and none answers. ${voters.filter(({ isReachable }) => isReachable).length} of ${voters.length} voters answer, and ${neededText(voters)}. Start the others; the Health page has the steps. A backup works without a leader.`,
     );
   }
   switch (operation.kind) {
@@ -407,6 +408,8 @@ function backup(state: ClusterState, member: MemberState): Plan {
     warnings: present(
       !member.isWorking && `${name} has no leader, so it may lack the latest writes.`,
       member.isWorking && behindText(member) && `${behindText(member)}, which the backup will lack.`,
+      // The count of entries is 0 if only replicas answer.
+      member.isReplica && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
     ),
   };
 }

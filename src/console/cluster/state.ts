@@ -1,3 +1,5 @@
+import { majority } from "../../../raft/quorum.ts";
+import { isOrdinaryLearner } from "../../api/member-role.ts";
 import type { RoleFigures } from "../../doctor/roles.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import type { SurveyedMember } from "../../doctor/survey.ts";
@@ -64,3 +66,22 @@ export function alarmText({ members }: ClusterState, { kind, member }: AlarmStat
 /** The size that the quota limits. */
 export const countedSize = ({ program, size, sizeInUse }: MemberState): number | undefined =>
   program === "quorate" ? sizeInUse : size;
+
+export function neededText(voters: readonly MemberState[]): string {
+  const needed = majority(voters.length);
+  return `${needed} ${needed === 1 ? "is" : "are"} needed`;
+}
+
+/** Says why the members cannot be changed now. */
+export function obstacleOf({ members }: ClusterState): string | undefined {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  if (voters.some(({ isLeader }) => isLeader)) return undefined;
+  const reason = "No leader answers, so members cannot be added, replaced or removed.";
+  // A learner of etcd keeps the id of a leader that is gone.
+  if (members.some((member) => member.isWorking && !isOrdinaryLearner(member))) {
+    return `${reason} A member reports a leader, but the console cannot reach that leader.`;
+  }
+  const answering = voters.filter(({ isReachable }) => isReachable).length;
+  if (voters.length === 0 || answering >= majority(voters.length)) return reason;
+  return `${reason} A leader needs a majority: ${answering} of ${voters.length} voters answer, and ${neededText(voters)}.`;
+}

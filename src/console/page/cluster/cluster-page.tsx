@@ -1,6 +1,5 @@
 import "./cluster.css";
 import { useState } from "preact/hooks";
-import { majority } from "../../../../raft/quorum.ts";
 import { isOrdinaryLearner, roleOf } from "../../../api/member-role.ts";
 import { sizeText } from "../../../cli/size-text.ts";
 import { hasPriorities, isUpToDate, lagText } from "../../../doctor/roles.ts";
@@ -12,6 +11,8 @@ import {
   hasCaughtUp,
   type MemberState,
   nameOf,
+  neededText,
+  obstacleOf,
 } from "../../cluster/state.ts";
 import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
@@ -46,7 +47,8 @@ export function ClusterPage() {
 function Overview({ state, choose }: { readonly state: ClusterState; readonly choose: (choice: Choice) => void }) {
   const { members, alarms, revision, compacted } = state;
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const obstacle = obstacleOf(voters);
+  const working = voters.filter(({ isWorking }) => isWorking);
+  const obstacle = obstacleOf(state);
   const button = (kind: Choice["kind"], label: string) => <Button label={label} onClick={() => choose({ kind })} />;
   return (
     <>
@@ -69,8 +71,7 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
           <div class="heading">
             <h2 id="members">Members</h2>
             <p class="muted">
-              {voters.filter(({ isWorking }) => isWorking).length} of {voters.length} voters work, and{" "}
-              {majority(voters.length)} are needed.
+              {voters.length > 0 && `${working.length} of ${voters.length} voters work, and ${neededText(voters)}.`}
               {revision !== undefined && ` Revision ${revision}`}
               {revision !== undefined && (compacted ? `, with history from ${compacted}.` : ".")}
             </p>
@@ -90,16 +91,6 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
       </section>
     </>
   );
-}
-
-/** Says why the members cannot be changed now. */
-function obstacleOf(voters: readonly MemberState[]): string | undefined {
-  if (voters.some(({ isLeader }) => isLeader)) return undefined;
-  const reason = "No leader answers, so members cannot be added, replaced or removed.";
-  const answering = voters.filter(({ isReachable }) => isReachable).length;
-  const needed = majority(voters.length);
-  if (voters.length === 0 || answering >= needed) return reason;
-  return `${reason} A leader needs a majority: ${answering} of ${voters.length} voters answer, and ${needed} are needed.`;
 }
 
 const UNKNOWN = <span class="muted">unknown</span>;
