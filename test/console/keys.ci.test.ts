@@ -120,6 +120,7 @@ describeConsole("keys", (stage) => {
     await names(page).toEqual(["config/", "jobs/", "odd/", ...ODD.map(([, , name]) => name), "services/"]);
     await values(page).toContain("<script>alert(1)</script>");
     expect(await page.locator("main img, main script").count()).toBe(0);
+    await picture(page, "keys-odd");
     await axe(page);
     await row(page, "\\xff\\xfe").click();
     await shows(page, "@x");
@@ -258,10 +259,23 @@ describeConsole("keys", (stage) => {
     const config = ["config/", "api/", "limits", "routes"];
     await names(page).toEqual([...config, "services/", "api/", "eu-1", "eu-2", "us-1", "search/", "eu-1"]);
     await listed(page).toEqual(DEMO.filter((key) => /^(config\/api|services)/.test(key)));
+    await shows(page, "select a folder in which you may read all keys");
+    expect(await page.locator("main .note.critical").count()).toBe(0);
     await picture(page, "keys-small");
     await row(page, /^services/).press("ArrowLeft");
     await names(page).toEqual([...config, "services/"]);
     await row(page, "config/ 2 keys").waitFor();
     expect(JSON.parse(String(await exported(page, /JSON/))).count).toBe(6);
+    await row(page, /^services/).click();
+    await shows(page, "up to revision");
+    await page.evaluate("location.hash = '#/keys?prefix=jobs/'");
+    await shows(page, "There are no keys here that you may read.");
+    await shows(page, "select a folder in which you may read all keys");
+    expect(await page.locator("main .note.critical").count()).toBe(0);
+
+    const anonymous = await stage.open("keys", { at: await stage.console(["--command-timeout=30s"]) });
+    await shows(anonymous, "Start the console again with --user NAME.");
+    await picture(anonymous, "keys-anonymous");
+    expect(await anonymous.locator("main .note.critical, main .loading").count()).toBe(1);
   });
 });

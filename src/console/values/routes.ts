@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
+import { isRequestError } from "../../cli/etcdctl/failure.ts";
 import { readPair } from "../../cli/etcdctl/revisions.ts";
 import { commit } from "../../cli/key-space/commit.ts";
 import { leaseTime } from "../../cli/key-space/lease-time.ts";
@@ -137,6 +138,16 @@ export const valueRoutes = {
   history: route({ key, ...lookup }, ({ connection }, request, signal) =>
     keyHistory(connection, request.key, request, signal),
   ),
+
+  /** Whether the user's permissions allow `changes`, `deleted` and an undo for this prefix. */
+  mayReadHistory: route({ prefix: bytes }, async (cluster, { prefix }, signal) => {
+    try {
+      return (await readableRanges(cluster, prefix, signal)).length === 1;
+    } catch (error) {
+      if (isRequestError(error) && error.reason === "permissionDenied") return false;
+      throw error;
+    }
+  }),
 
   changes: route({ prefix: bytes, ...lookup }, async (cluster, request, signal) =>
     prefixHistory(cluster.connection, await rangeOf(cluster, request.prefix, signal), request, signal),

@@ -38,6 +38,8 @@ export function KeysPage() {
     const next = knownKeys > FEW_KEYS ? "offered" : state === "complete" ? "shown" : "counting";
     setPast((last = "counting") => (last === "counting" ? next : last));
   };
+  // If the names cannot be read, the table would only repeat the error of the tree.
+  const hasOverview = past !== undefined;
 
   // On a phone, the key takes the place of the tree.
   const [list, detail] = [useRef<HTMLElement>(null), useRef<HTMLElement>(null)];
@@ -91,7 +93,7 @@ export function KeysPage() {
               {prefix !== "" && <Button label="Delete prefix" onClick={() => setDialog("delete")} />}
             </div>
             <UnsavedNotes />
-            <PairTable key={closedDialogs} prefix={prefix} />
+            {hasOverview && <PairTable key={closedDialogs} prefix={prefix} />}
             {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
             {(past === "offered" || past === "counting") && (
               <p>

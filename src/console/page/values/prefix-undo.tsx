@@ -32,6 +32,23 @@ export function UnsavedNotes() {
 
 /** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
 export function PrefixUndo({ prefix }: { readonly prefix: string }) {
+  const loaded = useCall("values.mayReadHistory", { prefix });
+  return (
+    <Await loaded={loaded}>
+      {(mayRead) =>
+        mayRead ? (
+          <PrefixHistory prefix={prefix} />
+        ) : (
+          <p class="muted value-section">
+            To see deleted keys and recent changes, select a folder in which you may read all keys.
+          </p>
+        )
+      }
+    </Await>
+  );
+}
+
+function PrefixHistory({ prefix }: { readonly prefix: string }) {
   const [undoing, setUndoing] = useState<UndoTarget>();
   const [result, setResult] = useState<UndoProgress>();
   const [round, setRound] = useState(0);
