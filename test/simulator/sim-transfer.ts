@@ -30,6 +30,7 @@ export class Transfer {
   readonly #deps: TransferDeps;
   readonly #pipe = new Pipe();
   #answer: { readonly error: unknown } | undefined;
+  #isAnswerLost = false;
 
   constructor(deps: TransferDeps) {
     this.#deps = deps;
@@ -53,7 +54,10 @@ export class Transfer {
         }
       }
       await this.#moves(this.#deps.there, () => this.#pipe.end());
-      await this.#until(() => this.#answer !== undefined);
+      await this.#until(
+        () => this.#answer !== undefined,
+        () => this.#mayStillAnswer(),
+      );
     } catch (error) {
       world.schedule(receiver, LOOK_MS, "snapshot broke off", () => this.breakOff());
       throw error instanceof PeerCallError ? error : new PeerCallError(String(error), true, error);
@@ -86,17 +90,30 @@ export class Transfer {
   #answered(error: unknown): void {
     const { world, sender, back } = this.#deps;
     const ms = back();
+    this.#isAnswerLost = ms === undefined;
     if (ms === undefined) return;
     world.schedule(sender, ms, "snapshot answered", () => {
       this.#answer = { error };
     });
   }
 
-  async #until(isSo: () => boolean): Promise<void> {
+  /**
+   * As in src/peer/snapshot-upload.ts, the sender waits for the response as long as the receiver is active. A sender that gave up would
+   * release its log, and a receiver with a slow store would need one snapshot after another.
+   */
+  #mayStillAnswer(): boolean {
+    const { world, receiver, back } = this.#deps;
+    return !this.#isAnswerLost && !receiver.dead && receiver.heldUntil <= world.now && back() !== undefined;
+  }
+
+  async #until(isSo: () => boolean, waitsLonger = () => false): Promise<void> {
     const { world, sender } = this.#deps;
-    for (const since = world.now; !isSo(); ) {
+    for (let since = world.now; !isSo(); ) {
       this.#check();
-      if (world.now > since + IDLE_MS) throw new PeerCallError("nothing moves", true);
+      if (world.now > since + IDLE_MS) {
+        if (!waitsLonger()) throw new PeerCallError("nothing moves", true);
+        since = world.now;
+      }
       await world.delay(sender, LOOK_MS, "snapshot waits");
     }
   }
