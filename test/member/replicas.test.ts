@@ -3,15 +3,21 @@ import { expect, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
+import { fillFrom } from "../../src/cli/restore.ts";
 import { createHealthChecks } from "../../src/client-port/checks.ts";
+import { makeMember } from "../../src/datadir/recovery/new-member.ts";
 import type { Membership } from "../../src/member/cluster/membership.ts";
+import { createProgress } from "../../src/platform/logging/progress.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { SpareFollowers } from "../../src/replica/spare-followers.ts";
 import { alarmProposal } from "../../src/state/alarms.ts";
+import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
+import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { type Stage, until } from "../simulator/joining/stage.ts";
 import { joining, restartEmpty, tryPut } from "../simulator/schedules/steps.ts";
 import { ARCHIVE_URL } from "../simulator/sim-archive.ts";
 import { type Host, type Hosts, play } from "./lifecycle/history/branch-scene.ts";
+import { configOf } from "./lone-member.ts";
 
 const { NONE, NOSPACE, CORRUPT } = AlarmType;
 
@@ -143,3 +149,53 @@ test("the archive restores a log with a new replica, a demotion and an alarm of 
       expect([voter.count("key"), alarmsAt(voter), await tryPut(voter, "after")]).toEqual([3, [], "acknowledged"]);
     },
   ));
+
+/** Saves a snapshot of the member, and restarts it as a new cluster from that file. */
+async function restoreFromSnapshot(host: Host): Promise<void> {
+  const { signal } = new AbortController();
+  const database = await host.server.openDatabase(signal);
+  const pieces: Uint8Array[] = [];
+  for (let piece = await database.next(); piece; piece = await database.next()) pieces.push(Buffer.from(piece.bytes));
+  await database.close();
+  host.kill();
+  // The last piece is the hash.
+  const bytes = Buffer.concat(pieces.slice(0, -1));
+  const file = {
+    size: async () => bytes.length,
+    read: async (into: Uint8Array, at: number) => bytes.copy(into, 0, at),
+  };
+  const disk = new MemoryDisk();
+  const openBackend = (directory: string) => openMemoryStore({ disk, directory });
+  const deps = {
+    disk,
+    openBackend,
+    signal,
+    progress: createProgress(
+      () => undefined,
+      () => 0,
+    ),
+  };
+  const { name, url } = host.pod;
+  const config = configOf(
+    `--name=${name}`,
+    "--data-dir=/data",
+    `--initial-advertise-peer-urls=${url}`,
+    `--initial-cluster=${name}=${url}`,
+    "--wal-segment-bytes=65536",
+  );
+  await makeMember(config, deps, 0, (backend) => fillFrom(file, backend, deps));
+  host.pod.disk = disk;
+  host.start();
+  await host.serves();
+}
+
+test("a snapshot with the alarms of a replica restores a cluster without alarms", () =>
+  withReplica([], async ([voter, replica]) => {
+    const { memberId } = replica.server;
+    replica.kill();
+    for (const alarm of [NOSPACE, CORRUPT]) await voter.server.propose(activation(voter, memberId, alarm), PATIENT);
+    await voter.put("key", 3);
+    expect(alarmsAt(voter)).toHaveLength(2);
+    await restoreFromSnapshot(voter);
+    expect([voter.count("key"), alarmsAt(voter), await tryPut(voter, "after")]).toEqual([3, [], "acknowledged"]);
+  }));
