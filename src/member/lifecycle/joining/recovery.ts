@@ -17,7 +17,9 @@ import {
   CUT_OFF_WARNING,
   hasReplicas,
   newVoters,
+  removedReplicas,
   silentReplicas,
+  stalemateAdvice,
 } from "../sites/promotion.ts";
 import { commandFor, setVoters } from "../sites/set-voters.ts";
 import type { Channel } from "./channel.ts";
@@ -25,6 +27,7 @@ import { type Answers, NoReply, type View } from "./messages.ts";
 import {
   answersText,
   attendanceOf,
+  isAt,
   isReplica,
   isSameCluster,
   labelOf,
@@ -87,13 +90,20 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
-  const forced = await restartAlone(recovery, chosen, {
+  const forced = await restartAlone(recovery, chosen, answers, {
     keepsRevision,
     knownRevision,
     keepsRoles: voters === undefined,
   });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
-  if (others.length > 0) say(`To let ${others.join(", ")} join, restart each with an empty data directory.`);
+  const leftOut = [...others, ...removedReplicas(forced, answers)];
+  if (leftOut.length > 0) say(`To let ${leftOut.join(", ")} join, restart each with an empty data directory.`);
+  // The new cluster calls only its members and the founders, and all founders may be at the lost site.
+  const hasRemovedJoiner = view.records.some(
+    (record) => !isAt(record, chosen.founders) && !forced.records.some(({ id }) => id === record.id),
+  );
+  if (forced.promotion && hasRemovedJoiner && !isAt(chosen, chosen.founders))
+    say(`If an empty member does not find the new cluster, add ${chosen.url} to its --join.`);
   if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);
   if (hasReplicas(view)) await promoteReplicas(recovery, { ...chosen, view: forced }, voters);
 }
@@ -111,10 +121,7 @@ async function promoteReplicas(
         "them stops or follows by itself. Restart the replicas with empty data directories, and then run `quorate set-voters`.",
     );
   }
-  // The end of the log may have made a replica a voter, and all other voters are removed.
   const names = wanted?.filter((each) => view.records.some((record) => record.name === each)) ?? [];
-  const removed = wanted?.filter((each) => !names.includes(each)) ?? [];
-  if (removed.length > 0) say(`To let ${removed.join(", ")} join, restart each with an empty data directory.`);
   if (names.length === 0) {
     return say(
       `${name} is the only voter for now. When the members have joined, choose the voters with \`quorate set-voters\`.`,
@@ -165,7 +172,12 @@ async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<S
 }
 
 /** Returns the view of the survivor when it leads the forced cluster. */
-async function restartAlone({ env, channel }: Recovery, survivor: Survivor, order: ForceOrder): Promise<View> {
+async function restartAlone(
+  { env, channel }: Recovery,
+  survivor: Survivor,
+  answers: Answers,
+  order: ForceOrder,
+): Promise<View> {
   const { url, name, processId, view } = survivor;
   const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
   for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
@@ -175,7 +187,10 @@ async function restartAlone({ env, channel }: Recovery, survivor: Survivor, orde
     // If a reply is lost, the request is sent again, and the member refuses it because it follows the first one. So a refusal
     // counts only when the member runs with its former history.
     const reason = reply instanceof NoReply ? undefined : (reply.refusal ?? answer.refusal);
-    if (reason !== undefined && now.historyId === view.historyId) throw refusal(`${name} refuses: ${reason}`);
+    if (reason !== undefined && now.historyId === view.historyId) {
+      const advice = reason.includes("the quorum is not lost") ? stalemateAdvice(survivor, answers) : "";
+      throw refusal(`${name} refuses: ${reason}${advice}`);
+    }
     if (now.leaderId === undefined) continue;
     if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
     return now;
@@ -238,7 +253,8 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
   const { running, lost, silent } = attendanceOf(chosen.view, answers);
   if (running.length >= majority(running.length + lost.length + silent.length)) {
     throw refusal(
-      `the majority is not lost: ${running.map(labelOf).join(", ")} have their data, and must reach each other`,
+      `the majority is not lost: ${running.map(labelOf).join(", ")} have their data, and must reach each other` +
+        stalemateAdvice(chosen, answers),
     );
   }
   if (silent.length > 0 && !isLossConfirmed) {

@@ -1,6 +1,14 @@
 /** What `quorate force-new-cluster` decides and says in a cluster with replicas. Pure. */
 import { type Answers, type MemberRecord, NoReply, type View } from "../joining/messages.ts";
-import { attendanceOf, isAt, isReplica, presencesIn, type Running, runningMembers } from "../joining/presences.ts";
+import {
+  attendanceOf,
+  isAt,
+  isReplica,
+  labelOf,
+  presencesIn,
+  type Running,
+  runningMembers,
+} from "../joining/presences.ts";
 import { mistakeIn } from "./next-role-change.ts";
 
 export const CUT_OFF_WARNING =
@@ -50,6 +58,29 @@ export function newVoters(
   if (!isReplica(chosen) || voters.running.length + voters.lost.length > 0) return undefined;
   if (names.length <= voters.silent.length) return names;
   return `there are more replicas than the cluster had voters: choose among ${names.join(", ")} with --voters NAME,NAME,...`;
+}
+
+/** The replicas that a promotion has removed with the voters. The latest log made them voters, which they have not learned. */
+export function removedReplicas({ promotion, records }: View, answers: Answers): string[] {
+  if (promotion === undefined) return [];
+  const replicas = runningMembers(answers).filter(isReplica);
+  const removed = replicas.filter(({ view }) => !records.some(({ id }) => id === view.memberId));
+  return [...new Set(removed.map(({ name }) => name))];
+}
+
+/**
+ * Continues a refusal because a majority answers. The voters may be a majority only after a demotion, and not know that it is
+ * committed. They then elect no leader. Stopping them loses no write, because `chosen` has the latest log.
+ */
+export function stalemateAdvice({ view }: Running, answers: Answers): string {
+  const { running, lost, silent } = attendanceOf(view, answers);
+  const others = running.filter(({ id }) => id !== view.memberId).map(labelOf);
+  const hasMoved = view.records.some(({ roleChanges }) => roleChanges);
+  if (!hasMoved || others.length === 0 || lost.length + silent.length === 0) return "";
+  return (
+    ". If a site was lost during `quorate set-voters`, and the remaining voters reach each other but elect no leader: " +
+    `stop ${others.join(", ")}, run this command again, and after its success restart each with an empty data directory`
+  );
 }
 
 /** Says how old the state of a replica is. It has the latest log, so the smallest lag of all replicas also holds for it. */
