@@ -3,11 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { pause } from "../abortable.ts";
 import type { Change } from "../change.ts";
 import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
-import { Keys } from "../keys.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import { type Pair, ValueError } from "../pair.ts";
 import type { Scope } from "../scope.ts";
-import { type FeedReader, feedRange } from "./range-feed.ts";
+import { checkValue, type FeedReader, feedRange } from "./range-feed.ts";
 import { isCurable, RETRY_OPTIONS, Retries, type RetryOptions, startInBackground } from "./retries.ts";
 
 export interface LiveCopyOptions<Value> extends RetryOptions {
@@ -118,7 +117,7 @@ export class LiveCopy<Value> implements AsyncDisposable {
     const { signal } = this.#retries;
     try {
       // This read fails until the value is corrected, and spares the cluster a read of the whole range by every instance.
-      if (this.#unreadable !== undefined) await new Keys(scope).get(this.#unreadable, { signal });
+      if (this.#unreadable !== undefined) await checkValue(scope, this.#unreadable, signal);
       return await feedRange(scope, reader, signal);
     } catch (error) {
       // The error has no exact name for a key that is not UTF-8.

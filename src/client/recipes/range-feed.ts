@@ -74,6 +74,12 @@ export async function feedRange<Value>(
   }
 }
 
+/** Rejects with a ValueError if the codec cannot read the value of this key. */
+export async function checkValue<Value>(scope: Scope<Value>, key: string, signal: AbortSignal): Promise<void> {
+  const { kvs } = await scope.connection.call(rpcs.KVRange, scope.prefix.range(key), { signal, isRepeatable: true });
+  for (const encoded of kvs) pairOf(encoded, scope);
+}
+
 function memberAt(connection: Connection, endpoint: Endpoint): Pick<Connection, "call"> {
   return {
     call: (rpc, request, options) =>

@@ -1,15 +1,13 @@
 import { rpcs } from "../../../proto/generated/services.ts";
 import { onAbort, pause, settledWithin } from "../abortable.ts";
+import type { Connection } from "../connection.ts";
 import type { Key } from "../key-range.ts";
-import { Keys } from "../keys.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
-import { RequestError, throwBusyAsUnavailable } from "../request-error.ts";
+import { RequestError } from "../request-error.ts";
 import type { Scope } from "../scope.ts";
-import { bytes } from "../value-codec.ts";
-import { retryWhileUnavailable } from "../wait-queue.ts";
 import { Watch } from "../watch.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
-import { PROBE_MS, Retries, startInBackground } from "./retries.ts";
+import { isCurable, PROBE_MS, Retries, startInBackground } from "./retries.ts";
 
 /** A key that the client writes again whenever it has disappeared. */
 export interface Registration extends AsyncDisposable {
@@ -46,7 +44,7 @@ export async function register<Value>(
       const after = { revision: header?.revision ?? 0, changes: 0 };
       await using watch = await Watch.open(scope, key, { after, only: "delete", signal });
       started();
-      throw await Promise.race([lossOf(watch, lease), probe(scope, key, probing.signal)]);
+      throw await Promise.race([lossOf(watch, lease), probe(connection, pair.key, probing.signal)]);
     } catch (error) {
       // The renewals would notice only later that the lease is gone.
       if (error instanceof RequestError && error.reason === "leaseNotFound") await lease.revoke({ signal });
@@ -78,11 +76,15 @@ async function lossOf<Value>(deletions: Watch<Value>, lease: Lease): Promise<Err
 }
 
 /** Waits until the key is missing. No watch reports a key that a restore has removed. */
-async function probe<Value>(scope: Scope<Value>, key: Key, signal: AbortSignal): Promise<Error> {
-  // The value of another client need not be readable.
-  const keys = new Keys({ ...scope, codec: bytes });
-  const read = () => keys.get(key, { signal }).catch(throwBusyAsUnavailable);
-  do await pause(PROBE_MS, signal);
-  while ((await retryWhileUnavailable(read, signal)) !== undefined);
-  return new LeaseLostError("the registered key has disappeared");
+async function probe(connection: Connection, key: string, signal: AbortSignal): Promise<Error> {
+  for (;;) {
+    await pause(PROBE_MS, signal);
+    try {
+      const { count } = await connection.call(rpcs.KVRange, { key, countOnly: true }, { signal, isRepeatable: true });
+      if (count === 0) return new LeaseLostError("the registered key has disappeared");
+    } catch (error) {
+      // An outage that lasts ends the lease, which is reported.
+      if (!isCurable(error)) throw error;
+    }
+  }
 }
