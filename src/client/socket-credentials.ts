@@ -47,6 +47,8 @@ export class SocketCredentials extends ChannelCredentials {
     const tls = this.#tls;
     const options = { socket: tcp, ALPNProtocols: ["h2"] };
     const socket = tls === undefined ? tcp : connectSecurely(options, tls.address, tls.context, { verifiesServer });
+    // Only requests keep a program running. grpc-js sees to that only after the handshake, which a paused member never ends.
+    socket.unref();
     explainFailure(socket, this.#settings);
     limitOpening(socket, this.#settings);
     if (tls !== undefined) await once(socket, "secureConnect");

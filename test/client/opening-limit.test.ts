@@ -7,6 +7,8 @@ import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts
 import { Endpoint } from "../../src/client/endpoint.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
+import { root } from "../support/cluster.ts";
+import { run } from "../support/etcdctl.ts";
 import { freePort } from "../support/ports.ts";
 import { Certificates } from "../support/secure-cluster.ts";
 import { until } from "../support/until.ts";
@@ -42,4 +44,15 @@ describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
     await until("the channel is connected", () => endpoint.isConnected());
     expect(sockets.length).toBeGreaterThan(1);
   });
+});
+
+test("a handshake that gets no answer does not keep a program running", async () => {
+  const server = createTcpServer((socket) => socket.on("error", () => undefined).resume());
+  onTestFinished(() => void server.close());
+  const port = await freePort();
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const program = `require("quorate/client").connect("https://127.0.0.1:${port}")
+    .get("k", { signal: AbortSignal.timeout(200) }).catch((error) => console.log(error.name))`;
+  const result = await run(process.execPath, ["-e", program], { cwd: root, timeoutMs: 50_000 });
+  expect(result).toMatchObject({ code: 0, stdout: "TimeoutError\n" });
 });
