@@ -59,9 +59,11 @@ function page(name) {
 
 /** The part of the manual about the client. */
 function readme() {
-  const [, section] = /^## The client\n([\s\S]*?)^## /m.exec(page("library.md")) ?? [];
+  const [, section] = /(\n## Three common tasks\n.*\n## The client\n.*?)\n## /s.exec(page("library.md")) ?? [];
   if (section === undefined)
-    throw new Error('docs/library.md has no section "The client", which is the README of the package');
+    throw new Error(
+      'docs/library.md needs the sections "Three common tasks" and "The client", which are the README of the package',
+    );
   return `# quorate-client\n\n${description.description}.
 This package also contains the [API reference](docs/api.md) and the [manual of the whole library](docs/library.md).
 ${section}`;
