@@ -70,17 +70,18 @@ export function removedReplicas({ promotion, records }: View, answers: Answers):
 
 /**
  * Continues a refusal because a majority answers. The voters may be a majority only after a demotion, and not know that it is
- * committed. They then elect no leader. Stopping them loses no write, because `chosen` has the latest log.
+ * committed. They then elect no leader. The chosen member has the latest log, so the others can be stopped. But one survey may
+ * have met an ordinary election, after which they acknowledge further writes.
  */
-export function stalemateAdvice({ view }: Running, answers: Answers): string {
+export function stalemateAdvice({ name, view }: Running, answers: Answers): string {
   const { running, lost, silent } = attendanceOf(view, answers);
   const others = running.filter(({ id }) => id !== view.memberId).map(labelOf);
   const hasMoved = view.records.some(({ roleChanges }) => roleChanges);
   if (!hasMoved || others.length === 0 || lost.length + silent.length === 0) return "";
-  return (
-    ". If a site was lost during `quorate set-voters`, and the remaining voters reach each other but elect no leader: " +
-    `stop ${others.join(", ")}, run this command again, and after its success restart each with an empty data directory`
-  );
+  const steps = view.isCorrupt
+    ? `stop ${name}, which has the alarm CORRUPT, and run this command again`
+    : `stop ${others.join(", ")}, run this command again, and after its success move their data directories away and start them`;
+  return `. If a site was lost during \`quorate set-voters\`, the remaining voters reach each other, and a second run of this command also finds no leader: ${steps}`;
 }
 
 /** Says how old the state of a replica is. It has the latest log, so the smallest lag of all replicas also holds for it. */

@@ -223,3 +223,17 @@ test("a recovery continues with a corrupt replica only if no other member has da
   expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact), true)).toThrow("also the alarm CORRUPT");
   expect(chooseSurvivor(answersOf(empty(1), corrupt, empty(3)), true).chosen.name).toBe("m2");
 });
+
+test("a recovery during a move never advises to stop intact voters in favour of a corrupt replica", () => {
+  const records = [
+    record(1),
+    record(2, { roleChanges: 1 }),
+    record(3),
+    record(4, { isLearner: true, isReplica: true }),
+  ];
+  const voters = [2, 3].map((n) => member(n, { records }));
+  const choose = (isCorrupt: boolean) => () =>
+    chooseSurvivor(answersOf(empty(1), ...voters, member(4, { records, lastIndex: 99, isCorrupt })), true);
+  expect(choose(false)).toThrow("also finds no leader: stop m2, m3, run");
+  expect(choose(true)).toThrow("also finds no leader: stop m4, which has the alarm CORRUPT");
+});
