@@ -27,7 +27,10 @@ export const TURN_OPTIONS: OptionNames<TurnOptions> = { signal: true, ttlSeconds
 export class Turn implements AsyncDisposable {
   /** The key of this program in the queue. */
   readonly key: string;
-  /** A transaction with `.if(guard)`, in the same namespace, succeeds only while this program holds the lock or leadership. */
+  /**
+   * A transaction with `.if(guard)`, in the same namespace, succeeds only while this turn is the first in its queue. So at most
+   * one guard holds at a time. After a restore, it can be that of a former holder.
+   */
   readonly guard: readonly Condition<never>[];
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject

@@ -15,7 +15,7 @@ export interface Leading {
   readonly signal: AbortSignal;
   /** A fencing token, as in `Turn`. */
   readonly token: number;
-  /** A transaction with `.if(guard)`, in the namespace of the election, fails while another program leads. */
+  /** The conditions for the transactions of a leader, as in `Turn`. */
   readonly guard: readonly Condition<never>[];
   /** The key of this program in the election. */
   readonly key: string;
