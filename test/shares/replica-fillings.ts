@@ -151,10 +151,11 @@ export const entriesForStoppedFollower: Filling = {
 export const unflushedChanges: Filling = {
   flags: ["--backend-batch-interval=1h"],
   async fill(stage, limit) {
-    await stage.putLarge(Math.floor(limit / LARGE.length));
-    expect(await stage.metric("quorate_store_staged_bytes")).toBeGreaterThan(limit - LARGE.length);
+    const staged = () => stage.metric("quorate_store_staged_bytes");
+    // A flush begins at a random share of the limit, so it can come before the last value and leave that staged.
+    await expect.poll(() => stage.putLarge(1).then(staged)).toBeGreaterThan(limit - LARGE.length);
     await stage.putLarge(1);
-    await expect.poll(() => stage.metric("quorate_store_staged_bytes")).toBe(0);
+    await expect.poll(staged).toBeLessThan(limit);
   },
 };
 
