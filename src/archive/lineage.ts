@@ -102,6 +102,17 @@ export async function readRegister(archive: Archive): Promise<Register> {
   return { names, ids, records, lastNumber };
 }
 
+/** Counts the records that were added or lost between two readings of the register. */
+export function countChangedRecords(earlier: Register, later: Register): number {
+  const added = later.names.filter((name) => !earlier.names.includes(name));
+  const lost = earlier.names.filter((name) => !later.names.includes(name));
+  return [...added, ...lost].filter((name) => RECORD.test(name)).length;
+}
+
+export function restoredHistories(records: Records): string[] {
+  return records.flatMap((record) => (record?.event === "restored" ? record.history : []));
+}
+
 export async function withId(archive: Archive, register: Register, env: Pick<Env, "random">): Promise<Register> {
   return register.ids.length > 0 ? register : await add(archive, `id-${randomHex(env)}${randomHex(env)}`, "");
 }

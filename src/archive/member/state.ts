@@ -17,8 +17,8 @@ export interface State {
   hasProbed: boolean;
   /** Whether this member has looked for its history and for other writers since its start. */
   hasSurveyed: boolean;
-  /** The number of records that this member first saw in the register. The later ones were written while it ran. */
-  recordsAtStart: number | undefined;
+  /** The histories that were already restored when this member first read a complete register. */
+  restoredAtStart: readonly string[] | undefined;
   /** The id that the archive had when this member first saw one. */
   archiveId: string | undefined;
   /** The archive has the log up to this entry. Undefined until a survey or the leader has told it. */
@@ -150,7 +150,7 @@ export function initialState(now: number): State {
   return {
     hasProbed: false,
     hasSurveyed: false,
-    recordsAtStart: undefined,
+    restoredAtStart: undefined,
     archiveId: undefined,
     shipped: undefined,
     sealedAge: { ms: 0, learnedAt: now },

@@ -1,12 +1,12 @@
 /** The steps in which the leader finds out where it continues the archive, and whether that is still true. */
 import { assert } from "../../../../raft/assert.ts";
 import { listAll } from "../../archive.ts";
-import { addRecord, REGISTER, withId } from "../../lineage.ts";
+import { addRecord, countChangedRecords, REGISTER, withId } from "../../lineage.ts";
 import { NO_RECIPIENT } from "../problems.ts";
 import { contentOf, newPosition, newUpkeep } from "../state.ts";
 import { judgeSeals } from "./sealing.ts";
 import { acceptShipped, leadershipOf, positionOf, type Tools } from "./tools.ts";
-import { findPlace } from "./which-history-to-continue.ts";
+import { findPlace, noteEarlierRestores } from "./which-history-to-continue.ts";
 
 /** Reads the ends of all histories, and replaces the position. Writes nothing, so it also works in a full store. */
 export async function survey(tools: Tools): Promise<void> {
@@ -49,6 +49,10 @@ export async function claim(tools: Tools): Promise<void> {
       register = await addRecord(archive, register, record);
     }
     position.registerNames = register.names;
+    noteEarlierRestores(tools, register.records);
+    // `lookForWriters` would miss a change since the survey, because `registerNames` already includes it.
+    const ownRecords = record === undefined ? 0 : 1;
+    if (countChangedRecords(overview, register) > ownRecords) position.isOutdated = true;
   } catch (error) {
     // The next survey asks the peers again, and shows whether a write has arrived in spite of its error.
     position.isOutdated = true;

@@ -2,7 +2,15 @@
 import { type HistoryPoint, parseDescent } from "../../../datadir/history/descent.ts";
 import type { History } from "../../../datadir/history/history-file.ts";
 import { choicesText, pointText } from "../../catalog.ts";
-import { endOfHistory, impliedRecords, isLost, type LineageRecord, provesObjects } from "../../lineage.ts";
+import {
+  endOfHistory,
+  impliedRecords,
+  isLost,
+  type LineageRecord,
+  provesObjects,
+  type Records,
+  restoredHistories,
+} from "../../lineage.ts";
 import { historyIdOf, logsOf, newBranch } from "../../objects.ts";
 import { type Overview, openHistories, readOverview, type Tip } from "../../overview.ts";
 import { isSuccessor } from "../../successor.ts";
@@ -29,8 +37,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   checkArchiveId(tools, overview.ids);
   tools.stopIfOutdated?.(overview, own.id);
   const { tips, records } = overview;
-  // A store that lists nothing, or only a part, does not show which restores have happened before.
-  if (records.length > 0 && !records.includes(undefined)) state.recordsAtStart ??= records.length;
+  noteEarlierRestores(tools, records);
   const choice = await choose(tools, overview, own);
   const { history, tip, record } = choice;
 
@@ -45,6 +52,11 @@ export async function findPlace(tools: Tools): Promise<Place> {
 
   if (lacksRecipient) return { ...choice, overview, obstacle: "no recipient" };
   return { ...choice, overview, obstacle: waitsForPeers ? "waiting for peers" : undefined };
+}
+
+/** Remembers the restored histories in the first complete register. A store that lists nothing, or only a part, does not count. */
+export function noteEarlierRestores({ state }: Tools, records: Records): void {
+  if (records.length > 0 && !records.includes(undefined)) state.restoredAtStart ??= restoredHistories(records);
 }
 
 /**
@@ -90,11 +102,13 @@ async function choose(tools: Tools, overview: Overview, own: History): Promise<C
  */
 function runningRecord(tools: Tools, { tips, records }: Overview, history: string): LineageRecord | undefined {
   const last = records.findLast((each) => each && [each, ...each.replaces].some((named) => named.history === history));
-  if (last?.history === history && provesObjects(last)) return undefined;
+  const restored = restoredHistories(records);
+  const earlier = tools.state.restoredAtStart ?? restored;
+  const ranDuring = restored.filter((each) => each !== history && !earlier.includes(each));
+  // A copy may have been restored while this member's last record was on its way.
+  const omitsCopy = last?.writer === tools.writer && ranDuring.some((copy) => !last.ranDuring?.includes(copy));
+  if (last?.history === history && provesObjects(last) && !omitsCopy) return undefined;
   const implied = impliedRecords(tips, records).find((record) => record.history === history);
-  const ranDuring = records
-    .slice(tools.state.recordsAtStart ?? records.length)
-    .flatMap((record) => (record?.event === "restored" && record.history !== history ? record.history : []));
   return { history, event: "running", ...signatureOf(tools), replaces: implied?.replaces ?? [], ranDuring };
 }
 
