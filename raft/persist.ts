@@ -6,7 +6,6 @@
  */
 
 import { assert } from "./assert.ts";
-import { commitEarly } from "./early-commit.ts";
 import { onOwnVotePersisted } from "./election.ts";
 import { appliedTo, commitPersisted, entriesBetween, lastConfChangeBetween, lastIndex } from "./log.ts";
 import { onOwnProgress } from "./replication.ts";
@@ -75,5 +74,4 @@ export function onPersisted(raft: Raft, seq: number): void {
     done = log.writes[0];
   }
   if (raft.leadership !== undefined) onOwnProgress(raft, raft.leadership);
-  else commitEarly(raft);
 }

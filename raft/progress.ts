@@ -37,12 +37,10 @@ export interface Progress {
   pendingSnapshot: number;
   /** Whether the member was heard since the last check of check-quorum. */
   recentActive: boolean;
-  /** The commit index that the member knows from the MsgApps sent so far, once it has synced their entries. */
+  /** The commit index that the member knows from the MsgApps sent so far. */
   sentCommit: number;
   /** The member waits until this index is committed, because it forwarded a proposal or a read. */
   awaited: number;
-  /** From its last acknowledgement, because a member may restart with another version. */
-  commitsEarly: boolean;
   /** The last round of reads that the member has confirmed, or 0. */
   confirmedReadRound: number;
   /** The request in Ready.logReads that is not answered yet. */
@@ -66,7 +64,6 @@ export function newProgress(id: NodeId, learner: boolean, next: number): Progres
     recentActive: false,
     sentCommit: 0,
     awaited: 0,
-    commitsEarly: false,
     confirmedReadRound: 0,
     reading: undefined,
     inflight: [],

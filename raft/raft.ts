@@ -29,7 +29,6 @@ import type { ConfState, Entry, EntryList, HardState, Input, NodeId, Ready, Soft
 import { NONE } from "./types.ts";
 
 export { confirmsLog, disputedIndex } from "./branches.ts";
-export { visibleIndex } from "./early-commit.ts";
 export { bindsProposals, canPropose } from "./proposals.ts";
 export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";

@@ -1,7 +1,7 @@
 /**
  * Linearizable reads without log entries.
  *
- * In a round, the leader records its visible index (early-commit.ts) and sends a heartbeat to all voters, to confirm that it still leads.
+ * In a round, the leader records its commit index and sends a heartbeat to all voters, to confirm that it still leads.
  * The context of the heartbeat is the number of the round. When a majority has responded, no later leader can have
  * committed anything before the round started. So a state that contains everything up to the recorded index is recent
  * enough for all reads that were requested before the round.
@@ -17,7 +17,6 @@
  * - Most reads of followers need no round (follower-reads.ts).
  */
 
-import { visibleIndex } from "./early-commit.ts";
 import { forwardRead } from "./follower-reads.ts";
 import { digestAt } from "./log.ts";
 import { majorityIndex } from "./quorum.ts";
@@ -31,6 +30,8 @@ import { NONE } from "./types.ts";
 const MAX_WAITING_READS = 4_096;
 /** Further reads wait and share a round. Each member has one request in flight, so this is only reached after losses. */
 const MAX_ROUNDS = 16;
+/** Entries in flight delay the next MsgApp noticeably from this share of a full message. */
+const BACKLOG_SHARE = 1 / 16;
 
 /** A read that the driver of this member requested. */
 export function requestRead(raft: Raft, id: Uint8Array): void {
@@ -46,7 +47,7 @@ export function enqueueRead(leadership: Leadership, request: ReadRequest): void 
 }
 
 /**
- * Whether the visible index of this leader is recent enough, without a round, for a request that `follower` received and
+ * Whether the commit index of this leader is recent enough, without a round, for a request that `follower` received and
  * then forwarded in `term`. The forwarded request shows as much as a response to a round: the follower had not voted in a later
  * term when the request arrived. That is enough if the two members are a majority.
  */
@@ -57,11 +58,10 @@ export function isConfirmedBy(raft: Raft, follower: NodeId, term: number): boole
 
 /** Answers the waiting reads that need no round, and starts a round for the others. */
 export function flushReads(raft: Raft, leadership: Leadership): void {
-  releaseAnswers(raft, leadership);
   const { waitingReads } = leadership;
   if (waitingReads.length === 0) return;
   if (!hasCommittedInTerm(raft)) return;
-  const index = visibleIndex(raft);
+  const index = raft.log.commit;
   leadership.waitingReads = [];
   for (const request of waitingReads) {
     if (isConfirmedBy(raft, request.from, request.term)) answer(raft, leadership, request, index);
@@ -92,26 +92,13 @@ export function confirmReads(raft: Raft, leadership: Leadership, from: NodeId, c
 
 /** Answers the reads of the rounds that a majority has confirmed. Also called when the membership has changed. */
 export function finishRounds(raft: Raft, leadership: Leadership): void {
-  const { readRounds, lastReadRound, progress, heldAnswers } = leadership;
+  const { readRounds, lastReadRound, progress } = leadership;
   if (readRounds.length === 0) return;
   const voters = progress.filter((pr) => !pr.learner);
   const confirmed = majorityIndex(voters.map((pr) => (pr.id === raft.id ? lastReadRound : pr.confirmedReadRound)));
   while (readRounds[0] !== undefined && readRounds[0].number <= confirmed) {
     const { requests, index } = readRounds.shift() as ReadRound;
-    for (const request of requests) {
-      // etcd and earlier releases do not ask a new leader again. They would wait for an index that its log may never reach.
-      const mustWait = request.term === 0 && index > raft.log.commit;
-      if (!mustWait) answer(raft, leadership, request, index);
-      else if (heldAnswers.length < MAX_WAITING_READS) heldAnswers.push({ request, index });
-    }
-  }
-}
-
-function releaseAnswers(raft: Raft, leadership: Leadership): void {
-  const { heldAnswers } = leadership;
-  for (let held = heldAnswers[0]; held !== undefined && held.index <= raft.log.commit; held = heldAnswers[0]) {
-    heldAnswers.shift();
-    answer(raft, leadership, held.request, held.index);
+    for (const request of requests) answer(raft, leadership, request, index);
   }
 }
 
@@ -130,7 +117,10 @@ function answer(
   const digest = digestAt(raft.log, index);
   raft.outbox.push({ type: "MsgReadIndexResp", from: raft.id, to, term: raft.term, id, index, digest, voters });
   const pr = progressOf(leadership, to);
-  if (pr !== undefined) pr.awaited = Math.max(pr.awaited, index);
+  if (pr === undefined) return;
+  pr.awaited = Math.max(pr.awaited, index);
+  // The follower must learn that the index is committed. A MsgApp waits behind the entries in flight, and a heartbeat does not.
+  if (pr.inflightBytes >= raft.config.maxMessageBytes * BACKLOG_SHARE) sendHeartbeat(raft, pr);
 }
 
 /** The number of a round must be unique only within a term, because responses of other terms are ignored. */

@@ -6,7 +6,6 @@
  * with entries if there are any.
  */
 
-import { commitEarly, earlyCommitLimit } from "./early-commit.ts";
 import type { Log } from "./log.ts";
 import {
   commitInForce,
@@ -35,7 +34,7 @@ import { acknowledge, progressOf } from "./state.ts";
 import type { Digest, Entry, Input, Message, NodeId } from "./types.ts";
 import { entryBytes } from "./types.ts";
 
-const NO_CONTEXT = new Uint8Array(0);
+const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
 // Leader: commit index.
 
@@ -75,7 +74,7 @@ export function broadcastHeartbeat(raft: Raft, leadership: Leadership): void {
 /**
  * The commit index in a heartbeat never exceeds the match of the follower, which may have different entries above it.
  */
-export function sendHeartbeat(raft: Raft, pr: Progress, context: Uint8Array): void {
+export function sendHeartbeat(raft: Raft, pr: Progress, context = NO_CONTEXT): void {
   const commit = Math.min(pr.match, commitInForce(raft.log));
   raft.outbox.push({
     type: "MsgHeartbeat",
@@ -101,28 +100,26 @@ export function flushAppends(raft: Raft, leadership: Leadership): void {
 
 /** Whether a follower could now be sent a higher commit index than it was sent before. */
 export function isCommitUntold(raft: Raft): boolean {
-  const { leadership } = raft;
-  if (leadership === undefined) return false;
-  return leadership.progress.some((pr) => pr.id !== raft.id && hasNewCommit(raft, leadership, pr) && !isFull(raft, pr));
+  return (
+    raft.leadership?.progress.some((pr) => pr.id !== raft.id && hasNewCommit(raft, pr) && !isFull(raft, pr)) ?? false
+  );
 }
 
 function isFull({ config }: Raft, pr: Progress): boolean {
   return pr.inflight.length >= config.maxInflight || pr.inflightBytes >= config.maxInflightBytes;
 }
 
-function hasNewCommit(raft: Raft, leadership: Leadership, pr: Progress): boolean {
-  if (pr.state !== "replicate" || pr.sentCommit >= pr.next - 1) return false;
-  return pr.sentCommit < Math.max(commitInForce(raft.log), earlyCommitLimit(raft, leadership, pr));
+function hasNewCommit({ log }: Raft, pr: Progress): boolean {
+  return pr.state === "replicate" && pr.sentCommit < Math.min(commitInForce(log), pr.next - 1);
 }
 
 /**
  * Whether a follower in state replicate gets a MsgApp without entries. Such a message would be an extra cost
  * for every batch of a busy leader. So a new commit index normally waits for the next entries.
  */
-function needsEmptyAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
-  const { tellsCommit, pendingConfIndex } = leadership;
+function needsEmptyAppend(raft: Raft, { tellsCommit, pendingConfIndex }: Leadership, pr: Progress): boolean {
   if (pr.nudge) return true;
-  if (!hasNewCommit(raft, leadership, pr)) return false;
+  if (!hasNewCommit(raft, pr)) return false;
   // The commit index may cover a membership change, after which the follower may no longer be a peer.
   if (pendingConfIndex > pr.sentCommit) return true;
   // The driver has requested it, or a caller at that follower waits for it.
@@ -144,20 +141,11 @@ function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
     return false;
   }
   const entries = full ? [] : entriesBetween(log, pr.next, lastIndex(log), config.maxMessageBytes);
-  const synced = earlyCommitLimit(raft, leadership, pr);
-  leadership.toldSynced = Math.max(leadership.toldSynced, synced);
-  sendEntries(raft, pr, prevTerm, digestAt(log, pr.next - 1), entries, synced);
+  sendEntries(raft, pr, prevTerm, digestAt(log, pr.next - 1), entries);
   return pr.state === "replicate" && entries.length > 0;
 }
 
-function sendEntries(
-  raft: Raft,
-  pr: Progress,
-  prevTerm: number,
-  digest: Digest,
-  entries: readonly Entry[],
-  synced = 0,
-): void {
+function sendEntries(raft: Raft, pr: Progress, prevTerm: number, digest: Digest, entries: readonly Entry[]): void {
   const commit = commitInForce(raft.log);
   const index = pr.next - 1;
   let bytes = 0;
@@ -172,9 +160,8 @@ function sendEntries(
     digest,
     entries,
     commit,
-    synced: synced || undefined,
   });
-  onAppendSent(pr, index + entries.length, bytes, Math.max(commit, synced));
+  onAppendSent(pr, index + entries.length, bytes, commit);
 }
 
 // Leader: entries that are no longer in memory.
@@ -236,7 +223,6 @@ export function handleAppendResponse(
     onRejected(pr, message.index, probePoint(log, message));
     return;
   }
-  pr.commitsEarly = message.commitsEarly ?? false;
   const advanced = onAcknowledged(pr, message.index);
   if (pr.state === "probe" && (advanced || message.index === pr.match)) becomeReplicate(pr);
   // The follower may acknowledge a different index than the announced one, or have caught up without the snapshot.
@@ -302,20 +288,11 @@ export function handleAppend(raft: Raft, message: Message & { readonly type: "Ms
   if (entries.length > 0) raft.isBehind = false;
   merge(log, entries);
   const last = index + entries.length;
-  const isNews = learnCommit(raft, message, last);
+  const isNews = Math.min(message.commit, last) > log.commit;
+  commitTo(log, Math.min(message.commit, last));
   // The leader needs no response to the mere news of a commit. If the message was also a probe, it comes again, and is then no news.
   if (isNews && message.entries.length === 0) return;
   acknowledge(raft, message.from, last);
-}
-
-/** This log agrees with the leader's up to `last`. Returns whether the message told this member something new. */
-function learnCommit(raft: Raft, message: Message & { readonly type: "MsgApp" }, last: number): boolean {
-  const { log } = raft;
-  const known = Math.max(log.commit, raft.leaderSynced);
-  commitTo(log, Math.min(message.commit, last));
-  raft.leaderSynced = Math.max(raft.leaderSynced, Math.min(message.synced ?? 0, last));
-  commitEarly(raft);
-  return Math.max(log.commit, raft.leaderSynced) > known;
 }
 
 /**

@@ -57,8 +57,6 @@ export interface Raft {
   readonly votes: Map<NodeId, boolean>;
   /** Defined only while the role is leader. */
   leadership: Leadership | undefined;
-  /** The highest `synced` from the leader of this term. This log agrees with the leader's up to there. */
-  leaderSynced: number;
   /** The last poll of this term. */
   poll: Poll | undefined;
 
@@ -111,10 +109,6 @@ export interface Leadership {
   lastReadRound: number;
   /** Whether the driver wants every follower to get the current commit index. */
   tellsCommit: boolean;
-  /** The highest `synced` that any follower was sent. */
-  toldSynced: number;
-  /** Answers for etcd and earlier releases that wait until their index is committed, oldest first. */
-  readonly heldAnswers: { readonly request: ReadRequest; readonly index: number }[];
 }
 
 export interface ReadRequest {
@@ -138,7 +132,7 @@ export interface ReadRound {
   readonly number: number;
   /** The number, as heartbeats contain it. */
   readonly context: Uint8Array;
-  /** The visible index at its start. */
+  /** The commit index at its start. */
   readonly index: number;
   readonly requests: readonly ReadRequest[];
 }
@@ -175,7 +169,6 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     isFit: true,
     votes: new Map(),
     leadership: undefined,
-    leaderSynced: 0,
     poll: undefined,
     snapshotAvailable: undefined,
     outbox: [],
@@ -237,9 +230,8 @@ function enterTerm(raft: Raft, term: number): void {
   raft.term = term;
   raft.vote = NONE;
   raft.afterPersist.length = 0;
-  raft.leaderSynced = 0;
   raft.poll = undefined;
-  // The log of the next leader may end before their index.
+  // The log of the next leader may end before their index (see ReadPoint).
   raft.readPoints = [];
 }
 
@@ -289,8 +281,6 @@ export function assumeLeadership(raft: Raft, pendingConfIndex: number): Leadersh
     readRounds: [],
     lastReadRound: 0,
     tellsCommit: false,
-    toldSynced: 0,
-    heldAnswers: [],
   };
   raft.leadership = leadership;
   return leadership;
@@ -312,6 +302,5 @@ export function acknowledge(raft: Raft, to: NodeId, index: number): void {
     reject: false,
     rejectHint: 0,
     logTerm: 0,
-    commitsEarly: true,
   });
 }

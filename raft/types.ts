@@ -107,8 +107,6 @@ export type Message = Envelope &
         readonly logTerm: number;
         readonly entries: readonly Entry[];
         readonly commit: number;
-        /** The entries up to here are on the leader's disk, and committed once the receiver has synced them (early-commit.ts). */
-        readonly synced?: number | undefined;
       }
     | {
         readonly type: "MsgAppResp";
@@ -118,8 +116,6 @@ export type Message = Envelope &
         /** In a rejection: the highest index at which the logs may agree, and the follower's term there. */
         readonly rejectHint: number;
         readonly logTerm: number;
-        /** In an acknowledgement: the sender understands `synced`. etcd and earlier releases do not. */
-        readonly commitsEarly?: true | undefined;
       }
     | {
         readonly type: "MsgHeartbeat";
@@ -265,7 +261,8 @@ export interface ReadPoint {
   readonly id: Uint8Array;
   /**
    * A read that waits until this index is applied sees every write that was acknowledged before the read was requested.
-   * The entry may be uncommitted, and the log of a later leader may end before it. So a waiting read asks each new leader again.
+   * A leader of release 0.5.0 may name an uncommitted entry, and the log of a later leader may end before it.
+   * So a waiting read asks each new leader again.
    */
   readonly index: number;
 }

@@ -22,8 +22,8 @@ const MIN_ROUNDS = 3;
 const MAX_MEASURING_MS = 90_000;
 /** Only the leader of etcd answers these without asking a majority whether it still leads. */
 const CONFIRMED = ["keep-alive at the leader", "time-to-live at the leader"];
-/** The follower and the leader are a majority of three voters, so these need one round trip. With etcd, they need two. */
-const ONE_ROUND_TRIP = ["put at a follower", "read at a follower"];
+/** The follower and the leader are a majority of three voters, so this needs one round trip. With etcd, it needs two. */
+const ONE_ROUND_TRIP = ["read at a follower"];
 const OVERLAPPING_PUTS = 50;
 
 /** The durations of all requests to a cluster, by operation and role of the member. */

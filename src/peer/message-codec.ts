@@ -26,8 +26,8 @@ const MAX_CONTEXT_BYTES = 64;
  */
 const BOUND_PROPOSAL = 100;
 /**
- * etcd and earlier releases read `rejectHint` only in a rejection. In other messages, it carries what they do not know: `synced`, or
- * this value for `binds`, `commitsEarly` and `polls`.
+ * etcd and earlier releases read `rejectHint` only in a rejection. In other messages, it carries this value for `binds` and `polls`.
+ * Release 0.5.0 also uses the field in a MsgApp and an acknowledgement, to let a follower commit before its leader. Both must stay 0.
  */
 const FLAG = 1;
 /** The `rejectHint` of a MsgPoll and a MsgPollResp. Both travel as a MsgHeartbeatResp, which the followers of every version ignore. */
@@ -37,7 +37,7 @@ const POLL_RESPONSE = 3;
 export function toWire(m: Message): raftpb.Message {
   switch (m.type) {
     case "MsgApp":
-      return wire(m, raftpb.MessageType.MsgApp, m.index, m.logTerm, m.entries, m.commit, false, m.synced ?? 0, EMPTY);
+      return wire(m, raftpb.MessageType.MsgApp, m.index, m.logTerm, m.entries, m.commit, false, 0, EMPTY);
     case "MsgAppResp":
       return wire(
         m,
@@ -47,7 +47,7 @@ export function toWire(m: Message): raftpb.Message {
         NO_ENTRIES,
         0,
         m.reject,
-        m.reject ? m.rejectHint : hintOf(m.commitsEarly),
+        m.reject ? m.rejectHint : 0,
         EMPTY,
       );
     case "MsgHeartbeat":
@@ -180,7 +180,6 @@ export function fromWire(m: raftpb.Message): Message {
         digest,
         entries: m.entries as Entry[],
         commit: m.commit,
-        synced: m.rejectHint || undefined,
       });
     case raftpb.MessageType.MsgAppResp:
       checkTerm(m);
@@ -194,7 +193,6 @@ export function fromWire(m: raftpb.Message): Message {
         reject: m.reject,
         rejectHint: m.reject ? m.rejectHint : 0,
         logTerm: m.logTerm,
-        commitsEarly: m.reject ? undefined : flagOf(m),
       };
     case raftpb.MessageType.MsgHeartbeat:
       checkTerm(m);

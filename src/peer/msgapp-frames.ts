@@ -68,8 +68,7 @@ export function msgAppEncoder(): FrameEncoder {
 
 function frameOf(state: State, append: Append, isFirstDigest: boolean): Frame {
   const continues = append.index === state.index && append.logTerm === state.term && append.term === state.term;
-  const needsAllFields = isFirstDigest || append.synced !== undefined;
-  if (continues && !needsAllFields) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
+  if (continues && !isFirstDigest) return { kind: "entries", sizes: append.entries.map(raftpb.sizeEntry), append };
   const message = toWire(append);
   return { kind: "full", size: raftpb.sizeMessage(message), message };
 }
@@ -139,18 +138,7 @@ function readEntries(frame: Buffer, state: State, digest: Digest, from: NodeId, 
   }
   const commit = readUint64(frame, at, Number.MAX_SAFE_INTEGER, "commit");
   const { term, index } = state;
-  return checkedAppend({
-    type: "MsgApp",
-    from,
-    to,
-    term,
-    index,
-    logTerm: term,
-    digest,
-    entries,
-    commit,
-    synced: undefined,
-  });
+  return checkedAppend({ type: "MsgApp", from, to, term, index, logTerm: term, digest, entries, commit });
 }
 
 /** Adds up the sizes in an entries frame. Continues where it stopped when more data has arrived. */

@@ -83,8 +83,7 @@ export interface NodeDeps extends ApplierDeps {
  * 1. The leader sends the entry to the followers while `wal.append` writes it to the leader's own disk.
  * 2. Each member syncs its log. A follower's acknowledgement waits in `thenSend` for that sync. The leader counts itself
  *    only after `persisted`, which also follows the sync.
- * 3. The entry is committed when a quorum has acknowledged it, so it is on the synced disks of a quorum. A follower that is a quorum
- *    together with the leader can know that first (raft/early-commit.ts).
+ * 3. The entry is committed when a quorum has acknowledged it, so it is on the synced disks of a quorum.
  *
  * `committed` contains only entries that are also on this member's disk. So the state store is never ahead of the log
  * from which it is recovered.

@@ -154,8 +154,8 @@ export class Reads {
   }
 
   /**
-   * Asks the new leader again. The old one may have lost the current request. Or it has answered with an index that it had not
-   * committed, and that the log of an idle cluster now never reaches.
+   * Asks the new leader again. The old one may have lost the current request. Or it runs release 0.5.0, and has answered with
+   * an index that it had not committed, and that the log of an idle cluster now never reaches.
    */
   leaderChanged(commitIndex: number): void {
     if (this.#round !== undefined) this.#request(this.#round);

@@ -137,48 +137,12 @@ export const configurations: readonly Configuration[] = [
     events: { "read n2 r": 1, "campaign n7": 1 },
     inFlight: 3,
   },
-
-  // A follower commits before its leader.
   {
-    name: "early-commit",
-    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow n1 disk; slow n2 disk`,
-    events: { "propose n2 a": 1, "campaign n3": 1, [`${powerCut("n1")} | ${powerCut("n2")}`]: 1 },
-    inFlight: 2,
-  },
-  {
-    name: "early-commits-overlap",
-    setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; slow n1 disk; slow n2 disk; propose n2 a; deliver n1`,
-    events: { "propose n2 b | propose n3 b": 1, "read n3 r": 1 },
-    inFlight: 2,
-  },
-  {
-    name: "early-commit-reads",
+    name: "reads-after-a-forwarded-write",
     setup: `cluster 3 ${EAGER}; elect n1; ${BUSY}; propose n2 a`,
     events: { "read * r | read-as-etcd n3 r": 1, "campaign n3": 1 },
     inFlight: 2,
     isQuick: true,
-  },
-  {
-    name: "early-commit-figure-8",
-    setup: `cluster 3 ${EAGER} maxMessageBytes=1; ${BUSY}; ${CONFLICT}; campaign n1`,
-    events: { "propose n2 b": 1, "campaign n3; campaign n3": 1 },
-    inFlight: 2,
-  },
-  {
-    name: "early-commit-changes",
-    setup: `cluster 3 learners=1 ${EAGER}; elect n1; ${BUSY}`,
-    events: {
-      "change n1 addVoter:4 | change n1 remove:2 | change n1 remove:1": 1,
-      "propose n2 a": 1,
-      "campaign n3": 1,
-    },
-    inFlight: 2,
-  },
-  {
-    name: "early-commit-five-voters",
-    setup: `cluster 5 ${EAGER}; elect n1; ${BUSY}; propose n2 a`,
-    events: { "campaign n5": 1 },
-    inFlight: 2,
   },
 
   // Membership.

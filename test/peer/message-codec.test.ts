@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { DecodeError, encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
-import { decodeMessage, toWire } from "../../src/peer/message-codec.ts";
+import { decodeMessage, fromWire, toWire } from "../../src/peer/message-codec.ts";
 
 const to = 0xfeedfacecafebeefn;
 const from = 0x8000000000000001n;
@@ -44,8 +44,6 @@ const EVERY: readonly Message[] = [
     term: 4,
     snapshot: { metadata: { index: 9, term: 3, confState: { voters: [1n, from], learners: [to] } }, data },
   },
-  { type: "MsgApp", from, to, term: 3, index: 7, logTerm: 3, entries: [], commit: 5, synced: 7 },
-  { type: "MsgAppResp", from, to, term: 3, index: 9, reject: false, rejectHint: 0, logTerm: 0, commitsEarly: true },
   { type: "MsgReadIndex", from, to, term: 4, id: data, polls: true },
   { type: "MsgReadIndexResp", from, to, term: 4, id: data, index: 9, voters: [1n, from, to] },
   { type: "MsgPoll", from, to, term: 4, id: data, leader: 1n },
@@ -57,6 +55,14 @@ const EVERY: readonly Message[] = [
 describe("raft messages on the wire", () => {
   it.each(EVERY)("$type is the same after encoding and decoding", (message) => {
     expect(decodeMessage(encode(raftpb.Message, toWire(message)))).toEqual(message);
+  });
+
+  it.each<Message>([
+    { type: "MsgApp", from, to, term: 3, index: 7, logTerm: 3, entries: [], commit: 5 },
+    { type: "MsgAppResp", from, to, term: 3, index: 9, reject: false, rejectHint: 0, logTerm: 0 },
+  ])("neither makes nor accepts the offer of release 0.5.0 to commit early, in a $type", (message) => {
+    expect(toWire(message).rejectHint).toBe(0);
+    expect(fromWire({ ...toWire(message), rejectHint: 1 })).toEqual(message);
   });
 
   it("sends a read without a term, and a poll as a response that confirms no round", () => {

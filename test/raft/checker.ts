@@ -7,8 +7,7 @@
  * - All members commit and apply the same entry at an index, also through a snapshot.
  * - A command is applied once, and always after the same command.
  * - A read sees every entry that any member had committed when the read was requested.
- * - A member that runs etcd gets only committed indexes for its reads.
- * - No follower commits a membership change before its leader.
+ * - A read waits only for committed entries.
  * - No member takes a message for one of another branch.
  */
 
@@ -24,7 +23,7 @@ export type Fact =
   | { kind: "applied"; by: string; index: number; entry: string }
   | { kind: "executed"; by: string; commands: readonly string[] }
   | { kind: "installed"; by: string; index: number; commands: readonly string[] }
-  | { kind: "asked"; read: string; isOfEtcd?: true | undefined }
+  | { kind: "asked"; read: string }
   | { kind: "answered"; by: string; read: string; index: number }
   | { kind: "disputed"; by: string; index: number };
 
@@ -40,7 +39,6 @@ export class Checker {
   readonly commandBefore = new Map<string, string>();
   /** The last committed index when the read was requested. */
   readonly reads = new Map<string, number>();
-  readonly readsOfEtcd: string[] = [];
 }
 
 export function check(condition: boolean, message: () => string): asserts condition {
@@ -82,8 +80,6 @@ const CHECKS: { readonly [K in Fact["kind"]]: (checker: Checker, fact: Fact & { 
     if (isNew) committed.push({ term, entry, inTerm });
     const known = committed[index - 1]?.entry;
     check(known === entry, () => `${by} commits ${entry}, but ${known ?? "not all before it"} was committed`);
-    const isEarly = isNew && by !== (leaderOf.get(inTerm)?.by ?? by);
-    check(!(isEarly && entry.includes("!")), () => `${by} commits ${entry} before its leader`);
     // The leader of an earlier term may commit after an election.
     for (const leader of isNew ? leaderOf.values() : []) if (leader.term > inTerm) checkHasCommitted(committed, leader);
   },
@@ -101,12 +97,11 @@ const CHECKS: { readonly [K in Fact["kind"]]: (checker: Checker, fact: Fact & { 
     const isSame = index <= committed.length && known.join() === commands.join();
     check(isSame, () => `the snapshot that ${by} installs has another history`);
   },
-  asked({ reads, readsOfEtcd, committed }, { read, isOfEtcd }) {
-    if (isOfEtcd) readsOfEtcd.push(read);
+  asked({ reads, committed }, { read }) {
     reads.set(read, committed.length);
   },
-  answered({ reads, readsOfEtcd, committed }, { by, read, index }) {
-    check(index <= committed.length || !readsOfEtcd.includes(read), () => `${by} may wait forever for ${index}`);
+  answered({ reads, committed }, { by, read, index }) {
+    check(index <= committed.length, () => `${by} waits with ${read} for ${index}, which is not committed`);
     const floor = must(reads.get(read), `the read ${read} was not requested`);
     check(index >= floor, () => `stale read: ${by} may read ${read} at ${index}, but ${floor} was committed before`);
   },

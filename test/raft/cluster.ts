@@ -101,7 +101,7 @@ export type Event =
   | { readonly kind: "applied"; readonly id: NodeId; readonly entry: Entry }
   | { readonly kind: "installed"; readonly id: NodeId; readonly image: Image }
   | { readonly kind: "disputed"; readonly id: NodeId; readonly index: number }
-  | { readonly kind: "asked"; readonly id: NodeId; readonly read: string; readonly isOfEtcd?: true }
+  | { readonly kind: "asked"; readonly id: NodeId; readonly read: string }
   | { readonly kind: "read"; readonly id: NodeId; readonly point: ReadPoint }
   | { readonly kind: "logRead"; readonly id: NodeId; readonly read: LogRead };
 
@@ -254,7 +254,7 @@ export function resubmit(cluster: Cluster, member: Member): void {
 export function readAsEtcd(cluster: Cluster, member: Member, read: string): void {
   const { raft, id } = member;
   if (raft?.role !== "follower" || raft.leader === NONE) return;
-  cluster.observe({ kind: "asked", id, read, isOfEtcd: true });
+  cluster.observe({ kind: "asked", id, read });
   send(cluster, member, { type: "MsgReadIndex", from: id, to: raft.leader, term: 0, id: encodeText(read) });
 }
 

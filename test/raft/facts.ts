@@ -37,7 +37,7 @@ export function* factsOfEvent(cluster: Cluster, event: Event): Generator<Fact> {
       yield { kind: "installed", by, index: event.image.index, commands: event.image.commands };
       return;
     case "asked":
-      yield { kind: "asked", read: event.read, isOfEtcd: event.isOfEtcd };
+      yield { kind: "asked", read: event.read };
       return;
     case "read":
       yield { kind: "answered", by, read: decodeText(event.point.id), index: event.point.index };

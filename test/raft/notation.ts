@@ -47,7 +47,7 @@ export function showMessage(message: Message): string {
 function showBody(m: Message): string {
   switch (m.type) {
     case "MsgApp":
-      return `base=${m.index}@${m.logTerm} ${showEntries(m.entries)} commit=${m.commit}${m.synced ? ` synced=${m.synced}` : ""}`;
+      return `base=${m.index}@${m.logTerm} ${showEntries(m.entries)} commit=${m.commit}`;
     case "MsgAppResp":
       return m.reject ? `reject=${m.index} hint=${m.rejectHint}@${m.logTerm}` : `match=${m.index}`;
     case "MsgHeartbeat":
@@ -116,7 +116,6 @@ export function parseMessage(line: string): Message {
         logTerm: base.term,
         entries,
         commit: number("commit"),
-        synced: number("synced"),
       };
     }
     case "MsgAppResp": {

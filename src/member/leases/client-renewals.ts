@@ -12,7 +12,6 @@ export interface ClientRenewalsDeps extends Pick<LeaderCallsDeps, "env" | "softS
   readonly clock: LeaseClock;
   /** See unapplied-changes.ts. */
   readonly changeIndex: (id: bigint) => number;
-  readonly commitIndex: () => number;
   readonly appliedIndex: () => number;
 }
 
@@ -59,9 +58,9 @@ export class ClientRenewals {
     else this.#repeatAfter(renewal.pauseMs, renewal);
   }
 
-  /** The renewal first waits for a grant or revoke of its lease that may have been committed when it arrived (L-13). */
+  /** The renewal first waits for a grant or revoke of its lease that was committed when it arrived (L-13). */
   #renewHere(renewal: Renewal, term: number): void {
-    const { env, clock, changeIndex, commitIndex, appliedIndex } = this.#deps;
+    const { env, clock, changeIndex, appliedIndex } = this.#deps;
     if (renewal.awaited?.term !== term) renewal.awaited = undefined;
     const index = renewal.awaited?.index ?? changeIndex(renewal.id);
     if (index <= appliedIndex()) {
@@ -70,14 +69,9 @@ export class ClientRenewals {
     }
     clock.extend(renewal.id);
     const now = env.now();
-    renewal.awaited ??= { term, index, until: now + APPLY_WAIT_MS, wasCommitted: index <= commitIndex() };
+    renewal.awaited ??= { term, index, until: now + APPLY_WAIT_MS };
     if (now < renewal.awaited.until) this.#repeatAfter(APPLY_POLL_MS, renewal);
-    else if (renewal.awaited.wasCommitted) renewal.waiter.fail(errors.timeoutWaitApplied);
-    else {
-      // This leader may be cut off, and the next one can answer.
-      renewal.awaited = undefined;
-      this.attemptFailed(renewal, errors.notLeader);
-    }
+    else renewal.waiter.fail(errors.timeoutWaitApplied);
   }
 
   #repeatAfter(ms: number, renewal: Renewal): void {
@@ -110,9 +104,7 @@ class Renewal implements Forwarded {
   asked = 0n;
   pauseMs = RETRY_MS;
   /** The entry that this member must apply first, as the leader of `term`. */
-  awaited:
-    | { readonly term: number; readonly index: number; readonly until: number; readonly wasCommitted: boolean }
-    | undefined;
+  awaited: { readonly term: number; readonly index: number; readonly until: number } | undefined;
   readonly cost = 1;
   flow: Flow<Forwarded> | undefined;
   before: Forwarded | undefined;

@@ -1,4 +1,4 @@
-import { commitIndex, isConfirmedBy, visibleIndex } from "../../../raft/raft.ts";
+import { commitIndex, isConfirmedBy } from "../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
@@ -31,10 +31,8 @@ export class LeaseKeeper implements Part {
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
-  /** The commit index at the last tick that moved the clock on, or a later entry for which a request waited then. */
+  /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
-  /** The last entry for which a request has waited. It may be uncommitted. */
-  #requestedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
   constructor(replica: Replica, clock: Env) {
@@ -74,9 +72,8 @@ export class LeaseKeeper implements Part {
       memberId: replica.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
-      visibleIndex: () => visibleIndex(raft),
       // A member that does not lead refuses the request, so it need not search its log.
-      changeIndex: (id) => (this.clock.leading ? this.#awaits(changes.indexOf(id)) : commitIndex(raft)),
+      changeIndex: (id) => (this.clock.leading ? changes.indexOf(id) : commitIndex(raft)),
       appliedIndex: () => machine.appliedIndex,
       requestTimeoutMs: requestTimeoutMs(config),
     });
@@ -105,19 +102,11 @@ export class LeaseKeeper implements Part {
   ticked(): void {
     const { machine, raft } = this.#replica;
     if (machine.appliedIndex < this.#awaitedIndex) return;
-    this.#awaitedIndex = Math.max(commitIndex(raft), this.#requestedIndex);
+    this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();
   }
 
-  #awaits(index: number): number {
-    this.#requestedIndex = Math.max(this.#requestedIndex, index);
-    return index;
-  }
-
   roleChanged({ role }: SoftState): void {
-    // The log of another leader may never reach an uncommitted index.
-    this.#requestedIndex = 0;
-    this.#awaitedIndex = Math.min(this.#awaitedIndex, commitIndex(this.#replica.raft));
     if (role !== "leader") this.clock.demote();
     this.requests.leaderChanged();
   }

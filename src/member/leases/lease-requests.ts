@@ -22,7 +22,7 @@ import { ASK_AGAIN } from "./renewal-batch.ts";
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
   readonly confirmLeadership: () => Promise<void>;
-  readonly visibleIndex: () => number;
+  readonly commitIndex: () => number;
 }
 
 export interface LeaseTime {
@@ -113,9 +113,9 @@ export class LeaseRequests {
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
   async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
-    const { clock, leases, visibleIndex, changeIndex } = this.#deps;
+    const { clock, leases, commitIndex, changeIndex } = this.#deps;
     const isConfirmed = this.#calls.confirms(headers);
-    await this.#ready(withKeys ? visibleIndex() : changeIndex(id));
+    await this.#ready(withKeys ? commitIndex() : changeIndex(id));
     if (!isConfirmed) await this.#deps.confirmLeadership();
     const lease = leases.get(id);
     if (lease === undefined) return undefined;
@@ -127,13 +127,9 @@ export class LeaseRequests {
 
   /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */
   async #ready(index: number): Promise<void> {
-    const { clock, env, commitIndex, appliedIndex } = this.#deps;
+    const { clock, env, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
-    const wasCommitted = index <= commitIndex();
-    await waitUntilApplied(env, index, appliedIndex).catch((error: unknown) => {
-      // A leader that cannot commit the entry may be cut off, and the next one can answer.
-      throw wasCommitted ? error : errors.notLeader;
-    });
+    await waitUntilApplied(env, index, appliedIndex);
   }
 
   /** Asks the current leader until one answers or the time is over. */

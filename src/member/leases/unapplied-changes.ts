@@ -1,11 +1,10 @@
 import { entriesBetween, loadedAfter } from "../../../raft/log.ts";
-import { type Raft, visibleIndex } from "../../../raft/raft.ts";
+import { commitIndex, type Raft } from "../../../raft/raft.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 
 /**
- * Finds the grants and revokes that may be committed, and that this leader has not applied. A renewal waits only for those of its own
- * lease, so it is answered while a large entry is being applied. It must wait for them, because a faster member may have
- * acknowledged them.
+ * Finds the committed grants and revokes that this member has not applied. A renewal waits only for those of its own lease, so it
+ * is answered while a large entry is being applied. It must wait for them, because a faster member may have acknowledged them.
  */
 export class UnappliedChanges {
   readonly #raft: Raft;
@@ -13,7 +12,6 @@ export class UnappliedChanges {
   /** The index of the last change of each lease, in ascending order. */
   readonly #indexes = new Map<bigint, number>();
   #scannedIndex = 0;
-  #term = 0;
 
   constructor(raft: Raft, appliedIndex: () => number) {
     this.#raft = raft;
@@ -22,25 +20,17 @@ export class UnappliedChanges {
 
   /** The index that this member must have applied to know whether the lease exists. */
   indexOf(id: bigint): number {
-    if (this.#term !== this.#raft.term) this.#forget();
-    const visible = visibleIndex(this.#raft);
+    const commit = commitIndex(this.#raft);
     const applied = this.#appliedIndex();
-    if (visible <= applied || (visible > this.#scannedIndex && !this.#scan(applied, visible))) return visible;
+    if (commit <= applied || (commit > this.#scannedIndex && !this.#scan(applied, commit))) return commit;
     return this.#indexes.get(id) ?? applied;
-  }
-
-  /** Another leader may have replaced the uncommitted ones among the scanned entries. */
-  #forget(): void {
-    this.#term = this.#raft.term;
-    this.#scannedIndex = 0;
-    this.#indexes.clear();
   }
 
   /**
    * Returns false if the entries are not in memory: a snapshot has replaced them, or they are a backlog on disk. A leader
    * applies its backlog before it answers any renewal, so a search in the backlog would gain nothing.
    */
-  #scan(applied: number, visible: number): boolean {
+  #scan(applied: number, commit: number): boolean {
     const { log } = this.#raft;
     const from = Math.max(applied, this.#scannedIndex) + 1;
     if (from <= loadedAfter(log)) return false;
@@ -48,14 +38,14 @@ export class UnappliedChanges {
       if (index > applied) break;
       this.#indexes.delete(id);
     }
-    for (const entry of entriesBetween(log, from, visible, Number.POSITIVE_INFINITY)) {
+    for (const entry of entriesBetween(log, from, commit, Number.POSITIVE_INFINITY)) {
       const request = requestUnlessOnKeys(entry);
       const id = (request?.leaseGrant ?? request?.leaseRevoke)?.ID;
       if (id === undefined) continue;
       this.#indexes.delete(id);
       this.#indexes.set(id, entry.index);
     }
-    this.#scannedIndex = visible;
+    this.#scannedIndex = commit;
     return true;
   }
 }

@@ -26,7 +26,7 @@ let leader: LeaseRequests;
 let follower: LeaseRequests;
 /** The state of the leadership as the follower knows it. */
 let seen: SoftState;
-let visibleIndex: number;
+let commitIndex: number;
 let appliedIndex: number;
 let revoked: bigint[];
 let asked: string[];
@@ -40,7 +40,7 @@ let confirmingTerm: number | undefined;
 beforeEach(() => {
   env = new FakeEnv();
   leases = new FakeLeases();
-  visibleIndex = 10;
+  commitIndex = 10;
   appliedIndex = 10;
   revoked = [];
   asked = [];
@@ -83,9 +83,8 @@ function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequ
     confirmLeadership: () => confirm(),
     memberId: 0xf2n,
     isConfirmedBy: (id, term) => id === 0xf2n && term === confirmingTerm,
-    commitIndex: () => visibleIndex,
-    visibleIndex: () => visibleIndex,
-    changeIndex: () => visibleIndex,
+    commitIndex: () => commitIndex,
+    changeIndex: () => commitIndex,
     appliedIndex: () => appliedIndex,
     requestTimeoutMs: REQUEST_MS,
   });
@@ -219,7 +218,7 @@ describe("L-13: a leader that is behind with applying", () => {
     const calls = [track(keepAlive(leader)), track(leader.timeToLive(8n, false, PATIENT))];
     await env.advance(500);
     expect(calls.map(({ state }) => state)).toEqual(["waiting", "waiting"]);
-    visibleIndex = 1_000;
+    commitIndex = 1_000;
     appliedIndex = 10;
     await env.advance(20);
     expect(calls.map(({ state }) => state)).toEqual([60, { remainingSeconds: 29, grantedSeconds: 30, keys: [] }]);

@@ -128,20 +128,6 @@ export const regressions: readonly Regression[] = [
     scenario: ["member/member", "no checkpoint in a cluster whose members would not store it"],
   },
   {
-    name: "renewal-misses-an-early-commit",
-    file: "src/member/leases/unapplied-changes.ts",
-    from: "visibleIndex(this.#raft)",
-    to: "this.#raft.log.commit",
-    scenario: ["simulator/schedules/early-commit", "sees the grant, and then the revoke"],
-  },
-  {
-    name: "keys-of-a-lease-miss-an-early-commit",
-    file: "src/member/leases/lease-keeper.ts",
-    from: "() => visibleIndex(raft)",
-    to: "() => commitIndex(raft)",
-    scenario: ["simulator/schedules/early-commit", "keys has the write"],
-  },
-  {
     name: "batch-renewed-by-a-deposed-leader",
     file: "src/member/leases/lease-requests.ts",
     from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
