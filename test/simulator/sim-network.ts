@@ -24,6 +24,7 @@ import {
 import type { Env } from "../../src/platform/env.ts";
 import { SNAPSHOT_FORMAT_PATH } from "../../src/replica/snapshots/snapshot-format.ts";
 import { append, type Counter } from "./collections.ts";
+import { type LinkLimits, type Load, NarrowLink } from "./narrow-link.ts";
 import type { Random } from "./random.ts";
 import { Transfer } from "./sim-transfer.ts";
 import { distanceMsOf, type Plan } from "./swarm.ts";
@@ -100,6 +101,8 @@ export const NOWHERE = 0;
 const LAG_GROWTH = 0.6;
 const NOTICE_MS = 2;
 const CONNECT_MS = 1;
+/** The HTTP headers of a call or of its response. */
+const HEAD_BYTES = 200;
 /** A receiver waits for this time for a sender of a snapshot whose power failed. */
 const SILENT_MS = 5_000;
 /** The members that are connected to a process notice its end after this time. */
@@ -126,6 +129,7 @@ export class Network {
   readonly #held = new Map<number, Held[]>();
   /** Directions with an increasing delay, its maximum, and the start time. */
   readonly #lags = new Map<number, { readonly since: number; readonly maxMs: number }>();
+  readonly #narrow = new Map<number, NarrowLink>();
   readonly #transfers = new Set<{ readonly from: Station; readonly to: Station; readonly transfer: Transfer }>();
   /** Called whenever a life or a link changes. */
   onChange: () => void = () => undefined;
@@ -182,9 +186,29 @@ export class Network {
     });
   }
 
+  /** Replaces the earlier limits of this direction. */
+  narrow(from: number, to: number, limits: LinkLimits): void {
+    this.widen(from, to);
+    this.#narrow.set(direction(from, to), new NarrowLink(this.#deps.world, limits));
+    this.onChange();
+  }
+
+  widen(from: number, to: number): void {
+    this.#narrow.get(direction(from, to))?.drain();
+    this.#narrow.delete(direction(from, to));
+    this.onChange();
+  }
+
+  /** Lets bytes wait for a narrow link. Their transit time begins when they have passed. */
+  #queue(from: number, to: number, load: Load): void {
+    const link = this.#narrow.get(direction(from, to));
+    if (link === undefined) load.onPassed();
+    else link.send(load);
+  }
+
   /** Whether messages on links that are not cut arrive, and in the usual time. */
   get isCalm(): boolean {
-    return this.weather.drop === 0 && this.weather.delay === 0 && this.#lags.size === 0;
+    return this.weather.drop === 0 && this.weather.delay === 0 && this.#lags.size === 0 && this.#narrow.size === 0;
   }
 
   #lagOf(from: number, to: number): number {
@@ -304,7 +328,7 @@ export class Network {
   }
 
   #send(station: Station, message: Message): void {
-    const { world, counts, random } = this.#deps;
+    const { world } = this.#deps;
     if (station.isClosed || station.owner.dead) return;
     if (message.type === "MsgSnap") throw new Error("a snapshot among messages");
     const to = this.#routeOf(station, message.to);
@@ -314,13 +338,23 @@ export class Network {
       world.trace.say(world.now, station.owner.name, "sends", describe(message, to));
     const bytes = encode(raftpb.Message, toWire(message));
     world.trace.observer?.sent(station.host, to, message, bytes);
+    const lane = 2 * to + (message.type === "MsgApp" ? 1 : 0);
+    const onPassed = (): void => this.#transmit(station, to, message, bytes, lane);
+    // The sender always learns that its stream broke, or that its queue is full.
+    const onLost = (): void => this.#lose(station, message.to, 1);
+    const link = this.#narrow.get(direction(station.host, to));
+    if (link === undefined) onPassed();
+    else link.send({ bytes: bytes.length, onPassed, onLost }, `${station.owner.name} ${lane}`);
+  }
+
+  #transmit(station: Station, to: number, message: Message, bytes: Uint8Array, lane: number): void {
+    const { world, counts, random } = this.#deps;
     const { drop, duplicate, reorder } = this.weather;
     if (this.loses?.(message) === true || (drop > 0 && random.chance(drop))) {
       counts.add("message dropped");
       this.#lose(station, message.to);
       return;
     }
-    const lane = 2 * to + (message.type === "MsgApp" ? 1 : 0);
     const transit = this.transit(station.host, to);
     if (transit === undefined) {
       const receiver = this.#stations.get(to);
@@ -424,6 +458,7 @@ export class Network {
       receiver: receiver.owner,
       there: () => this.#connected(station.host, receiver.host),
       back: () => this.#connected(receiver.host, station.host),
+      narrowLink: () => this.#narrow.get(direction(station.host, receiver.host)),
       isOpen: () => !receiver.isClosed && !station.isClosed,
       file,
       signal,
@@ -472,9 +507,9 @@ export class Network {
   }
 
   /** Reports a lost message at most once per turn, and never synchronously within `send`. */
-  #lose(station: Station, id: NodeId): void {
+  #lose(station: Station, id: NodeId, tellsLoss = this.weather.tellsLoss): void {
     const { random, world } = this.#deps;
-    if (station.isClosed || station.lost.has(id) || !random.chance(this.weather.tellsLoss)) return;
+    if (station.isClosed || station.lost.has(id) || !random.chance(tellsLoss)) return;
     station.lost.add(id);
     world.schedule(station.owner, NOTICE_MS, "unreachable", () => {
       station.lost.delete(id);
@@ -531,13 +566,18 @@ export class Network {
           timer.cancel();
           resolve({ status, headers: inLowerCase(headers), body: bytes });
         };
-        world.schedule(owner, back, "call answered", arrive, hashBytes(bytes));
+        const onPassed = () => world.schedule(owner, back, "call answered", arrive, hashBytes(bytes));
+        this.#queue(to, from, { bytes: HEAD_BYTES + bytes.length, onPassed });
       };
       const there = this.transit(from, to);
       if (there === undefined || random.chance(this.weather.drop)) return;
       const station = this.#stations.get(to);
       const listener = this.#listeners.get(to);
       const body = Buffer.from(request.body ?? []);
+      const sendTo = (receiver: Owner, handle: () => void): void => {
+        const onPassed = () => world.schedule(receiver, there, "call", handle, hashBytes(body));
+        this.#queue(from, to, { bytes: HEAD_BYTES + body.length, onPassed });
+      };
       if (listener !== undefined && (station === undefined || request.path === JOIN_PATH)) {
         const handle = (): void => {
           wasSent = true;
@@ -545,7 +585,7 @@ export class Network {
             .handle(request.method, request.path, body, {})
             .then((answered) => answer({ status: 404, ...answered }));
         };
-        world.schedule(listener.owner, there, "call", handle, hashBytes(body));
+        sendTo(listener.owner, handle);
         return;
       }
       if (station === undefined) {
@@ -568,7 +608,7 @@ export class Network {
           () => answer({ status: 500, body: "Internal Server Error\n" }),
         );
       };
-      world.schedule(station.owner, there, "call", handle, hashBytes(body));
+      sendTo(station.owner, handle);
     });
   }
 

@@ -1,4 +1,5 @@
 import { PeerCallError } from "../../src/peer/transport.ts";
+import type { NarrowLink } from "./narrow-link.ts";
 import type { Owner, World } from "./world.ts";
 
 /** A connection without progress ends after this time. */
@@ -14,6 +15,8 @@ export interface TransferDeps {
   /** The current transit time of a piece or of the response. Undefined if it never arrives. */
   readonly there: () => number | undefined;
   readonly back: () => number | undefined;
+  /** The link to the receiver, while it has limits. */
+  readonly narrowLink?: () => NarrowLink | undefined;
   /** Whether both processes run, as far as the sender knows. */
   readonly isOpen: () => boolean;
   readonly file: AsyncIterable<Uint8Array>;
@@ -49,6 +52,8 @@ export class Transfer {
       for await (const chunk of file) {
         for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
           const piece = Buffer.from(chunk.subarray(at, at + PIECE_BYTES));
+          const link = this.#deps.narrowLink?.();
+          if (link !== undefined) await this.#passes(link, piece.length);
           await this.#moves(this.#deps.there, () => this.#pipe.push(piece), LONGEST_GAP_MS);
           await this.#until(() => this.#pipe.isEmpty || this.#answer !== undefined);
         }
@@ -69,6 +74,14 @@ export class Transfer {
   /** The receiver gets nothing more. */
   breakOff(): void {
     this.#pipe.fail(new Error("the connection broke"));
+  }
+
+  #passes(link: NarrowLink, bytes: number): Promise<void> {
+    const { world, sender } = this.#deps;
+    return new Promise((resolve, reject) => {
+      const stall = (): void => reject(new PeerCallError("the connection stalled", true));
+      link.send({ bytes, onPassed: resolve, onLost: () => world.schedule(sender, 0, "snapshot stalls", stall) });
+    });
   }
 
   async #moves(
