@@ -49,7 +49,7 @@ export class Cluster {
 
   start(machine: Machine): void {
     const { plan, counts } = this.#deps;
-    if (machine.life !== undefined || machine.retired) return;
+    if (machine.life !== undefined || machine.retired || machine.isSwitchedOff) return;
     if (machine.program !== currentProgram) {
       const isUpgraded = machine.lives > 0 && machine.random.split(`upgrade ${machine.lives}`).chance(UPGRADES);
       if (isUpgraded) machine.program = currentProgram;

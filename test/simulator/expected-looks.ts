@@ -110,6 +110,10 @@ export const EXPECTED_OF_STRANDED_LEADERS = {
   "stranded leader: step-downs": 0,
 };
 
+export const EXPECTED_OF_LASTING_FAULTS = {
+  "lasting faults: majorities that serve": 0,
+};
+
 export const EXPECTED_OF_ROLES = {
   "priorities: handovers": 0,
   "replicas: serving after the faults": 0,
@@ -118,6 +122,7 @@ export const EXPECTED_OF_ROLES = {
 /** The same for a campaign, in which worker.ts adds those parts to some plans. */
 export const EXPECTED_OF_CAMPAIGN = {
   ...EXPECTED_LOOKS,
+  ...EXPECTED_OF_LASTING_FAULTS,
   ...EXPECTED_OF_RARE_REQUESTS,
   ...EXPECTED_OF_ROLES,
   ...EXPECTED_OF_STRANDED_LEADERS,

@@ -36,6 +36,8 @@ export class Machine {
   durable = { lastIndex: 0, term: 0, vote: 0n };
   /** It stays down until the end of the run. */
   retired = false;
+  /** It stays down until a scenario starts it. */
+  isSwitchedOff = false;
 
   constructor(number: number, { members, drift, turnMs, syncMs, storeFlushMs }: Plan, random: Random) {
     this.number = number;

@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
-import { EXPECTED_OF_CAMPAIGN, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
+import { EXPECTED_OF_CAMPAIGN, EXPECTED_OF_LASTING_FAULTS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
 import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN, EXPECTED_WITH_SITES } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
 import { joiningMutants } from "./mutants/joining.ts";
@@ -25,6 +25,7 @@ const EXPECTED_KINDS = OPERATION_KINDS.filter((kind) => kind !== "serializableRa
 const MODES = {
   plain: { flag: "", kinds: EXPECTED_KINDS, looks: EXPECTED_OF_CAMPAIGN },
   released: { flag: " --released", kinds: EXPECTED_KINDS, looks: EXPECTED_WITH_RELEASED },
+  lasting: { flag: " --lasting", kinds: EXPECTED_KINDS, looks: EXPECTED_OF_LASTING_FAULTS },
   join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
   archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },
   sites: { flag: " --sites", kinds: ["put"], looks: EXPECTED_WITH_SITES },
@@ -45,6 +46,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --jobs J          processes (one for each core)
   --check-replay    every seed twice: the traces must be the same
   --released        some members run the last released version
+  --lasting         in all seeds, a minority keeps its faults and the rest must serve
   --join            members with --join found, grow, shrink and heal a cluster
   --archive         like --join, but all seeds have an archive and its mistakes
   --sites           like --join, with replicas, priorities, moves and promotions
@@ -68,6 +70,7 @@ function parseOptions() {
     join: flag,
     archive: flag,
     sites: flag,
+    lasting: flag,
     mutants: flag,
     record: flag,
     json: flag,
@@ -101,6 +104,7 @@ async function main(ended: AbortSignal): Promise<number> {
     await bundle(ENTRY, undefined, file);
     const words = [file];
     if (options.released) words.push(`--released=${await bundleReleased(folder)}`);
+    if (options.lasting) words.push("--lasting");
     if (options.join) words.push("--join");
     if (options.archive) words.push("--archive");
     if (options.sites) words.push("--sites");
@@ -111,7 +115,7 @@ async function main(ended: AbortSignal): Promise<number> {
 
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
   const { flag, kinds, looks } =
-    MODES[(["sites", "archive", "join", "released"] as const).find((mode) => options[mode]) ?? "plain"];
+    MODES[(["sites", "archive", "join", "released", "lasting"] as const).find((mode) => options[mode]) ?? "plain"];
   const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
   const campaign = new Campaign({
@@ -174,6 +178,7 @@ const CONTRADICTIONS = [
   ["archive", ["mutants", "released"]],
   ["sites", ["mutants", "released", "archive"]],
   ["join", ["mutants", "released"]],
+  ["lasting", ["mutants", "released", "join", "archive", "sites"]],
 ] as const;
 
 /** The same if the report is a page. */
@@ -181,11 +186,12 @@ const PAGE_CONTRADICTIONS = [
   ["seed", ["seeds", "from", "minutes"]],
   ["report", ["trace", "json", "check-replay", "record"]],
   ["mutants", ["released"]],
+  ["lasting", ["mutants", "released"]],
 ] as const;
 
 /** Writes the page of one seed. Returns 1 if the seed fails. */
 async function page(file: string, options: Options, signal: AbortSignal): Promise<number> {
-  const { names, released: isReleased = false } = options;
+  const { names, released: isReleased = false, lasting: isLasting = false } = options;
   if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
@@ -195,7 +201,7 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   if (!existsSync(dirname(file))) throw new UsageError(`--report ${file}: there is no directory ${dirname(file)}`);
   const seed = seedsOf(options).at(0);
   try {
-    const { verdicts } = await writeSeedPage(file, { seed, mutant: names[0], isReleased, signal });
+    const { verdicts } = await writeSeedPage(file, { seed, mutant: names[0], isReleased, isLasting, signal });
     const failure = verdicts.find(({ isSatisfied }) => !isSatisfied);
     const result = failure ? `failed at ${failure.at?.toFixed(3)} ms: ${failure.name}\n${failure.summary}` : "passes";
     console.log(`seed ${seed} ${result}\nwrote ${file}`);

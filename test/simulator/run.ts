@@ -7,6 +7,7 @@ import { Counter } from "./collections.ts";
 import { Faults } from "./faults/faults.ts";
 import { History, type Operation, type RunFacts, type Violation } from "./history.ts";
 import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
+import { playLastingFaults } from "./lasting/episodes.ts";
 import { loseMajority } from "./lost-majority.ts";
 import type { Machine } from "./machine.ts";
 import type { Life, LifeDeps } from "./member-life.ts";
@@ -214,6 +215,10 @@ class Run {
     if (this.#archive !== undefined) this.#archive.archive.faultShare = 0;
     for (const machine of cluster.machines) {
       if (machine.lives > 0 || cluster.roster.isMember(machine.number)) cluster.start(machine);
+    }
+    if (plan.lasting !== undefined) {
+      const script = { client: this.#workload.scripted(), checked: this.storeCounts };
+      await playLastingFaults({ ...this.#withStream("episodes"), ...script }, plan.lasting);
     }
     world.note("world", "healed");
     history.world({ kind: "healed" });

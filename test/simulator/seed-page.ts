@@ -14,6 +14,7 @@ export interface SeedPageOptions {
   /** The name of a mistake to plant. */
   readonly mutant?: string | undefined;
   readonly isReleased?: boolean;
+  readonly isLasting?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -21,19 +22,21 @@ export interface SeedPageOptions {
 const LIMIT_MS = 1_200_000;
 
 export async function writeSeedPage(file: string, options: SeedPageOptions): Promise<Report> {
-  const { seed, mutant: name, isReleased = false, signal } = options;
+  const { seed, mutant: name, isReleased = false, isLasting = false, signal } = options;
   const mutant = name === undefined ? undefined : mutantNamed(name);
   return await withFolder(async (folder) => {
     const program = join(folder, "worker.cjs");
     await bundle(ENTRY, mutant, program);
     const words = [program, "--page"];
     if (mutant !== undefined) words.push(`--mutant=${mutant.name}`);
+    if (isLasting) words.push("--lasting");
     if (isReleased) words.push(`--released=${await bundleReleased(folder)}`);
     const worker = new WorkerProcess(words, signal);
     const run = await worker.run<Report>(seed, LIMIT_MS);
     worker.end();
     if (run instanceof WorkerFailure) throw run;
-    const flags = `${isReleased ? " --released" : ""}${mutant === undefined ? "" : ` --mutants ${mutant.name}`}`;
+    const mode = `${isReleased ? " --released" : ""}${isLasting ? " --lasting" : ""}`;
+    const flags = `${mode}${mutant === undefined ? "" : ` --mutants ${mutant.name}`}`;
     const report: Report = {
       ...run,
       title: mutant === undefined ? run.title : `${run.title} with the mutant ${mutant.name}`,

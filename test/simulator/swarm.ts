@@ -1,3 +1,4 @@
+import type { Episode as LastingEpisode } from "./lasting/plan.ts";
 import { Random } from "./random.ts";
 import type { Episode } from "./slow-leader.ts";
 
@@ -104,6 +105,8 @@ export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly sliceWork?: number;
   /** Leaders are cut off with their learners, for as long as that takes (stranded-leader.ts). */
   readonly strandedLeaders?: StrandedLeaders;
+  /** After `faults`, these faults last until the other members have served without a repair (lasting/). */
+  readonly lasting?: readonly LastingEpisode[];
   /** The clients of rare-requests.ts take part. */
   readonly rareRequests?: boolean;
   /** Each process gets one of these as its --leader-priority (roles.ts). */
@@ -351,7 +354,7 @@ function drawMix(random: Random): Record<OperationKind, number> {
 
 /** Describes the plan in one readable block. */
 export function describePlan(plan: Plan): string {
-  const { workload, faults, membership, users, archive, store, strandedLeaders, ...rest } = plan;
+  const { workload, faults, membership, users, archive, store, strandedLeaders, lasting, ...rest } = plan;
   const { mix, ...clients } = workload;
   const line = (record: object): string =>
     Object.entries(record)
@@ -364,6 +367,7 @@ export function describePlan(plan: Plan): string {
     `mix       ${line(mix)}`,
     `members   ${membership === undefined ? "stay" : line(membership)}`,
     ...(strandedLeaders === undefined ? [] : [`stranded  ${line(strandedLeaders)}`]),
+    ...(lasting ?? []).map((episode) => `lasting   ${episode.map((fault) => fault.join(": ")).join(", ")}`),
     `users     ${users === undefined ? "none" : line(users)}`,
     `archive   ${archive === undefined ? "none" : line(archive)}`,
     `faults    ${faults.length === 0 ? "none" : faults.join(" ")}`,

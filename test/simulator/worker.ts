@@ -8,6 +8,7 @@
  *     --join           runs members with --join (joining/)
  *     --archive        the same, and all seeds have an archive
  *     --sites          the same, and all seeds have replicas
+ *     --lasting        all seeds have lasting faults (lasting/)
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
  */
@@ -18,6 +19,7 @@ import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
 import { runJoining } from "./joining/run.ts";
 import { drawSites } from "./joining/scene.ts";
+import { sometimesWithLastingFaults, withLastingFaults } from "./lasting/plan.ts";
 import { joiningMutants } from "./mutants/joining.ts";
 import { directed } from "./mutants/mutant.ts";
 import { mutantNamed } from "./mutants/table.ts";
@@ -41,6 +43,7 @@ const { values } = parseArgs({
     join: flag,
     archive: flag,
     sites: flag,
+    lasting: flag,
     mutant: text,
     released: text,
   },
@@ -60,7 +63,9 @@ function planOf(seed: string): Plan {
   const plan = drawPlan(seed);
   if (values.mutant !== undefined) return directed(mutantNamed(values.mutant), plan);
   if (values.released) return planWithReleased(plan);
-  const scripted = sometimesWithStrandedLeaders(sometimesWithSlowLeaders(plan));
+  if (values.lasting) return withLastingFaults(plan);
+  const aboutLeaders = sometimesWithStrandedLeaders(sometimesWithSlowLeaders(plan));
+  const scripted = aboutLeaders === plan ? sometimesWithLastingFaults(plan) : aboutLeaders;
   // A scenario needs a leader that stays, and writes that succeed in time.
   return scripted === plan ? sometimesWithRoles(sometimesWithRareRequests(sometimesSliced(plan))) : scripted;
 }

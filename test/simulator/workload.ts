@@ -29,7 +29,7 @@ export interface Client {
 /** A client whose requests a scenario chooses. Each one goes to the member with that number. */
 export interface ScriptedClient {
   readonly requests: Requests;
-  send(member: number, call: Call): Promise<Outcome>;
+  send(member: number, call: Call, timeoutMs?: number): Promise<Outcome>;
   put(member: number): Promise<Outcome>;
   grant(member: number): Promise<Outcome>;
   /** Sends the renewals on one stream. Resolves when all have an outcome. */
@@ -82,7 +82,7 @@ export class Workload {
     const client = this.#client(number);
     return {
       requests: client.requests,
-      send: (member, call) => this.#call(client, member, call),
+      send: (member, call, timeoutMs) => this.#call(client, member, call, timeoutMs),
       put: (member) => this.#one(client, member, "put"),
       grant: (member) => this.#one(client, member, "leaseGrant"),
       keepAlive: (member, ids) => this.#keepAlive(client, member, ids, Math.max(...TIMEOUTS_MS)),

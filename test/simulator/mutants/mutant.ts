@@ -51,6 +51,7 @@ export type Checker =
   | "members"
   | "liveness"
   | "progress"
+  | "lasting faults"
   | "slow leader"
   | "stranded leader"
   | "leader-moves"

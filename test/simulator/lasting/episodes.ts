@@ -1,0 +1,178 @@
+/** Keeps the faults of a minority until the sound members have shown that they serve without a repair. */
+import { majority } from "../../../raft/quorum.ts";
+import { calls } from "../calls.ts";
+import type { Counter } from "../collections.ts";
+import type { Machine } from "../machine.ts";
+import type { Simulation } from "../simulation.ts";
+import type { ScriptedClient } from "../workload.ts";
+import { type Lasting, lastingFaults, WRONG_MTU } from "./faults.ts";
+import type { Episode } from "./plan.ts";
+
+type Deps = Simulation & { readonly client: ScriptedClient; readonly checked: Counter };
+type Victim = Lasting & { readonly machine: Machine };
+
+/** In a round, each member gets a write and a linearizable read. Rounds begin at this interval, and may overlap. */
+const ROUND_MS = 1_000;
+const DEADLINE_MS = 5_000;
+/** An episode ends when the sound members have served this many rounds in a row. */
+const STEADY_ROUNDS = 30;
+/** For each faulty member, because one may succeed the other as leader. */
+const ALLOWED = { failedRounds: 8, terms: 3 };
+/** The time for the recovery from earlier faults. */
+const RECOVERY_ROUNDS = 40;
+/** The length of an episode without a sound majority. */
+const HOPELESS_ROUNDS = 60;
+
+interface Round {
+  /** Why a request has failed, for each member at which one has. */
+  readonly failures: ReadonlyMap<Machine, string>;
+  readonly leader: Machine | undefined;
+}
+
+export async function playLastingFaults(deps: Deps, episodes: readonly Episode[]): Promise<void> {
+  for (const [position, episode] of episodes.entries()) {
+    await new LastingEpisode(deps, episode).play(position === 0 && deps.plan.faults.length > 0);
+  }
+}
+
+class LastingEpisode {
+  readonly #deps: Deps;
+  readonly #episode: Episode;
+  readonly #victims: Victim[] = [];
+  /** The probability that a write is too large for a link with a wrong MTU. */
+  readonly #largeShare: number;
+  #name = "no fault";
+
+  constructor(deps: Deps, episode: Episode) {
+    this.#deps = deps;
+    this.#episode = episode;
+    this.#largeShare = deps.random.pick([0.1, 0.5]);
+  }
+
+  /** If `isAbrupt`, the faults begin before the members have recovered from earlier ones. */
+  async play(isAbrupt: boolean): Promise<void> {
+    const { plan, world, onChange } = this.#deps;
+    if (!isAbrupt) await this.#recover();
+    this.#strike();
+    const onEnd = world.trace.observer?.faultLasts();
+    if (isAbrupt) await this.#recover();
+    const hasMajority = plan.members - this.#victims.length >= majority(plan.members);
+    await (hasMajority ? this.#demandService() : this.#demandCalm());
+    world.note("fault", "repaired", this.#name);
+    for (const { repair } of this.#victims) repair();
+    onEnd?.();
+    onChange();
+  }
+
+  #strike(): void {
+    const { cluster, random, world, counts, onChange } = this.#deps;
+    const leader = cluster.leader() ?? random.pick(cluster.machines);
+    const followers = random.shuffled(cluster.machines.filter((machine) => machine !== leader));
+    const names: string[] = [];
+    for (const [role, fault] of this.#episode) {
+      const machine = role === "leader" ? leader : (followers.pop() as Machine);
+      this.#victims.push({ machine, ...lastingFaults[fault](this.#deps, machine) });
+      counts.add(`lasting: ${fault}`);
+      names.push(`${role} ${machine.number}: ${fault}`);
+    }
+    this.#name = names.join(", ");
+    world.note("fault", "lasting", this.#name);
+    onChange();
+  }
+
+  async #recover(): Promise<void> {
+    let rounds = 0;
+    await this.#roundsUntil((round) => {
+      const failure = this.#failureOfSound(round);
+      if (failure !== undefined && ++rounds > RECOVERY_ROUNDS)
+        this.#fail(`no recovery from earlier faults: ${failure}`);
+      return failure === undefined;
+    });
+  }
+
+  /** Failed rounds need not be the first ones, because a full disk or a wrong MTU can stay harmless for a while. */
+  async #demandService(): Promise<void> {
+    const lastTerm = this.#term() + ALLOWED.terms * this.#victims.length;
+    let failed = 0;
+    let steady = 0;
+    await this.#roundsUntil((round) => {
+      const failure = this.#failureOfSound(round);
+      steady = failure === undefined ? steady + 1 : 0;
+      if (failure !== undefined && ++failed > ALLOWED.failedRounds * this.#victims.length) {
+        this.#fail(`the sound members have failed in ${failed} rounds: ${failure}`);
+      }
+      this.#checkTerm(lastTerm);
+      return steady >= STEADY_ROUNDS;
+    });
+    this.#deps.world.note("world", "served", `${failed} failed rounds`);
+    this.#deps.checked.add("lasting faults: majorities that serve");
+  }
+
+  /** No leader can do better than the current one, so elections are of no use. */
+  async #demandCalm(): Promise<void> {
+    const lastTerm = this.#term() + ALLOWED.terms;
+    let rounds = 0;
+    await this.#roundsUntil(() => {
+      this.#checkTerm(lastTerm);
+      return ++rounds >= HOPELESS_ROUNDS;
+    });
+    this.#deps.checked.add("lasting faults: calm without a majority");
+  }
+
+  #checkTerm(lastTerm: number): void {
+    if (this.#term() > lastTerm) this.#fail(`too many elections: term ${this.#term()}, and ${lastTerm} is allowed`);
+  }
+
+  #term(): number {
+    return Math.max(...this.#deps.cluster.machines.map(({ durable }) => durable.term));
+  }
+
+  #failureOfSound({ failures, leader }: Round): string | undefined {
+    // Either end of a single faulty link can count as the minority. A leader that reaches a majority may stay.
+    const minority = this.#victims.map(({ machine, peer }) => (machine === leader ? (peer ?? machine) : machine));
+    return [...failures].find(([machine]) => !minority.includes(machine))?.[1];
+  }
+
+  /** Passes the rounds to `isDone` in the order in which they began. */
+  async #roundsUntil(isDone: (round: Round) => boolean): Promise<void> {
+    const open: Promise<Round>[] = [];
+    for (;;) {
+      open.push(this.#round());
+      await this.#deps.world.delay(undefined, ROUND_MS, "round");
+      const oldest = open.length > DEADLINE_MS / ROUND_MS ? await open.shift() : undefined;
+      if (oldest !== undefined && isDone(oldest)) return;
+    }
+  }
+
+  async #round(): Promise<Round> {
+    const { cluster } = this.#deps;
+    const leader = cluster.leader();
+    const failures = new Map<Machine, string>();
+    await Promise.all(
+      cluster.machines.map(async (machine) => {
+        const failure = await this.#ask(machine);
+        if (failure !== undefined) failures.set(machine, failure);
+      }),
+    );
+    return { failures, leader };
+  }
+
+  /** Returns why the write or the read has failed. */
+  async #ask({ number }: Machine): Promise<string | undefined> {
+    const { client, random, world } = this.#deps;
+    await world.delay(undefined, random.real(0, ROUND_MS), "think");
+    const key = client.requests.key();
+    const bytes = random.chance(this.#largeShare) ? WRONG_MTU.largestBytes : 0;
+    const value = Buffer.from(client.requests.value().padEnd(bytes, "."), "latin1");
+    const [write, read] = await Promise.all([
+      client.send(number, calls.put({ key, value }), DEADLINE_MS),
+      client.send(number, calls.range({ key }), DEADLINE_MS),
+    ]);
+    if (write.kind !== "ok") return `a write at member ${number}: ${write.reason}`;
+    return read.kind === "ok" ? undefined : `a read at member ${number}: ${read.reason}`;
+  }
+
+  #fail(message: string): void {
+    this.#deps.fail("lasting faults", `${this.#name}: ${message}`);
+  }
+}
