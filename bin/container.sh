@@ -20,7 +20,8 @@ case ${1##*/} in quorate | etcd)
     set_default data-dir QUORATE_DEFAULT_DATA_DIR /data "$@"
     set_default listen-client-urls ETCD_LISTEN_CLIENT_URLS http://0.0.0.0:2379 "$@"
     set_default advertise-client-urls ETCD_ADVERTISE_CLIENT_URLS http://127.0.0.1:2379 "$@"
-    set_default listen-peer-urls ETCD_LISTEN_PEER_URLS http://0.0.0.0:2380 "$@"
+    # A member without peers listens only on the loopback address (src/config/image-peer-port.ts).
+    set_default listen-peer-urls QUORATE_DEFAULT_LISTEN_PEER_URLS http://0.0.0.0:2380 "$@"
   fi
   ;;
 esac

@@ -119,6 +119,7 @@ export async function createNodeHost(
   const listener = new PeerListener({
     ...common,
     listenUrls: config.listenPeerUrls,
+    loneUrl: config.lonePeerUrl,
     sharesPorts: config.sharesPorts,
     tls: peers,
     limits: {

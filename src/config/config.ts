@@ -21,6 +21,7 @@ import {
   parseInitialCluster,
   parseOrigins,
 } from "./flag-values.ts";
+import { lonePeerUrlOf, withImagePeerUrl } from "./image-peer-port.ts";
 import { withImageDataDir } from "./image-volumes.ts";
 import { joinConfig } from "./join.ts";
 import { DEFAULT_LIMITS, type Limits } from "./limits.ts";
@@ -72,7 +73,7 @@ export function parseConfig(
   const settings = withImageDataDir(withPresentNames(given), env, warnings);
   try {
     const config = build(
-      withAdvertisedHost(settings, findHost, warnings),
+      withAdvertisedHost(withImagePeerUrl(settings, env), findHost, warnings),
       { env, given, ignored },
       availableBytes,
       warnings,
@@ -133,6 +134,8 @@ function build(
   return Object.freeze({
     ...addresses,
     ...cluster,
+    /** Replaces `listenPeerUrls` until the cluster has another member. */
+    lonePeerUrl: lonePeerUrlOf(withPresentNames(written.given), written.env),
     peerTls: withPeerHosts(addresses.peerTls, cluster.initialCluster, cluster.join),
     ...authConfig(flags, written.env, warnings),
     ...timingConfig(flags),

@@ -49,6 +49,7 @@ class HttpPeerTransport implements PeerTransport {
   readonly #remotes = new Map<NodeId, { readonly urls: UrlPicker; readonly pipeline: Pipeline }>();
   readonly #remoteClient: PeerHttpClient;
   readonly #lost = new Set<NodeId>();
+  readonly #listener: PeerListener;
   readonly #detach: () => Promise<void>;
   #removed = false;
   #closed = false;
@@ -99,6 +100,7 @@ class HttpPeerTransport implements PeerTransport {
         handle: (...request) => this.#callbacks.handle(...request),
       },
     });
+    this.#listener = listener;
     this.#detach = listener.attach(router);
   }
 
@@ -132,6 +134,7 @@ class HttpPeerTransport implements PeerTransport {
     if (this.#closed) return;
     const wanted = new Map(peers.map(({ id, urls }) => [id, urls]));
     wanted.delete(this.#context.identity.memberId);
+    if (wanted.size > 0) this.#listener.expectPeers();
     for (const [id, peer] of this.#peers) {
       if (wanted.has(id)) continue;
       peer.retire();

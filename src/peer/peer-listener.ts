@@ -12,6 +12,8 @@ import type { PeerHttpHandler } from "./transport.ts";
 
 export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger"> {
   readonly listenUrls: readonly string[];
+  /** Replaces `listenUrls` until `expectPeers` is called. */
+  readonly loneUrl?: string | undefined;
   /** Other processes may listen on the same ports. */
   readonly sharesPorts?: boolean;
   /** Needed for URLs that use TLS. */
@@ -34,15 +36,38 @@ export class PeerListener {
   readonly #delayed = new Set<() => void>();
   #open: { readonly listener: Listener; readonly server: http.Server } | undefined;
   #attached: PeerRouter | undefined;
+  #loneUrl: string | undefined;
+  #reopening: Promise<void> | undefined;
 
   constructor(options: PeerListenerOptions) {
     this.options = { ...options, limits: { ...DEFAULT_PEER_LIMITS, ...options.limits } };
     this.names = new NameLookup(options.env);
+    this.#loneUrl = options.loneUrl;
   }
 
   /** Does nothing if it is open. No port is open if it rejects. */
   async open(): Promise<void> {
-    if (this.#open !== undefined) return;
+    await this.#reopening;
+    if (this.#open === undefined) await this.#listen();
+  }
+
+  /** Moves an open port from `loneUrl` to `listenUrls`. */
+  expectPeers(): void {
+    if (this.#loneUrl === undefined) return;
+    this.#loneUrl = undefined;
+    const { logger, listenUrls: urls } = this.options;
+    this.#reopening = this.#closePort()
+      .then(() => this.#listen())
+      .then(
+        () => logger.info({ urls }, "opened the peer port to the network, because the cluster has other members"),
+        (error: unknown) => {
+          const advice = "free the port or set --listen-peer-urls, and restart this member";
+          logger.error({ urls, error: String(error), advice }, "could not open the peer port for the other members");
+        },
+      );
+  }
+
+  async #listen(): Promise<void> {
     const { limits, listenUrls, tls, ...rest } = this.options;
     const own = new RequestRouter(this.options, (...request) => this.handle(...request));
     const server = http.createServer({
@@ -69,8 +94,9 @@ export class PeerListener {
     });
     // Node checks the timeouts only after this event, and this server never listens itself.
     server.emit("listening");
+    const urls = this.#loneUrl === undefined ? listenUrls : [this.#loneUrl];
     await listener
-      .listen(listenUrls, (socket) => server.emit("connection", socket))
+      .listen(urls, (socket) => server.emit("connection", socket))
       .catch((error: unknown) => {
         server.close();
         throw error;
@@ -102,6 +128,11 @@ export class PeerListener {
   }
 
   async close(): Promise<void> {
+    await this.#reopening;
+    await this.#closePort();
+  }
+
+  async #closePort(): Promise<void> {
     this.#open?.server.close();
     await this.#open?.listener.close();
     for (const end of this.#delayed) end();

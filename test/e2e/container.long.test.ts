@@ -31,8 +31,8 @@ describe("the entry point of the image", () => {
   const DEFAULTS = [
     "ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379",
     "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
-    "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380",
     "QUORATE_DEFAULT_DATA_DIR=/data",
+    "QUORATE_DEFAULT_LISTEN_PEER_URLS=http://0.0.0.0:2380",
   ];
 
   test("runs a member with and without the word etcd, or another command", async () => {
@@ -47,7 +47,7 @@ describe("the entry point of the image", () => {
     const flags = ["--data-dir", "/etcd-data", "-listen-client-urls=http://0.0.0.0:4001"];
     const env = { ETCD_LISTEN_PEER_URLS: "http://0.0.0.0:4002" };
     expect(await started(["etcd", ...flags], env)).toBe(
-      [`etcd ${flags.join(" ")}`, DEFAULTS[0], "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:4002"].join("\n"),
+      [`etcd ${flags.join(" ")}`, DEFAULTS[0], "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:4002", DEFAULTS[3]].join("\n"),
     );
     expect(await started(["--config-file=/etc/quorate.yaml"])).toBe("quorate --config-file=/etc/quorate.yaml");
   });
