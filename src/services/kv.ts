@@ -107,8 +107,9 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
   ];
 }
 
-/** TX-11: no read round when all ranges are serializable; an empty transaction reads nothing at all. */
-function isSerializable({ success, failure }: TxnRequest): boolean {
+/** TX-11: only ranges can ask for a serializable read. Conditions alone are linearizable, because programs check locks with them. */
+export function isSerializable({ compare, success, failure }: TxnRequest): boolean {
+  if (success.length + failure.length === 0) return compare.length === 0;
   const serializable = ({ request }: RequestOp): boolean =>
     request?.kind === "requestRange" && request.value.serializable;
   return success.every(serializable) && failure.every(serializable);

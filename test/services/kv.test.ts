@@ -402,9 +402,15 @@ describe("Txn", () => {
     expect(fake.asked).toEqual(["readBarrier", "readBarrier"]);
   });
 
+  it("TX-11: a transaction with only conditions is not answered without the read barrier", async () => {
+    expect((await invoke(kv, KVTxn, { compare: [isNew] })).succeeded).toBe(true);
+    fake.barrierError = errors.timeout;
+    await expect(invoke(kv, KVTxn, { compare: [isNew] })).rejects.toBe(errors.timeout);
+  });
+
   it("TX-11: an empty transaction needs no quorum; one that contains a transaction goes through the log", async () => {
     fake.barrierError = errors.timeout;
-    const empty = await invoke(kv, KVTxn, { compare: [isNew] });
+    const empty = await invoke(kv, KVTxn, {});
     expect([empty.header, empty.succeeded, empty.responses]).toEqual([fullHeader(1), true, []]);
     expect(fake.asked).toEqual([]);
     const nested = await invoke(kv, KVTxn, { success: [op.txn({ success: [op.range("a")] })] });
