@@ -1,4 +1,5 @@
 import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
+import { limitsOf } from "../api/call-limits.ts";
 import { ApiError, Code } from "../api/errors.ts";
 import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
 import type { RequestReceiver } from "../api/rpc.ts";
@@ -6,6 +7,9 @@ import type { Server } from "../member/server.ts";
 import { servePaced } from "./client-pace.ts";
 import type { ServiceOptions } from "./options.ts";
 import type { StreamCall } from "./stream-call.ts";
+
+/** The read barrier of a learner takes two round trips, and each may take an election timeout. */
+const BARRIER_ELECTIONS = 2;
 
 /**
  * Serves one Maintenance.Snapshot call (N-7). Sends the store at the time of the request as a database file, followed
@@ -20,6 +24,8 @@ export function sendDatabase(
   return servePaced(call, options, async (_request, pace) => {
     const rebuilt = call.context.metadata(REBUILD_METADATA);
     if (rebuilt !== undefined && rebuilt !== "unknown") refuseOtherHistory(server, rebuilt);
+    await tryToCatchUp(server, options, pace.signal, call.context.deadline);
+    if (pace.signal.aborted) return;
     const file = await server.openDatabase(pace.signal, rebuilt !== undefined);
     try {
       const version = server.versions().storage ?? "";
@@ -37,6 +43,25 @@ export function sendDatabase(
       await file.close();
     }
   });
+}
+
+/**
+ * Waits a limited time until this member has applied all acknowledged writes. A member that cannot do so sends the state that it
+ * has, because that may be the last copy. At least half of the client's time remains for the transfer.
+ */
+async function tryToCatchUp(
+  server: Server,
+  { env, electionMs, isStarting }: ServiceOptions,
+  signal: AbortSignal,
+  deadline = Number.POSITIVE_INFINITY,
+): Promise<void> {
+  if (isStarting?.() === true || server.status().leader === 0n) return;
+  const waitMs = Math.min(BARRIER_ELECTIONS * electionMs, (deadline - env.now()) / 2);
+  try {
+    await server.readBarrier(limitsOf(signal, env.now() + waitMs));
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+  }
 }
 
 function refuseOtherHistory(server: Server, rebuilt: string): void {

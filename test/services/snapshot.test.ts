@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { SnapshotRequest, SnapshotResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { type CallLimits, withLimits } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
 import { maintenanceService } from "../../src/services/maintenance.ts";
 import { FakeEnv } from "../support/fake-env.ts";
@@ -14,6 +15,8 @@ let openError: Error | undefined;
 let pieces: number;
 let given: number;
 let open: number;
+let leader: bigint;
+let caughtUp: Promise<void>;
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -22,11 +25,15 @@ beforeEach(() => {
   pieces = 3;
   given = 0;
   open = 0;
+  leader = 1n;
+  caughtUp = Promise.resolve();
 });
 
 function call(): FakeCall<SnapshotRequest, SnapshotResponse> {
   const server = {
     state: {},
+    status: () => ({ leader }),
+    readBarrier: (limits: CallLimits) => withLimits(env, caughtUp, limits),
     versions: () => ({ storage: "3.6.0" }),
     openDatabase: async () => {
       if (openError !== undefined) throw openError;
@@ -43,7 +50,7 @@ function call(): FakeCall<SnapshotRequest, SnapshotResponse> {
       };
     },
   };
-  const options = serviceOptions({ env, stopping: stopping.signal, slowestClient: PACE });
+  const options = serviceOptions({ env, stopping: stopping.signal, slowestClient: PACE, electionMs: 1_000 });
   return new FakeCall(maintenanceService(server as never, options), rpcs.MaintenanceSnapshot.path);
 }
 
@@ -59,6 +66,21 @@ describe("N-7: Snapshot", () => {
       { header: undefined, remainingBytes: 0, blob: [3], version: "3.6.0" },
     ]);
     expect([one.ended, open]).toEqual(["ok", 0]);
+  });
+
+  test.each([
+    ["has caught up", 1n, 700, 700],
+    ["has tried to catch up for two election timeouts", 1n, 60_000, 2_000],
+    ["is asked, if it knows no leader", 0n, 60_000, 0],
+  ])("begins when the member %s", async (_, known, catchUpMs, beginsAfterMs) => {
+    leader = known;
+    caughtUp = new Promise((resolve) => env.setTimer(resolve, catchUpMs));
+    const one = call();
+    one.send({});
+    if (beginsAfterMs > 0) await env.advance(beginsAfterMs - 1);
+    expect([open, given]).toEqual([0, 0]);
+    await env.advance(2);
+    expect([one.ended, given]).toEqual(["ok", pieces]);
   });
 
   /** Reads one piece after each pause, and returns how the call ended. */
