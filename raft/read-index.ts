@@ -28,8 +28,8 @@ import { NONE } from "./types.ts";
 
 /** Further requests are dropped. Callers must expect this anyway. */
 const MAX_WAITING_READS = 4_096;
-/** Further reads wait and share a round. Each member has one request in flight, so this is only reached after losses. */
-const MAX_ROUNDS = 16;
+/** Further reads wait and share a round. A distant member has several requests in flight. */
+const MAX_ROUNDS = 64;
 /** Entries in flight delay the next MsgApp noticeably from this share of a full message. */
 const BACKLOG_SHARE = 1 / 16;
 

@@ -57,8 +57,8 @@ export interface Raft {
   readonly votes: Map<NodeId, boolean>;
   /** Defined only while the role is leader. */
   leadership: Leadership | undefined;
-  /** The last poll of this term. */
-  poll: Poll | undefined;
+  /** The recent polls of this term, oldest first. Only the first can have succeeded. */
+  polls: Poll[];
 
   /** When a leader last told this member of lost entries: the last of them, and the term. See hasLostEntries in election.ts. */
   lostThrough: number;
@@ -169,7 +169,7 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     isFit: true,
     votes: new Map(),
     leadership: undefined,
-    poll: undefined,
+    polls: [],
     snapshotAvailable: undefined,
     outbox: [],
     afterPersist: [],
@@ -230,7 +230,7 @@ function enterTerm(raft: Raft, term: number): void {
   raft.term = term;
   raft.vote = NONE;
   raft.afterPersist.length = 0;
-  raft.poll = undefined;
+  raft.polls = [];
   // The log of the next leader may end before their index (see ReadPoint).
   raft.readPoints = [];
 }

@@ -17,6 +17,12 @@ export interface ReadOptions {
 }
 
 const ID_BYTES = 8;
+/**
+ * The time between the starts of two rounds, for each round in flight. A near leader answers sooner, so it gets one round at a time,
+ * which many reads share. With a round trip of 300 ms, a read waits at most 40 ms for its round.
+ */
+const PAUSE_MS = 5;
+const MAX_ROUNDS = 16;
 /** Marks the reader that does not wait for the apply. */
 const ONLY_CONFIRMED: CallLimits = { ...PATIENT };
 
@@ -27,7 +33,7 @@ interface Reader {
 }
 
 interface Round {
-  /** The ids of its requests to Raft are consecutive, from this one to `#lastId`. */
+  /** The requests to Raft from this id to `#lastId` were sent after its readers arrived. */
   readonly firstId: bigint;
   readonly startedAt: number;
   askedAt: number;
@@ -44,10 +50,10 @@ interface ConfirmedRound {
  *
  * In a round, a quorum confirms that the leader still led *after* the round began, and the leader returns an
  * index. A reader that waits until this member has applied that index sees every write that was acknowledged before the
- * read. So a reader may only join a round that has not started. Only one round is in flight at a time.
+ * read. So a reader may only join a round that has not started. Rounds overlap if the answers take long.
  *
- * An unanswered request is repeated, because it may be lost. The answer to any of the requests of a round will do, because
- * all of them were sent after its readers arrived. Each request has its own id, because a leader of etcd uses the id to
+ * An unanswered request is repeated, because it may be lost. The answer to any later request will do for a round, because
+ * that request was sent after its readers arrived. Each request has its own id, because a leader of etcd uses the id to
  * recognize the responses to its heartbeats. With the same id, it could answer a read of another member with an old index:
  * 1. The leader answers request A. A second response to the heartbeats for A is delayed.
  * 2. Another member is elected and commits a write. The old leader gets request B, and then A again.
@@ -60,7 +66,10 @@ export class Reads {
   readonly #appliedIndex: () => number;
   #lastId: bigint;
   #waiting: Reader[] = [];
-  #round: Round | undefined;
+  /** The rounds in flight, oldest first. */
+  #rounds: Round[] = [];
+  #answeredId = 0n;
+  #pause: Timer | undefined;
   /** How long the last answered round took. */
   #answerMs = 0;
   /** Rounds whose read index is known but not applied yet. They are not sorted by index. */
@@ -121,19 +130,23 @@ export class Reads {
   /** Receives read indexes from Raft. */
   points(points: readonly ReadPoint[]): void {
     for (const point of points) {
-      const round = this.#round;
-      if (round === undefined || !this.#isOf(round, point)) {
-        this.#options.observer.slowReadRounds++;
-        continue;
-      }
-      this.#round = undefined;
-      const now = this.#env.now();
-      this.#answerMs = now - round.startedAt;
-      this.#options.observer.steps.add("confirm the leader", round.startedAt, now);
-      if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);
-      else this.#awaitApply(point.index, round.readers);
-      if (this.#waiting.length > 0) this.#scheduleStart();
+      const id = this.#numberOf(point);
+      // The answer to a poll can overtake earlier answers. They are not slow.
+      if (id !== 0n && id < this.#answeredId) continue;
+      const count = this.#rounds.findLastIndex(({ firstId }) => firstId <= id) + 1;
+      if (count === 0) this.#options.observer.slowReadRounds++;
+      else this.#answeredId = id;
+      for (const round of this.#rounds.splice(0, count)) this.#finish(round, point);
     }
+    this.#scheduleStart();
+  }
+
+  #finish(round: Round, point: ReadPoint): void {
+    const now = this.#env.now();
+    this.#answerMs = now - round.startedAt;
+    this.#options.observer.steps.add("confirm the leader", round.startedAt, now);
+    if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);
+    else this.#awaitApply(point.index, round.readers);
   }
 
   #awaitApply(index: number, readers: readonly Reader[]): void {
@@ -158,7 +171,7 @@ export class Reads {
    * an index that it had not committed, and that the log of an idle cluster now never reaches.
    */
   leaderChanged(commitIndex: number): void {
-    if (this.#round !== undefined) this.#request(this.#round);
+    if (this.#rounds.length > 0) this.#repeat();
     const doubtful = this.#confirmed.filter(({ index }) => index > commitIndex);
     if (doubtful.length === 0) return;
     this.#confirmed = this.#confirmed.filter(({ index }) => index <= commitIndex);
@@ -169,37 +182,57 @@ export class Reads {
   stop(reason = errors.stopped): void {
     this.#stopped = reason;
     this.#timer?.cancel();
-    const all = [...this.#waiting, ...(this.#round?.readers ?? []), ...this.#confirmed.flatMap((r) => r.readers)];
+    this.#pause?.cancel();
+    const all = [...this.#waiting, ...[...this.#rounds, ...this.#confirmed].flatMap(({ readers }) => readers)];
     this.#waiting = [];
     this.#shared = undefined;
-    this.#round = undefined;
+    this.#rounds = [];
     this.#confirmed = [];
     for (const { waiter } of all) waiter.fail(reason);
   }
 
   #scheduleStart(): void {
-    if (this.#startScheduled || this.#round !== undefined) return;
+    const { length } = this.#rounds;
+    if (this.#startScheduled || this.#waiting.length === 0 || length >= MAX_ROUNDS) return;
+    const newest = this.#rounds.at(-1);
+    if (newest !== undefined && this.#pause !== undefined) return;
+    const pauseMs = newest === undefined ? 0 : newest.startedAt + length * PAUSE_MS - this.#env.now();
+    if (pauseMs > 0) {
+      this.#pause = this.#env.setTimer(() => {
+        this.#pause = undefined;
+        this.#scheduleStart();
+      }, Math.ceil(pauseMs));
+      return;
+    }
     this.#startScheduled = true;
-    this.#env.scheduler.first(() => {
-      this.#startScheduled = false;
-      if (this.#stopped || this.#round !== undefined || this.#waiting.length === 0) return;
-      const now = this.#env.now();
-      this.#round = { firstId: this.#lastId + 1n, startedAt: now, askedAt: now, readers: this.#waiting };
-      this.#waiting = [];
-      this.#shared = undefined;
-      this.#request(this.#round);
-      this.#watchTime();
-    });
+    this.#env.scheduler.first(() => this.#start());
   }
 
-  #isOf(round: Round, { id }: ReadPoint): boolean {
-    if (id.byteLength !== ID_BYTES) return false;
+  #start(): void {
+    this.#startScheduled = false;
+    if (this.#waiting.length === 0) return;
+    const now = this.#env.now();
+    this.#rounds.push({ firstId: this.#lastId + 1n, startedAt: now, askedAt: now, readers: this.#waiting });
+    this.#waiting = [];
+    this.#shared = undefined;
+    this.#request();
+    this.#watchTime();
+  }
+
+  /** Returns 0 for an id that this process cannot have used yet. */
+  #numberOf({ id }: ReadPoint): bigint {
+    if (id.byteLength !== ID_BYTES) return 0n;
     const number = new DataView(id.buffer, id.byteOffset, ID_BYTES).getBigUint64(0);
-    return number >= round.firstId && number <= this.#lastId;
+    return number <= this.#lastId ? number : 0n;
   }
 
-  #request(round: Round): void {
-    round.askedAt = this.#env.now();
+  /** One request serves all rounds in flight. */
+  #repeat(): void {
+    for (const round of this.#rounds) round.askedAt = this.#env.now();
+    this.#request();
+  }
+
+  #request(): void {
     const id = new Uint8Array(ID_BYTES);
     new DataView(id.buffer).setBigUint64(0, ++this.#lastId);
     this.#ask(id);
@@ -216,22 +249,21 @@ export class Reads {
       this.#timer = undefined;
       const now = this.#env.now();
       const retryMs = this.#retryAfterMs();
-      if (this.#round !== undefined && now - this.#round.askedAt >= retryMs) {
+      const [oldest] = this.#rounds;
+      if (oldest !== undefined && now - oldest.askedAt >= retryMs) {
         this.#options.onRetry?.(this.#lastId.toString(16).padStart(2 * ID_BYTES, "0"), retryMs);
-        this.#request(this.#round);
+        this.#repeat();
       }
       this.#waiting = this.#waiting.filter((reader) => !this.#expired(reader, now));
       this.#confirmed = this.#confirmed
         .map(({ index, readers }) => ({ index, readers: readers.filter((reader) => !this.#expired(reader, now)) }))
         .filter(({ readers }) => readers.length > 0);
-      if (this.#round !== undefined) {
-        this.#round.readers = this.#round.readers.filter((reader) => !this.#expired(reader, now));
-        if (this.#round.readers.length === 0) {
-          this.#round = undefined;
-          this.#options.observer.slowReadRounds++;
-          if (this.#waiting.length > 0) this.#scheduleStart();
-        }
+      for (const round of this.#rounds) {
+        round.readers = round.readers.filter((reader) => !this.#expired(reader, now));
+        if (round.readers.length === 0) this.#options.observer.slowReadRounds++;
       }
+      this.#rounds = this.#rounds.filter(({ readers }) => readers.length > 0);
+      this.#scheduleStart();
       if (this.#count > 0) this.#watchTime();
     }, 100);
   }

@@ -73,20 +73,20 @@ const own: readonly Mistake[] = [
   {
     name: "poll-without-a-majority",
     file: "raft/follower-reads.ts",
-    from: " || !isConfirmed(poll, answer.voters)",
+    from: " && isConfirmed(poll, answer.voters)",
     to: "",
   },
   {
     name: "poll-confirmed-by-an-earlier-one",
     file: "raft/follower-reads.ts",
-    from: "isSame ? poll : undefined",
-    to: "poll",
+    from: "polls.find((poll) => ",
+    to: "polls.findLast((poll) => true || ",
   },
   {
     name: "poll-counted-by-outdated-voters",
     file: "raft/follower-reads.ts",
-    from: "!isConfirmed(poll, answer.voters)",
-    to: "!isConfirmed(poll, raft.voters)",
+    from: "isConfirmed(poll, answer.voters)",
+    to: "isConfirmed(poll, raft.voters)",
   },
   {
     name: "demoted-voter-still-counts",

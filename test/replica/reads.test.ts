@@ -54,6 +54,31 @@ test("reads of one turn share a round; a later read waits for the next one, beca
   expect(late.state).toBe(DONE);
 });
 
+test("rounds overlap if the answer takes long; an answer counts for earlier rounds, and never for later ones", async () => {
+  const all = [];
+  for (let i = 0; i < 3; i++) {
+    all.push(await begin());
+    await env.advance(20);
+  }
+  expect(asked).toHaveLength(3);
+  await answer(1, 10);
+  await answer(0, 10);
+  expect(all.map(({ state }) => state)).toEqual([DONE, DONE, "waiting"]);
+  expect(observer.slowReadRounds).toBe(0);
+});
+
+test("a silent leader gets a limited number of rounds, and one request repeats them all", async () => {
+  const all = [];
+  for (let ms = 0; ms < 1_400; ms += 2) {
+    all.push(await begin());
+    await env.advance(2);
+  }
+  expect(asked).toHaveLength(16 + 2);
+  await answer(17, 10);
+  await answer(18, 10);
+  expect(all.filter(({ state }) => state !== DONE)).toEqual([]);
+});
+
 test("a confirmed read waits until this member has applied its index", async () => {
   const read = await begin();
   await answer(0, 12);

@@ -128,6 +128,13 @@ export const regressions: readonly Regression[] = [
     scenario: ["member/member", "no checkpoint in a cluster whose members would not store it"],
   },
   {
+    name: "next-read-round-begun-late",
+    file: "src/replica/reads.ts",
+    from: "this.#finish(round, point);\n    }\n    this.#scheduleStart();",
+    to: "this.#finish(round, point);\n    }",
+    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
+  },
+  {
     name: "batch-renewed-by-a-deposed-leader",
     file: "src/member/leases/lease-requests.ts",
     from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);`,

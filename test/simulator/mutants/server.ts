@@ -48,7 +48,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "read-joins-a-round-under-way",
     file: "src/replica/reads.ts",
     from: `this.#waiting.push({ limits: callLimits, expiresAt, waiter });`,
-    to: `((this.#round?.readers ?? this.#waiting) as Reader[]).push({ limits: callLimits, expiresAt, waiter });`,
+    to: `((this.#rounds.at(-1)?.readers ?? this.#waiting) as Reader[]).push({ limits: callLimits, expiresAt, waiter });`,
     why:
       "The index of the round was recorded before the read arrived, and may be older than a write that the " +
       "client knows.",
@@ -59,8 +59,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "read-answered-for-an-earlier-round",
     file: "src/replica/reads.ts",
-    from: "round === undefined || !this.#isOf(round, point)",
-    to: "round === undefined",
+    from: "firstId <= id",
+    to: "firstId > 0n",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
     scenario: ["replica/reads", "an answer to a round whose reads have all timed out does not count for the next"],
@@ -74,7 +74,7 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "read-answered-only-for-its-last-request",
     file: "src/replica/reads.ts",
-    from: "number >= round.firstId && number <= this.#lastId",
+    from: "number <= this.#lastId",
     to: "number === this.#lastId",
     why: "If the answer of a distant leader takes longer than the delay before a repetition, no answer ever counts.",
     seenBy: ["liveness", "progress"],
@@ -90,18 +90,6 @@ export const serverMutants: readonly Mutant[] = [
     seenBy: ["linearizability"],
     scenario: ["replica/request-schedules", "a read waits even if only one entry is not applied"],
     direct: lateReads,
-  },
-  {
-    name: "next-read-round-not-begun",
-    file: "src/replica/reads.ts",
-    from: `      if (this.#waiting.length > 0) this.#scheduleStart();
-    }
-  }`,
-    to: `    }
-  }`,
-    why: "A lost wake-up: reads that arrive during a round wait until the next read arrives.",
-    seenBy: ["progress", "liveness"],
-    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
   },
   {
     name: "read-transaction-without-round",
