@@ -25,7 +25,8 @@ export class ChaosCluster {
     const { directory, program, released } = settings;
     const first = (plan.startsReleased && released) || program;
     const all = places.map(
-      (place, index) => new MemberProcess(`m${index + 1}`, place, directory, first, plan.hasPeerTls),
+      (place, index) =>
+        new MemberProcess(`m${index + 1}`, place, directory, first, { peers: plan.hasPeerTls, clients: false }),
     );
     this.members = all.slice(0, -1);
     this.voters = all.slice(0, plan.members);

@@ -44,12 +44,18 @@ export class MemberProcess {
   #pauses = 0;
   #problems = 0;
 
-  constructor(name: string, place: Place, directory: string, program: Program, hasPeerTls: boolean) {
+  constructor(
+    name: string,
+    place: Place,
+    directory: string,
+    program: Program,
+    tls: { peers: boolean; clients: boolean },
+  ) {
     this.name = name;
     this.place = place;
     this.program = program;
-    this.clientUrl = `http://${place.host}:${place.clientPort}`;
-    this.peerUrl = `${hasPeerTls ? "https" : "http"}://${place.host}:${place.peerPort}`;
+    this.clientUrl = `${tls.clients ? "https" : "http"}://${place.host}:${place.clientPort}`;
+    this.peerUrl = `${tls.peers ? "https" : "http"}://${place.host}:${place.peerPort}`;
     this.dataDir = join(directory, "data", name);
     this.#directory = directory;
   }

@@ -4,7 +4,7 @@ import { output } from "../network.ts";
 import { effectOn, type Fault, type Faults, type Scene } from "./fault.ts";
 
 /** Packets between members pass `forward`. Those to clients pass `input`, and those from clients `output`. */
-type Match = readonly [hook: "forward" | "input" | "output", condition: string];
+export type Match = readonly [hook: "forward" | "input" | "output", condition: string];
 
 interface Filter {
   readonly members: readonly MemberProcess[];
@@ -17,11 +17,11 @@ interface Filter {
 const hosts = (members: readonly MemberProcess[]): string => `{ ${members.map(({ place }) => place.host).join(", ")} }`;
 const names = (members: readonly MemberProcess[]): string => members.map(({ name }) => name).join(" ");
 
-function oneWay(from: readonly MemberProcess[], to: readonly MemberProcess[]): Match {
+export function oneWay(from: readonly MemberProcess[], to: readonly MemberProcess[]): Match {
   return ["forward", `ip saddr ${hosts(from)} ip daddr ${hosts(to)}`];
 }
 
-function between(some: readonly MemberProcess[], others: readonly MemberProcess[]): Match[] {
+export function between(some: readonly MemberProcess[], others: readonly MemberProcess[]): Match[] {
   return [oneWay(some, others), oneWay(others, some)];
 }
 
@@ -39,7 +39,10 @@ function clientsOf({ victim }: Scene): Match[] {
 let tables = 0;
 
 /** Returns the number of packets that the rules have hit. */
-async function applyFilter({ matches, action = "drop" }: Filter, during: () => Promise<void>): Promise<number> {
+export async function applyFilter(
+  { matches, action = "drop" }: Pick<Filter, "matches" | "action">,
+  during: () => Promise<void>,
+): Promise<number> {
   const table = `ip fault${++tables}`;
   const rules = matches.flatMap(([hook, condition]) => [
     `add chain ${table} on_${hook} { type filter hook ${hook} priority 0; }`,

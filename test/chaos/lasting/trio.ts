@@ -1,0 +1,87 @@
+/** The three members of a row. They have TLS and default settings, and only flags that etcd has too. */
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createSecureContext, type SecureContext } from "node:tls";
+import { becomes, now } from "../../stress/clock.ts";
+import { createAuthority } from "../../support/certificates.ts";
+import { MemberProcess } from "../member-process.ts";
+import type { Place } from "../network.ts";
+import { Gateway } from "./gateway.ts";
+
+export const PATIENCE_MS = 90_000;
+
+/** Repeats a step of the harness until it succeeds. */
+export async function insist<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  let last: PromiseSettledResult<Result> | undefined;
+  await becomes(async () => {
+    [last] = await Promise.allSettled([attempt()]);
+    return last.status === "fulfilled";
+  }, PATIENCE_MS);
+  if (last?.status === "fulfilled") return last.value;
+  throw last?.reason;
+}
+
+export class Trio {
+  readonly directory: string;
+  readonly members: readonly MemberProcess[];
+  readonly authorityFile: string;
+  readonly trust: SecureContext;
+  /** When the fault began. */
+  faultAt = Infinity;
+
+  constructor(directory: string, command: readonly string[], places: readonly Place[]) {
+    const authority = createAuthority();
+    const program = { command, isTestBuild: false, canHeal: false };
+    const tls = { peers: true, clients: true };
+    this.directory = directory;
+    this.members = places.map((place, index) => new MemberProcess(`m${index + 1}`, place, directory, program, tls));
+    this.authorityFile = join(directory, "data", "authority.pem");
+    this.trust = createSecureContext({ ca: authority.cert });
+    for (const member of this.members) {
+      mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
+      const addresses = [member.place.host, "127.0.0.1"];
+      const { cert, key } = authority.issue(member.name, "both", 30, { names: [], addresses });
+      const pem = `${member.dataDir}.pem`;
+      writeFileSync(pem, cert + key, { mode: 0o600 });
+      member.flags = [
+        `--initial-cluster=${this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`,
+        ...["cert-file", "key-file", "peer-cert-file", "peer-key-file"].map((flag) => `--${flag}=${pem}`),
+        `--peer-trusted-ca-file=${this.authorityFile}`,
+      ];
+    }
+    writeFileSync(this.authorityFile, authority.cert);
+  }
+
+  gatewayOf({ clientUrl }: MemberProcess): Gateway {
+    return new Gateway(clientUrl, this.trust);
+  }
+
+  /** Waits until the member serves a linearizable read, and returns the header of the response. */
+  async headerAt(member: MemberProcess) {
+    return (await insist(() => this.gatewayOf(member).call("kv/range", { key: btoa("none") }))).header;
+  }
+
+  async leader(): Promise<MemberProcess> {
+    for (const member of this.members) {
+      const { header, leader } = await this.gatewayOf(member).call("maintenance/status");
+      if (leader === header.member_id) return member;
+    }
+    throw new Error("no member leads");
+  }
+
+  async watchersAt(member: MemberProcess): Promise<number> {
+    const metrics = await this.gatewayOf(member).page("/metrics");
+    return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)?.[1]);
+  }
+
+  logOf({ name }: MemberProcess): string {
+    return readFileSync(join(this.directory, `${name}.log`), "utf8");
+  }
+
+  /** Adds a line to row.log, with the time of the members' logs and the time since the fault. */
+  note(text: string): void {
+    const since = this.faultAt === Infinity ? "before" : `${((now() - this.faultAt) / 1_000).toFixed(1)} s`;
+    const line = `${new Date().toISOString()} ${since}: ${text.replaceAll("\n", " ")}\n`;
+    appendFileSync(join(this.directory, "row.log"), line);
+  }
+}
