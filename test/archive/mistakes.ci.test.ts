@@ -289,9 +289,9 @@ test.for(["b888c1cc", LAST_RELEASE] as const)(
   },
 );
 
-test("a leader keeps the archive for the longer retention of a member of the last release", SLOW, async () => {
+test("a leader keeps the archive for the longer retention of a member of 0.4.0", SLOW, async () => {
   const place = await openPlace();
-  const cluster = await started(2, place.flags, releasedCommand(LAST_RELEASE));
+  const cluster = await started(2, place.flags, releasedCommand("132d54b1"));
   const restart = async (former: MemberProcess, flags: string[], program: string) => {
     await former.kill("SIGTERM");
     const member = cluster.replace(former, former.variant(flags, program));
@@ -307,7 +307,7 @@ test("a leader keeps the archive for the longer retention of a member of the las
   await until("the leader knows the week", () => readFileSync(notes, "utf8").includes(`"ms":${168 * 3_600_000}`));
   expect(place.files("/base/")).toContain(first);
   // The released member also verifies the base before which the leader prunes.
-  await restart(released, ["--archive-retention=4s"], releasedCommand(LAST_RELEASE));
+  await restart(released, ["--archive-retention=4s"], releasedCommand("132d54b1"));
   await lead(cluster, leader);
   await put(cluster, "later");
   await leader.logged("pruned the archive");

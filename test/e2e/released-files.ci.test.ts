@@ -25,6 +25,7 @@ const SLOW = { timeout: 400_000 };
 const FIXTURES = [
   { release: "b888c1cc", hash: 3_956_022_739, history: "38da421c46af5836", appliedIndex: 94, lease: 0xc982edab3fc8dn },
   { release: "132d54b1", hash: 3_449_737_042, history: "2449a1c494c5c75a", appliedIndex: 93, lease: 0x9a6a7aba66b1dn },
+  { release: "f93a2427", hash: 3_738_754_379, history: "c67c615f0f16c700", appliedIndex: 93, lease: 0xe078ec2e6a2a3n },
 ] as const;
 const REVISIONS = { hashRevision: 77, compactRevision: 56 };
 
@@ -117,16 +118,19 @@ test("the seals of 132d54b1 show that the last object is missing", SLOW, async (
   expect(await run(quorate, verify)).toMatchObject({ code: 1, stderr: expect.stringContaining("revision 76") });
 });
 
-test(
-  "an archive of 132d54b1 keeps its id and register when it is continued, and that release reads it",
+test.for([
+  { release: "132d54b1", id: "id-ae123280b1694100" },
+  { release: "f93a2427", id: "id-59e98ec690e692b2" },
+] as const)(
+  "an archive of $release keeps its id and register when it is continued, and that release reads it",
   SLOW,
-  async () => {
+  async ({ release, id }) => {
     const cluster = await createForTest(1, (_place, _all, directory) => [
       "--name=r1",
       "--force-new-cluster",
       `--archive=file://${directory}/archive`,
     ]);
-    const directory = extracted("132d54b1", cluster.directory);
+    const directory = extracted(release, cluster.directory);
     const register = () => readdirSync(`${directory}/archive/.archive`);
     const before = register();
     renameSync(join(directory, "r1"), cluster.member(0).dataDir);
@@ -135,8 +139,9 @@ test(
     await archived(cluster);
     await cluster.member(0).kill("SIGTERM");
     expect(register()).toEqual(expect.arrayContaining(before));
-    expect(register().filter((name) => name.startsWith("id-"))).toEqual(["id-ae123280b1694100"]);
-    for (const program of [quorate, releasedCommand("132d54b1")]) {
+    expect(register().filter((name) => name.startsWith("id-"))).toEqual([id]);
+    expect(cluster.member(0).log).not.toContain("could not read the notes");
+    for (const program of [quorate, releasedCommand(release)]) {
       expect((await succeed(program, "archive", "verify", `file://${directory}/archive`)).stdout).toContain("Keys: 45");
     }
   },

@@ -4,7 +4,7 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdse
 import { rpcs } from "../../proto/generated/services.ts";
 import { quorate } from "../support/cluster.ts";
 import { EtcdctlSession, etcdctl, run } from "../support/etcdctl.ts";
-import { releasedCommand } from "../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
 import { until } from "../support/until.ts";
 import { changeValue } from "./damage.ts";
 import { joinCluster, readiness } from "./join-cluster.ts";
@@ -107,4 +107,21 @@ test.each([
   await cluster.ready([1, 2].map((number) => start(number, [], `m${number}`, number === old ? released : quorate)));
   await readiness(start(3, ["--replica"]), new RegExp(`m${old} .*0\\.5`));
   expect(await voters(cluster.member(0))).toBe("m1,m2");
+});
+
+test("a replica of the last release keeps its role through an upgrade and a downgrade", PATIENT, async () => {
+  const { cluster, start, list } = await joinCluster(1);
+  const released = releasedCommand(LAST_RELEASE);
+  await cluster.ready([start(1, [], "m1", released), start(2, ["--replica"], "m2", released)]);
+  for (const program of [quorate, released]) {
+    for (const former of [...cluster.members]) {
+      await former.kill("SIGTERM");
+      await cluster.start([cluster.replace(former, former.variant([], program))]);
+      for (const member of cluster.members) {
+        await readiness(member, /^ok/);
+        await etcdctl([member.endpoint], "put", "key", "value");
+        expect((await list(member)).filter(({ isReplica }) => isReplica)).toMatchObject([{ name: "m2" }]);
+      }
+    }
+  }
 });
