@@ -11,6 +11,16 @@ export interface Trouble<Kind extends string = string> {
 export const ERROR_KINDS = ["out-of-memory", "resigned"] as const;
 export type ErrorKind = (typeof ERROR_KINDS)[number];
 
+export type HindranceCause = "no leader" | "disk" | "link" | "behind" | "no commit";
+
+/** Why a member cannot do the work of its clients. A later release may have more causes. */
+export interface Hindrance {
+  readonly cause: HindranceCause;
+  readonly text: string;
+  /** The members at the other end of the links concerned, in hexadecimal digits. */
+  readonly peers: readonly string[];
+}
+
 /** A later release may have more states and kinds. A member that has not opened its data tells only its state. */
 export interface Condition {
   readonly state: { readonly name: string; readonly reason?: string | undefined };
@@ -19,6 +29,9 @@ export interface Condition {
   /** The RPC Status has the same texts in its `errors`, after "etcdserver: ". */
   readonly errors?: readonly Trouble[];
   readonly archiveProblems?: readonly Trouble[];
+  readonly hindrance?: Hindrance | undefined;
+  /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
+  readonly stalledPeers?: readonly string[] | undefined;
 }
 
 const troubles = optional(list(shape<Trouble>({ kind: text, text })));
@@ -28,4 +41,6 @@ export const isCondition = shape<Condition>({
   memberId: optional(text),
   errors: troubles,
   archiveProblems: troubles,
+  hindrance: optional(shape<Hindrance>({ cause: text, text, peers: list(text) })),
+  stalledPeers: optional(list(text)),
 });

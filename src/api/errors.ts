@@ -38,6 +38,9 @@ export class Refusal extends ApiError {}
 /** The member starts or stops. The gRPC server makes the client repeat the call at another member. */
 export class NotReady extends Refusal {}
 
+/** The member runs, but makes no progress, or has withdrawn. That can last for hours. */
+export class CannotServe extends NotReady {}
+
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
 export const REFUSAL_TRAILER = "quorate-refused";
 

@@ -150,6 +150,8 @@ export interface RpcServer {
   accept(connection: import("node:net").Socket, used: () => void, sendsOn?: boolean): void;
   /** Tells all clients, also later ones, to make their next calls elsewhere. Calls are still served. */
   sendClientsOn(): void;
+  /** The same, but only for the connections that are open now. */
+  renewConnections(): void;
   /** The open connections whose clients have confirmed this. No call of theirs is on its way. */
   readonly sentOnCount: number;
   /** Refuses new calls and waits for running unary calls. Cancels the remaining calls after graceMs. */

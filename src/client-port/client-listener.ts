@@ -53,6 +53,7 @@ export async function listenClient(
 interface Serving {
   readonly rpc: RpcServer;
   readonly endKeepAlive: (() => void) | undefined;
+  renewConnections(): void;
   /** For `isLast`, see WaitingRoom.admit. */
   accept(socket: Socket, isHttp2: boolean, isLast: boolean): void;
   /** Waits for running requests, at most graceMs, and closes the connections. */
@@ -112,6 +113,11 @@ export class ClientListener {
     while (this.connectionCount > sentOn() && env.now() < endAt) await sleep(env, SENT_ON_CHECK_MS);
   }
 
+  /** Makes all clients use a new connection for their next request, which a balancer can pass to another member. */
+  renewConnections(): void {
+    for (const serving of this.#servings) serving.renewConnections();
+  }
+
   /** Stops listening and waits for running requests. Closes the remaining connections after graceMs. */
   async close(graceMs: number): Promise<void> {
     if (this.#isClosing) return;
@@ -126,12 +132,20 @@ export class ClientListener {
     http?.on("request", ({ socket }) => this.#listener.used(socket));
     // A server without WebSockets must have no listener: Node would leave the upgrade to it.
     if (http?.listenerCount("upgrade")) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
-    const requests = http && countRequests(http);
+    const outdated = new WeakSet<Socket>();
+    const requests = http && countRequests(http, (socket) => outdated.has(socket) && socket.destroySoon());
     const lastUses = new WeakSet<Socket>();
     const httpSockets = new Set<Socket>();
     return {
       rpc,
       endKeepAlive: http && keepAliveSwitch(http, lastUses),
+      renewConnections: () => {
+        rpc.renewConnections();
+        for (const [socket, running] of requests ?? []) {
+          if (running === 0) socket.destroySoon();
+          else outdated.add(socket);
+        }
+      },
       accept: (socket, isHttp2, isLast) => {
         if (isHttp2) return rpc.accept(socket, () => this.#listener.used(socket), isLast);
         if (http === undefined) return void socket.destroy();
@@ -196,11 +210,12 @@ function keepAliveSwitch(http: HttpServer, lastUses: WeakSet<Socket>): () => voi
 }
 
 /** Returns the number of unanswered requests for each connection. A response counts until the kernel has all of it. */
-function countRequests(http: HttpServer): ReadonlyMap<Socket, number> {
+function countRequests(http: HttpServer, onIdle: (socket: Socket) => void): ReadonlyMap<Socket, number> {
   const running = new Map<Socket, number>();
   const add = (socket: Socket, change: 1 | -1): void => {
     const count = running.get(socket);
     if (count !== undefined) running.set(socket, count + change);
+    if (running.get(socket) === 0) onIdle(socket);
   };
   http.on("connection", (socket) => {
     running.set(socket, 0);

@@ -14,6 +14,8 @@ export function conditionOf({ name, reason }: Condition["state"], server: Server
     memberId: hexId(server.memberId),
     errors: server.troubles(),
     archiveProblems: archiveProblemsOf(server.measure().archive),
+    hindrance: server.service.hindrance,
+    stalledPeers: server.service.stalledPeers,
   };
 }
 

@@ -47,7 +47,7 @@ export class MemberPorts {
 
   #offer(arrivedAt: number): Offer {
     const { env, state } = this.#options;
-    if (this.#isReady) return "everything";
+    if (this.#isReady) return this.#replayed?.server.service.refusal === undefined ? "everything" : "own state";
     if (this.#replayed === undefined) return state.reason === undefined ? "soon" : "nothing";
     if (state.name === "withdrawn") return "rescue";
     const { at, statusAt, server } = this.#replayed;
@@ -62,7 +62,7 @@ export class MemberPorts {
     const [config, options] = [this.#config, this.#options];
     const { env, logger, tls, auditLog, maxConnections } = options;
     const settings = { handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS, sharesPorts: config.sharesPorts };
-    const common = { ...settings, env, logger, tls, auditLog, isReady: this.#room.isReady };
+    const common = { ...settings, env, logger, tls, auditLog, isReady: () => this.#isReady };
     const clients = await listenClient(absentClientServers(config, options), {
       ...common,
       maxConnections: maxConnections.clients,
@@ -85,6 +85,7 @@ export class MemberPorts {
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
     const statusAt = env.now() + USUAL_START_MS;
+    server.service.onRefusal(() => clients.renewConnections());
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
     const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);

@@ -12,6 +12,8 @@ const MIN_WAIT_MS = 400;
 const CROWD = { connections: 20, waitMs: 1_200 };
 /** A refused client connects again within this time. */
 const RETURN_MS = 500;
+/** A client that was sent away uses its other endpoints for this time. etcd's Go client opens a new keep-alive stream after 500 ms. */
+const SENT_AWAY_MS = 700;
 export const MAX_WAITING = 1_000;
 /** A connection that has sent more is paused. The others are read, so that they leave when their client does. */
 const MAX_READ_BYTES = 4_096;
@@ -21,8 +23,9 @@ export const PAUSED_BYTES = MAX_READ_BYTES + 3 * 65_536;
 /**
  * What the member can serve besides probes. "soon" and "nothing" both mean no call, but with "nothing" the member waits for
  * something other than its own start. With "rescue", it has withdrawn during its start, and will never be ready.
+ * With "own state", it has been ready, and now sends away the calls that need the cluster.
  */
-export type Offer = "nothing" | "soon" | "status" | "rescue" | "everything";
+export type Offer = "nothing" | "soon" | "status" | "rescue" | "own state" | "everything";
 
 /**
  * Holds the connections to a member that is not ready, as etcd does. The rule is the same for gRPC and JSON: a probe gets in at
@@ -71,14 +74,20 @@ export class WaitingRoom {
    * client must use a new connection for its next request, which would otherwise not wait here.
    */
   admit(socket: Socket, isHttp2: boolean, serve: (isLast: boolean) => void): void {
-    if (this.isReady()) serve(false);
+    const offer = this.#offer(this.#env.now());
+    const isWelcome = offer === "own state" && !(isHttp2 && this.#isReturning(socket));
+    if (offer === "everything" || isWelcome) serve(false);
     else this.#hold(socket, isHttp2, serve);
+  }
+
+  #isReturning(socket: Socket): boolean {
+    return this.#env.now() < (this.#returning.get(hostOf(remoteOf(socket))) ?? 0);
   }
 
   #hold(socket: Socket, isHttp2: boolean, serve: (isLast: boolean) => void): void {
     const env = this.#env;
     const since = env.now();
-    const isReturning = since < (this.#returning.get(hostOf(remoteOf(socket))) ?? 0);
+    const isReturning = this.#isReturning(socket);
     let seen: Buffer = Buffer.alloc(0);
     let request: FirstRequest = "none";
     const leave = (): void => {
@@ -112,7 +121,8 @@ export class WaitingRoom {
       const waitedMs = env.now() - since;
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);
-      if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
+      if (offer === "everything" || (offer === "own state" && waitedMs >= SENT_AWAY_MS)) enter();
+      else if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
       else if (offer === "rescue" && waitedMs >= leastMs) enter();
       else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();
       else timer = env.setTimer(check, CHECK_MS);

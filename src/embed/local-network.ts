@@ -76,8 +76,9 @@ export class LocalNetwork {
   /** Calls the member at this URL. Rejects with PeerCallError. */
   async call(url: string | undefined, request: PeerRequest, from?: LocalTransport): Promise<PeerResponse> {
     const transport = this.find(url, from);
-    if (transport === undefined) throw new PeerCallError(`no member answers at ${url}`, false);
-    return await transport.answer(request);
+    if (transport !== undefined) return await transport.answer(request);
+    const isRunning = url !== undefined && this.#transports.has(url);
+    throw new PeerCallError(`no member answers at ${url}`, false, { code: isRunning ? "ETIMEDOUT" : "ECONNREFUSED" });
   }
 }
 

@@ -57,7 +57,10 @@ export function createServer(parts: MemberParts): Server {
   const writes = new ClientWrites(env, log, replica, access, upkeep);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
-  const readBarrier: Server["readBarrier"] = (limits) => reads.barrier(limits);
+  const readBarrier: Server["readBarrier"] = (limits) => {
+    const { refusal } = cluster.service;
+    return refusal === undefined ? reads.barrier(limits) : Promise.reject(refusal);
+  };
   const lowestReported = () => cluster.version.lowestReported();
   const downgradeDeps = { log, cluster: machine.cluster, versions, lowestReported, readBarrier, propose };
   return {
@@ -96,7 +99,8 @@ export function createServer(parts: MemberParts): Server {
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     restartObstacles: () => parts.restart.obstacles(),
     settings: parts.settings,
-    replicaLagMs: () => cluster.lag.ms,
+    replicaLagMs: () => cluster.service.replicaLagMs,
+    service: cluster.service,
     withdrawn: replica.withdrawn,
     status: () => statusOf(replica, upkeep, cluster.resignation),
     troubles: () => troublesOf(upkeep, cluster.resignation),

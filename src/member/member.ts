@@ -225,6 +225,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     cluster.history,
     cluster.history.branches,
     cluster.history.firstElection,
+    cluster.service,
     cluster,
     cluster.priorities,
     roles,
@@ -244,6 +245,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.then(
     () => {
+      cluster.service.ready();
       cluster.priorities.ready();
       logMissingProtections(replica);
     },
@@ -355,6 +357,7 @@ function routesOf(
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     history: (question) => cluster.history.answer(question),
     standing: (request) => cluster.priorities.standings.answer(request),
+    service: cluster.service,
     stalls: () => stallsText(replica),
     receivedFiles: () => replica.snapshotReceiver.receivedFiles,
     position: () => positionOf(replica.machine),

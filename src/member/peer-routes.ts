@@ -28,6 +28,8 @@ import { type Versions, versionsJson } from "./cluster/versions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch, RENEWALS_PATH } from "./leases/renewal-batch.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
+import type { ServiceCheck } from "./service/service-check.ts";
+import { ECHO_PATH, LINKS_PATH, SERVICE_PATH } from "./service/service-questions.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
 
@@ -44,6 +46,7 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly standing: (request: Buffer) => Standing | undefined;
+  readonly service: Pick<ServiceCheck, "answer" | "testLinks">;
   readonly stalls: () => string;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -108,6 +111,9 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     get(HISTORY_PATH, ({ body }) => deps.history(body)),
     post(STANDING_PATH, ({ body }) => standingAnswer(deps.standing(body))),
     get(STALLS_PATH, () => text(200, deps.stalls())),
+    get(SERVICE_PATH, () => json(JSON.stringify(deps.service.answer()))),
+    get(LINKS_PATH, async () => json(JSON.stringify(await deps.service.testLinks()))),
+    post(ECHO_PATH, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
     get(SNAPSHOT_FORMAT_PATH, () => formatAnswer(deps.receivedFiles())),
     get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),
   ];

@@ -18,6 +18,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
+import type { ServiceCheck } from "./service/service-check.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 
@@ -121,10 +122,13 @@ export interface Server {
   restartObstacles(): readonly Obstacle[];
   readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals"> | undefined;
 
+  /** Whether this member can do the work of its clients. */
+  readonly service: Readonly<Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "onRefusal">>;
+
   status(): MemberStatus;
   /** Why this member runs, but cannot do all of its work. */
   troubles(): readonly Trouble<ErrorKind>[];
-  /** See `ReplicaLag.ms`. */
+  /** See `ReadProbe.lagMs`. Undefined for other roles than the replica. */
   replicaLagMs(): number | undefined;
   /** The current values of the gauges among the metrics. */
   measure(): Measurements;

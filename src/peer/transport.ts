@@ -173,6 +173,12 @@ export class PeerCallError extends Error {
     super(message, { cause });
     this.connected = connected;
   }
+
+  /** Whether the peer's machine has answered that no process listens. ENOENT is that answer for a Unix socket. */
+  get isPortClosed(): boolean {
+    const code = (this.cause as { readonly code?: unknown } | undefined)?.code;
+    return code === "ECONNREFUSED" || code === "ENOENT";
+  }
 }
 
 /** Thrown by `onSnapshot` to refuse a snapshot. */

@@ -31,6 +31,7 @@ interface Pending extends QueuedWrite<Pending> {
   /** Heap that the command may take when it is applied. */
   readonly heapBytes: number;
   readonly copiedBytes: number;
+  readonly isOfClient: boolean;
   /** The term in which it was passed to Raft; 0 while it is held. */
   term: number;
   /** Only the leader of `term` can append it, and only in that term. */
@@ -193,6 +194,7 @@ export class Proposals {
       waiter,
       heapBytes,
       copiedBytes,
+      isOfClient: writer !== undefined,
       term: 0,
       isBound: false,
       isOver: false,
@@ -301,6 +303,13 @@ export class Proposals {
     if (again.length === 0) return;
     this.#held = [...again.sort((a, b) => (a.id < b.id ? -1 : 1)), ...this.#held];
     this.#wake();
+  }
+
+  /** Fails the commands of clients that are in no log and on their way to none. The outcome of the others is still open. */
+  refuseHeld(refusal: ApiError): void {
+    for (const pending of this.#pending.values()) {
+      if (pending.term === 0 && pending.isOfClient) this.#finish(pending, refusal);
+    }
   }
 
   /** Fails all requests with errors.stopped. */

@@ -23,6 +23,7 @@ export class SpareFollowers {
   #fastest: readonly NodeId[] = [];
   /** Whether a follower has recently forwarded a request. Its clients would notice a delay, so nothing is held. */
   #areServing = false;
+  #reads = 0;
   #held: Message[] = [];
   #heldBytes = 0;
   #timer: Timer | undefined;
@@ -40,7 +41,9 @@ export class SpareFollowers {
   received({ type }: Message): void {
     const { leadership, log, id } = this.#raft;
     if (leadership === undefined) return;
-    if (type === "MsgProp" || type === "MsgReadIndex") this.#areServing = true;
+    // Each follower makes a read of its own now and then (read-probe.ts).
+    const isOfClient = type === "MsgProp" || (type === "MsgReadIndex" && ++this.#reads >= leadership.progress.length);
+    if (isOfClient) this.#areServing = true;
     if (type !== "MsgAppResp") return;
     const voters = leadership.progress.filter(({ learner }) => !learner);
     const ahead = voters.filter((each) => each.id !== id && each.match > this.#commit);
@@ -53,6 +56,7 @@ export class SpareFollowers {
     if (++this.#ticks % RACE_TICKS !== 0) return;
     this.#fastest = [];
     this.#areServing = false;
+    this.#reads = 0;
     // Only the next entry starts for all at the same time.
     this.#commit = lastIndex(this.#raft.log);
     this.release();

@@ -2,7 +2,7 @@ import type { Env } from "../platform/env.ts";
 
 /** What keeps a member from doing the work of a leader. resignation.ts decides whether it gives up the leadership. */
 export interface Trouble {
-  readonly cause: "disk" | "event loop";
+  readonly cause: "disk" | "event loop" | "link";
   /** Comparable with `StallDetector.worstMs` of other members. At least an election timeout. */
   readonly ms: number;
 }
@@ -50,6 +50,16 @@ export class StallDetector {
     if (Math.max(diskMs, loopMs) < this.#electionMs) return undefined;
     this.#troubledAt = at;
     return diskMs >= loopMs ? { cause: "disk", ms: diskMs } : { cause: "event loop", ms: loopMs };
+  }
+
+  /** How long the oldest unfinished write had waited at the last sample. */
+  get diskMs(): number {
+    return this.#samples.at(-1)?.diskMs ?? 0;
+  }
+
+  /** For trouble that this class does not measure. */
+  troubled(): void {
+    this.#troubledAt = this.#env.now();
   }
 
   /** Whether there was no trouble for as long as samples count. */

@@ -7,10 +7,10 @@ import { refuseStream } from "./stream-call.ts";
 
 /**
  * Checks whether the caller may use the method, before its handler gets the call. A call with the token of a recent login
- * waits until this member has applied the login.
+ * waits until this member has applied the login. A member that cannot serve would never apply it.
  */
 export function guardAccess(
-  { access }: Pick<Server, "access">,
+  { access, service }: Pick<Server, "access" | "service">,
   handlers: readonly AnyHandler[],
   { heldRequestBytes } = LARGEST_SHARES,
 ): AnyHandler[] {
@@ -32,6 +32,7 @@ export function guardAccess(
         handle(request, context, reply) {
           const login = access.awaitLogin(context);
           if (login === undefined) handle(request, context, reply);
+          else if (service.refusal !== undefined) throw service.refusal;
           else login.then(() => handle(request, context, reply)).catch((error: unknown) => reply.fail(error));
         },
       };
@@ -48,6 +49,7 @@ export function guardAccess(
           return handler.open(responses, context);
         };
         const login = access.awaitLogin(context);
+        if (login !== undefined && service.refusal !== undefined) return refuseStream(responses, service.refusal);
         return login === undefined ? open() : held.openLater(responses, { rpc, ready: login, open });
       },
     };

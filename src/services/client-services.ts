@@ -13,6 +13,7 @@ import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import type { ServiceOptions } from "./options.ts";
+import { guardService } from "./service-guard.ts";
 import { guardTxnSize } from "./txn-guard.ts";
 import { withUsage } from "./usage/usage.ts";
 import { watchService } from "./watch.ts";
@@ -34,7 +35,7 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
   ];
   const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
   const guarded = guardTxnSize(
-    guardHandlers(server, options, handlers),
+    guardService(server, guardHandlers(server, options, handlers)),
     shares.txnOperations,
     (call) => server.state.auth.isEnabled && server.access.nameOf(call) === "",
   );

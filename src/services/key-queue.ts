@@ -145,12 +145,13 @@ export class KeyQueue {
 
   /** Resolves when the key does not exist any more. */
   #deleted(key: string): Promise<void> {
-    const { watch, state } = this.#server;
+    const { watch, state, service } = this.#server;
     const { signal } = this.#context;
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         signal.removeEventListener("abort", canceled);
         this.#stopping.removeEventListener("abort", stopped);
+        unsubscribe();
         stream.close();
         settle();
       };
@@ -164,6 +165,8 @@ export class KeyQueue {
         else if (responses.some(({ events, canceled: isOver }) => isOver || events.length > 0)) end(resolve);
       };
       const stream = watch.openStream(() => microtask(onEvents));
+      const refused = (refusal: ApiError): void => end(() => reject(refusal));
+      const unsubscribe = service.onRefusal(refused);
       signal.addEventListener("abort", canceled);
       this.#stopping.addEventListener("abort", stopped);
       // The key was read in this turn, so the watch misses no delete.
@@ -171,6 +174,7 @@ export class KeyQueue {
       stream.create(WatchCreateRequest.create({ key, startRevision, filters: [NO_PUT] }));
       if (signal.aborted) canceled();
       else if (this.#stopping.aborted) stopped();
+      else if (service.refusal !== undefined) refused(service.refusal);
     });
   }
 

@@ -41,7 +41,10 @@ export class LeaderGuard {
   #leaderlessSince: number | undefined;
   #timer: Timer | undefined;
 
-  constructor(server: Pick<Server, "status" | "onLeaderChange">, { env, electionMs, stopping }: ServiceOptions) {
+  constructor(
+    server: Pick<Server, "status" | "onLeaderChange" | "service">,
+    { env, electionMs, stopping }: ServiceOptions,
+  ) {
     this.#env = env;
     this.#timeoutMs = TIMEOUT_ELECTIONS * electionMs;
     this.#stopping = stopping;
@@ -49,6 +52,9 @@ export class LeaderGuard {
     const unsubscribe = server.onLeaderChange(({ leader }) => {
       if (leader === 0n) this.#leaderLost();
       else this.#leaderFound();
+    });
+    server.service.onRefusal((refusal) => {
+      for (const call of this.#calls) if (call.start !== undefined) this.#fail(call, refusal);
     });
     stopping.addEventListener("abort", () => {
       unsubscribe();

@@ -1,9 +1,10 @@
-import { ApiError, Code, errors } from "../api/errors.ts";
+import { ApiError, CannotServe, Code, errors } from "../api/errors.ts";
 import { type AnyHandler, type CallContext, type Rpc, unary } from "../api/rpc.ts";
 
 /**
  * A unary method of the lock and election services. All its errors have the code Unknown, as in etcd, which implements
- * these services with its own client. Only "server stopped" keeps its code, so that clients retry with another member.
+ * these services with its own client. Only the errors of a member that stops or cannot serve keep their code, so that clients retry
+ * with another member.
  */
 export function recipe<Request, Response>(
   rpc: Rpc<Request, Response>,
@@ -20,5 +21,7 @@ export function recipe<Request, Response>(
 
 export function asUnknown(error: unknown): unknown {
   if (!(error instanceof ApiError) || error === errors.stopped) return error;
+  // Not a refusal, because the call may have created its key.
+  if (error instanceof CannotServe) return errors.timeout;
   return new ApiError(Code.Unknown, error.message);
 }

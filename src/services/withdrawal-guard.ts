@@ -17,10 +17,11 @@ const UNGUARDED = pathsOf(rpcs.AuthAuthenticate, rpcs.MaintenanceStatus, rpcs.Cl
  * streams, so that clients go to another member. `guarded` are the handlers of `plain` after `guardHandlers`.
  */
 export function guardWithdrawal(
-  { withdrawn }: Pick<Server, "withdrawn">,
+  { withdrawn, service }: Pick<Server, "withdrawn" | "service">,
   guarded: readonly AnyHandler[],
   plain: readonly AnyHandler[],
 ): AnyHandler[] {
+  const refusal = (): Error => service.refusal ?? withdrawn.reason;
   const streams = new Set<() => void>();
   withdrawn.addEventListener("abort", () => {
     for (const end of streams) end();
@@ -36,7 +37,7 @@ export function guardWithdrawal(
       ...handler,
       handle(request, context, reply) {
         if (!withdrawn.aborted || isLocalRead(request)) handler.handle(request, context, reply);
-        else if (unguarded === undefined) throw withdrawn.reason;
+        else if (unguarded === undefined) throw refusal();
         else unguarded.handle(request, context, reply);
       },
     };
@@ -45,11 +46,11 @@ export function guardWithdrawal(
   const guardStream = (handler: StreamHandler): AnyHandler => ({
     ...handler,
     open(responses, context) {
-      if (withdrawn.aborted) return refuseStream(responses, withdrawn.reason);
+      if (withdrawn.aborted) return refuseStream(responses, refusal());
       const receiver = handler.open(responses, context);
       const life = new StreamLife(() => streams.delete(end));
       const end = (): void => {
-        responses.end(withdrawn.reason);
+        responses.end(refusal());
         life.end();
       };
       streams.add(end);

@@ -183,7 +183,13 @@ describe("connections that never become calls", () => {
 it("a WebSocket keeps its place when too many connections are open", async () => {
   const http = createServer();
   http.on("upgrade", (_, socket) => socket.write("switched"));
-  const rpc = { accept: () => undefined, sendClientsOn: () => undefined, sentOnCount: 0, close: async () => undefined };
+  const rpc = {
+    accept: () => undefined,
+    sendClientsOn: () => undefined,
+    renewConnections: () => undefined,
+    sentOnCount: 0,
+    close: async () => undefined,
+  };
   const options = { maxConnections: 1, handshakeTimeoutMs: 10_000, env, logger: recordingLogger() };
   const listener = await listenClient([{ urls: ["http://127.0.0.1:0"], rpc, http }], options);
   const [address] = listener.addresses[0] ?? [];
@@ -211,6 +217,7 @@ describe("listening", () => {
     const unused = {
       accept: () => undefined,
       sendClientsOn: () => undefined,
+      renewConnections: () => undefined,
       sentOnCount: 0,
       close: async () => undefined,
     };

@@ -113,6 +113,7 @@ export class FakeServer {
         return () => this.corruptCallbacks.delete(callback);
       },
       restartObstacles: () => [],
+      service: { hindrance: undefined, stalledPeers: undefined, refusal: undefined, onRefusal: () => () => undefined },
       withdrawn: new AbortController().signal,
       status: () => this.status,
       troubles: notAsked,

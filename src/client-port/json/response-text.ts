@@ -1,5 +1,5 @@
 import { STATUS_CODES } from "node:http";
-import { type ApiError, Code } from "../../api/errors.ts";
+import { type ApiError, CannotServe, Code } from "../../api/errors.ts";
 import { compareVersions } from "../../api/versions.ts";
 import { SLICE_WORK } from "../../platform/scheduling/meter.ts";
 import type { Lane } from "../../platform/scheduling/scheduler.ts";
@@ -32,10 +32,13 @@ export const OK_HEADERS: Headers = {
   "grpc-metadata-content-type": "application/grpc",
 };
 
-export function errorHeaders({ code, message }: ApiError): Headers {
+export function errorHeaders(error: ApiError): Headers {
+  const { code, message } = error;
   return {
     "content-type": "application/json",
     ...(code === Code.Unauthenticated && { "www-authenticate": message }),
+    // A balancer chooses another member only for a new connection.
+    ...(error instanceof CannotServe && { connection: "close" }),
   };
 }
 

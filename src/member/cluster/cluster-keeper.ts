@@ -9,17 +9,16 @@ import { Leadership } from "../../replica/leadership.ts";
 import type { LostDiskCheck } from "../../replica/lost-disk-check.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Trouble } from "../../replica/stall-detector.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
 import type { HistoryKeeper } from "../lifecycle/history/history-keeper.ts";
 import { publish } from "../publishing.ts";
+import { ServiceCheck } from "../service/service-check.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
 import { warnOfOtherLimit } from "./learner-limit.ts";
 import { Membership } from "./membership.ts";
 import { Priorities } from "./priorities/priorities.ts";
-import { ReplicaLag } from "./replica-lag.ts";
 import { Resignation } from "./resignation.ts";
 import { VersionLog } from "./version-log.ts";
 import { versionsOf } from "./versions.ts";
@@ -32,7 +31,7 @@ export class ClusterKeeper implements Part {
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
-  readonly lag: ReplicaLag;
+  readonly service: ServiceCheck;
   readonly history: HistoryKeeper;
   readonly #replica: Replica;
   readonly #data: MemberData;
@@ -72,8 +71,18 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
     });
     const { leadership } = this;
-    this.priorities = new Priorities(replica, leadership, isCorrupt);
-    this.resignation = new Resignation({ env, log, replica, leadership, rankOf, electionMs: config.electionMs });
+    const service = new ServiceCheck(replica);
+    this.service = service;
+    this.priorities = new Priorities(replica, leadership, () => isCorrupt() || service.hindrance !== undefined);
+    this.resignation = new Resignation({
+      env,
+      log,
+      replica,
+      leadership,
+      service,
+      rankOf,
+      electionMs: config.electionMs,
+    });
     this.membership = new Membership({
       ...common,
       observer: replica.observer,
@@ -93,7 +102,6 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
       propose: (command) => replica.propose(command, versionGuard(replica)),
     });
-    this.lag = new ReplicaLag(replica);
     this.#versionLog = new VersionLog(replica);
     this.departure = new Departure(replica, onRemoved);
   }
@@ -119,9 +127,8 @@ export class ClusterKeeper implements Part {
     if (index === this.#data.forcedBehind?.index) this.#warnOfLosses(index, revision);
   }
 
-  ticked(trouble: Trouble | undefined): void {
-    this.resignation.check(trouble);
-    this.lag.check();
+  ticked(): void {
+    this.resignation.check();
   }
 
   roleChanged({ role, term }: SoftState): void {

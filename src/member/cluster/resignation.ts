@@ -5,10 +5,13 @@ import { durationText } from "../../platform/metrics/slow-steps.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/stall-detector.ts";
+import type { ServiceCheck } from "../service/service-check.ts";
+import { askLinks, ECHO_BYTES } from "../service/service-questions.ts";
 
 export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly replica: Replica;
   readonly leadership: Leadership;
+  readonly service: Pick<ServiceCheck, "trouble" | "replication">;
   /** A voter with a higher rank is a better successor. */
   readonly rankOf: (id: bigint) => number;
   readonly electionMs: number;
@@ -27,8 +30,18 @@ export function stallsText({ stalls, machine, transport }: Replica): string {
 const BETTER_SHARE = 0.25;
 /** A leader that finds no better members asks again after this share of an election timeout. */
 const RETRY_SHARE = 0.25;
+/** The slowest link that a cluster supports: 1 Mbit/s. */
+const SLOWEST_BYTES_PER_MS = 125;
+/** In election timeouts. Without an answer about their links, the others count as better only after this wait. */
+const UNANSWERED_WAIT = 1.8;
+/** In election timeouts. The links of the others may be just as bad, so the pause between two resignations for a link doubles. */
+const LINK_PAUSE = { first: 15, longest: 600 };
 
-const CAUSES = { disk: "its disk is too slow", "event loop": "its event loop is blocked again and again" } as const;
+const CAUSES = {
+  disk: "its disk is too slow",
+  "event loop": "its event loop is blocked again and again",
+  link: "its entries do not reach a majority in time",
+} as const;
 
 /**
  * A leader in trouble gives up the leadership if a majority without it is clearly better. With fewer, the next leader would have
@@ -39,6 +52,7 @@ export class Resignation {
   #nextAttemptAt = 0;
   #hasWarned = false;
   #resignedFor: Trouble["cause"] | undefined;
+  #linkPause = { ms: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(deps: ResignationDeps) {
     this.#deps = deps;
@@ -50,14 +64,16 @@ export class Resignation {
   }
 
   /** Called once per heartbeat interval. */
-  check(trouble: Trouble | undefined): void {
-    const { env, log, replica, electionMs } = this.#deps;
-    if (replica.stalls.isFit) {
+  check(): void {
+    const { env, log, replica, service, electionMs } = this.#deps;
+    const { trouble } = service;
+    if (replica.stalls.isFit && trouble === undefined) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
     if (trouble === undefined || !replica.isLeader || env.now() < this.#nextAttemptAt) return;
+    if (trouble.cause === "link" && env.now() < this.#linkPause.until) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     void this.#resign(trouble).finally(() => {
       this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
@@ -65,11 +81,13 @@ export class Resignation {
   }
 
   async #resign({ cause, ms }: Trouble): Promise<void> {
-    const { log, replica, leadership, rankOf } = this.#deps;
+    const { log, replica, leadership, service, rankOf } = this.#deps;
     const { term } = replica.role;
     const stillLeads = (): boolean => replica.isLeader && replica.role.term === term && !replica.isStopping;
-    const better = await this.#betterMajority(ms);
-    if (!stillLeads()) return;
+    const better = await this.#betterMajority(async (id, voters) =>
+      cause === "link" ? await this.#hasBetterLinks(id) : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
+    );
+    if (!stillLeads() || (cause === "link" && service.trouble?.cause !== cause)) return;
     const fields = { cause, delay: durationText(ms) };
     const [successor] = replica
       .status()
@@ -83,12 +101,41 @@ export class Resignation {
     this.#resignedFor = cause;
     replica.observer.resignations++;
     log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up the leadership because ${CAUSES[cause]}`);
-    await leadership.transferTo(successor.id);
+    // A transfer would have to send the successor the entries that are stuck.
+    if (cause === "link") this.#resignedForLink();
+    else await leadership.transferTo(successor.id);
     if (stillLeads()) replica.enqueue({ kind: "stepDown" });
   }
 
+  #resignedForLink(): void {
+    const { env, replica, electionMs } = this.#deps;
+    replica.stalls.troubled();
+    const longestMs = LINK_PAUSE.longest * electionMs;
+    const isRepeated = env.now() < this.#linkPause.until + longestMs;
+    const ms = isRepeated ? Math.min(2 * this.#linkPause.ms, longestMs) : LINK_PAUSE.first * electionMs;
+    this.#linkPause = { ms, until: env.now() + ms };
+  }
+
+  /**
+   * Whether this voter would have got the waiting entries to a majority much sooner. A link that drops large packets also drops a TLS
+   * handshake, and with it the question. So a voter that answers only heartbeats is better once the slowest link would have been done.
+   */
+  async #hasBetterLinks(id: bigint): Promise<boolean> {
+    const { replica, service, electionMs } = this.#deps;
+    const answer = await askLinks(replica, id);
+    if (answer === "down" || !service.replication?.hears(id)) return false;
+    const { waitedMs, awaitedBytes } = service.replication;
+    if (answer === "unknown") {
+      const sendingMs = (awaitedBytes * (replica.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
+      return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;
+    }
+    if (answer.echoMs === undefined) return false;
+    const sendingMs = answer.echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
+    return Math.max(answer.delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
+  }
+
   /** Resolves with the first better voters that are a majority, or with none. */
-  #betterMajority(ownMs: number): Promise<readonly bigint[]> {
+  #betterMajority(isBetter: (id: bigint, voters: readonly bigint[]) => Promise<boolean>): Promise<readonly bigint[]> {
     const { replica } = this.#deps;
     const { voters } = replica.status().confState;
     const better: bigint[] = [];
@@ -96,7 +143,7 @@ export class Resignation {
       const asked = voters
         .filter((id) => id !== replica.memberId)
         .map(async (id) => {
-          if ((await this.#stallsOf(id, voters)) <= BETTER_SHARE * ownMs) better.push(id);
+          if (await isBetter(id, voters)) better.push(id);
           if (better.length >= majority(voters.length)) resolve(better);
         });
       Promise.all(asked).then(() => resolve([]), reject);

@@ -13,6 +13,7 @@ import type { ServerContext, Totals } from "./server-context.ts";
 export class ClientAccount implements Intake {
   readonly peer: string;
   readonly host: string;
+  readonly connectedAt: number;
   /** Too many of its writes wait for their turn. */
   isPaused = false;
   /** See pause-limit.ts. */
@@ -41,6 +42,7 @@ export class ClientAccount implements Intake {
     this.#server = server;
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
+    this.connectedAt = server.env.now();
     this.isEncrypted = socket instanceof TLSSocket;
     this.room = server.unread.open(this.peer, () => this.disconnect());
     this.certificateName = commonNameOf(socket);

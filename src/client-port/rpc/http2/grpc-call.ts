@@ -37,7 +37,7 @@ export interface CallHost extends ServerContext {
   readonly uploads: Uploads;
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
-  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady): void;
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady, hasResponded: boolean): void;
 }
 
 export type CallHead = Extract<RequestHead, { kind: "call" }>;
@@ -384,7 +384,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     this.#host.over(this);
     try {
       if (error === undefined) this.#stream.succeed();
-      else if (error instanceof NotReady) this.#host.sendAway(this.#client, this.#stream, this.#head, error);
+      else if (error instanceof NotReady)
+        this.#host.sendAway(this.#client, this.#stream, this.#head, error, this.sentBytes > 0);
       else this.#stream.fail(error.code, error.message, error instanceof Refusal);
     } catch (thrown) {
       // The caller can be a timer or a promise, where the error would end the process.

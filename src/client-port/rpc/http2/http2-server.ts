@@ -1,7 +1,9 @@
 import type { Socket } from "node:net";
+import { rpcs } from "../../../../proto/generated/services.ts";
 import { unreachable } from "../../../../raft/assert.ts";
 import {
   type ApiError,
+  CannotServe,
   errors,
   type NotReady,
   READS_REFUSALS,
@@ -30,6 +32,7 @@ import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
 import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
+import { ReturningCalls } from "./returning-calls.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
 
@@ -53,6 +56,10 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
 
 /** etcd's Go client compares this text, and concludes that no member has seen the call. */
 const NO_CONNECTION = "there is no connection available";
+/** etcd's Go client repeats these calls after any error with the code Unavailable, so they can tell it the reason. */
+const ALWAYS_REPEATED: ReadonlySet<string> = new Set([rpcs.KVRange.path, rpcs.AuthAuthenticate.path]);
+/** A stranded client keeps a connection for this time. A balancer may then have another member for it. */
+const STRANDED_CONNECTION_MS = 5_000;
 
 export const http2Defaults = { ...rpcDefaults, limits: DEFAULT_HTTP2_LIMITS } as const;
 
@@ -70,7 +77,8 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly pool = new BufferPool();
   readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0 };
   readonly #handlers: ReadonlyMap<string, CountedHandler>;
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Map<ClientAccount, Connection>();
+  readonly #returning: ReturningCalls;
   #unaryCalls = 0;
   #isSendingOn = false;
   #isClosing = false;
@@ -84,6 +92,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.options = options;
     this.unread = options.unread ?? new UnreadResponses(options.env, options.logger, () => options.memberQueueBytes);
     this.streamShare = options.streamShare ?? new StreamShare(options.limits.memberStreams);
+    this.#returning = new ReturningCalls(options.env);
     this.env = options.env;
     this.logger = options.logger;
     this.quietLog = new QuietLog(options.env, options.logger);
@@ -105,27 +114,31 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     const connection = new Connection(socket, this, used);
     const { peer } = connection.client;
     socket.on("error", (error) => this.logger.debug({ peer, error: String(error) }, "client connection failed"));
-    this.#connections.add(connection);
+    this.#connections.set(connection.client, connection);
     connection.start();
     if (sendsOn || this.#isSendingOn) connection.sendOn();
   }
 
   sendClientsOn(): void {
     this.#isSendingOn = true;
-    for (const connection of this.#connections) connection.sendOn();
+    this.renewConnections();
+  }
+
+  renewConnections(): void {
+    for (const connection of this.#connections.values()) connection.sendOn();
   }
 
   get sentOnCount(): number {
-    return [...this.#connections].filter(({ isSentOn }) => isSentOn).length;
+    return [...this.#connections.values()].filter(({ isSentOn }) => isSentOn).length;
   }
 
   async close(graceMs: number): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
     const graceEndsAt = this.env.now() + graceMs;
-    for (const connection of [...this.#connections]) connection.drain();
+    for (const connection of [...this.#connections.values()]) connection.drain();
     await this.#waitFor(() => this.#unaryCalls === 0, graceMs);
-    for (const connection of this.#connections) {
+    for (const connection of this.#connections.values()) {
       connection.forEachReceiver((receiver) => {
         if (receiver instanceof GrpcCall) receiver.fail(errors.stopped);
       });
@@ -133,7 +146,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     // Responses that are ready can be sent until the end of the grace period.
     const sendingMs = Math.max(graceEndsAt - this.env.now(), Math.min(graceMs, FAREWELL_MS));
     await this.#waitFor(() => this.#connections.size === 0, sendingMs);
-    for (const connection of [...this.#connections]) connection.destroy();
+    for (const connection of [...this.#connections.values()]) connection.destroy();
   }
 
   /** Resolves when `isDone` returns true, or after `withinMs`. */
@@ -172,7 +185,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
         const { serveJson } = this.options;
         const isJson = serveJson !== undefined && head.headers !== undefined && head.request.method !== "OPTIONS";
         return isJson
-          ? new JsonStream(stream, head, client, serveJson)
+          ? new JsonStream(stream, head, client, serveJson, () => this.#connections.get(client)?.sendOn())
           : servePlain(stream, head, client, plain, this.logger);
       }
       default:
@@ -191,7 +204,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   };
 
   closed(connection: Connection): void {
-    this.#connections.delete(connection);
+    this.#connections.delete(connection.client);
     this.#onProgress?.();
   }
 
@@ -202,20 +215,35 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
    * - Clients with READS_REFUSALS keep the connection, to ask for the status.
    * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
    * - Most other gRPC clients repeat a refused stream, but only once. So their next connection must wait for the member.
+   * A stream that has had responses cannot be refused. It ends with NO_CONNECTION, because clients give up a watch after "no leader".
    */
-  sendAway(client: ClientAccount, stream: Http2Stream, { metadata }: CallHead, { code, message }: NotReady): void {
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady, hasResponded = false): void {
+    const { metadata, handler } = head;
+    const { code, message } = error;
     if (metadata.has(READS_REFUSALS)) {
       stream.fail(code, message, true);
       return;
     }
-    const connection = [...this.#connections].find((each) => each.client === client);
-    // The connection stays open for calls that are on their way. They must get the same answer.
-    connection?.sendOn();
-    if (metadata.has("client-api-version")) stream.fail(code, NO_CONNECTION, true);
-    else {
-      this.options.holdNext?.(client.host);
-      connection?.refuse(stream);
+    const connection = this.#connections.get(client);
+    const isLasting = error instanceof CannotServe;
+    const repeatsOften = metadata.has("client-api-version");
+    const isStranded = isLasting && repeatsOften && this.#isStranded(client, head);
+    // Each new connection would delay the serializable reads of a stranded client.
+    if (!isStranded || this.env.now() - client.connectedAt >= STRANDED_CONNECTION_MS) {
+      // The connection stays open for calls that are on their way. They must get the same answer.
+      connection?.sendOn();
+      if (isLasting || !repeatsOften) this.options.holdNext?.(client.host);
     }
+    // A program that requires a leader must learn that its watch gets no events (W-15).
+    const mustKnow = isStranded && metadata.get("hasleader") === "true";
+    const getsReason = mustKnow || (isLasting && ALWAYS_REPEATED.has(handler.rpc.path));
+    if (repeatsOften || hasResponded) stream.fail(code, getsReason ? message : NO_CONNECTION, true);
+    else connection?.refuse(stream);
+  }
+
+  /** Only for what etcd's Go client repeats without end: its streams, and the login before each. Other calls end at their deadline. */
+  #isStranded({ host }: ClientAccount, { handler: { kind, rpc } }: CallHead): boolean {
+    return (kind === "stream" || rpc.path === rpcs.AuthAuthenticate.path) && this.#returning.add(host, rpc.path);
   }
 
   over(call: GrpcCall): void {

@@ -15,6 +15,7 @@ export class JsonStream implements StreamReceiver, Exchange {
   readonly #head: PlainHead;
   readonly #client: ClientAccount;
   readonly #serve: (exchange: Exchange) => Promise<void>;
+  readonly #sendOn: () => void;
   readonly #gone = new AbortController();
   #received: Buffer[] = [];
   /** The gateway reads no more, or has not read fast enough. */
@@ -30,7 +31,9 @@ export class JsonStream implements StreamReceiver, Exchange {
     head: PlainHead,
     client: ClientAccount,
     serve: (exchange: Exchange) => Promise<void>,
+    sendOn: () => void,
   ) {
+    this.#sendOn = sendOn;
     this.#stream = stream;
     this.#head = head;
     this.#client = client;
@@ -115,9 +118,11 @@ export class JsonStream implements StreamReceiver, Exchange {
     return this.#gone.signal;
   }
 
-  begin(status: number, headers: Readonly<Record<string, string>>): void {
+  begin(status: number, { connection, ...headers }: Readonly<Record<string, string>>): void {
     if (this.#hasBegun || this.signal.aborted) return;
     this.#hasBegun = true;
+    // HTTP/2 forbids this header, and has GOAWAY instead.
+    if (connection === "close") this.#sendOn();
     this.#stream.beginPlain(status, headers);
   }
 

@@ -43,10 +43,10 @@ export class Priorities implements Part {
   #chosen: { readonly id: bigint; readonly term: number } | undefined;
   #hold: { readonly term: number; readonly until: number } | undefined;
 
-  constructor(replica: Replica, leadership: Leadership, isCorrupt: () => boolean) {
+  constructor(replica: Replica, leadership: Leadership, isImpaired: () => boolean) {
     this.#replica = replica;
     this.#leadership = leadership;
-    this.#ability = new Ability(replica, () => this.#isReady && !this.#isStopping && !isCorrupt());
+    this.#ability = new Ability(replica, () => this.#isReady && !this.#isStopping && !isImpaired());
     this.#setbacks = new Setbacks(replica.env, replica.config.electionMs);
     this.standings = new Standings(replica, {
       ownFor: (receiver) => this.#standingFor(receiver),

@@ -124,7 +124,7 @@ export class Autopilot implements Part {
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replica.status().lastIndex,
       revision: machine.mvcc.currentRevision,
-      lagMs: this.#cluster.lag.ms,
+      lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replica.hasReplicaRole ? isNamedCorrupt(this.#replica) : undefined,
       promotion: history?.supersedes && history,
     };

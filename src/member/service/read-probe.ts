@@ -1,0 +1,72 @@
+import { NONE } from "../../../raft/types.ts";
+import { PATIENT } from "../../api/call-limits.ts";
+import { errors } from "../../api/errors.ts";
+import type { Replica } from "../../replica/replica.ts";
+
+/**
+ * Makes a linearizable read once per election timeout. It shows that this member reaches a leader, that the leader has a majority,
+ * and that entries arrive here. Heartbeats show less, because they also reach a member that is far behind.
+ */
+export class ReadProbe {
+  /** How long this member has been without a leader, or has waited for a read, since the last read succeeded. */
+  waitedMs = 0;
+  /** For how long the member has been busy with committed entries. */
+  applyingMs = 0;
+  leaderKnownMs = 0;
+  readonly #replica: Replica;
+  #currentAt: number | undefined;
+  #asksAt = Number.NEGATIVE_INFINITY;
+  #isReading = false;
+  /** The last entry that could be applied at the previous tick. */
+  #applicable = 0;
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  /** The state has every write that was acknowledged this long ago. Undefined until the first read after a start. */
+  get lagMs(): number | undefined {
+    return this.#currentAt === undefined ? undefined : Math.ceil(this.#replica.env.now() - this.#currentAt);
+  }
+
+  /**
+   * The time for applying entries does not count. The other members have to apply a large entry too, and the watchers that slow
+   * this member down would do the same to another one.
+   */
+  ticked(elapsedMs: number): void {
+    const { role, machine, raft } = this.#replica;
+    const isApplying = machine.appliedIndex < this.#applicable;
+    this.#applicable = Math.min(raft.log.commit, raft.log.stable);
+    this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
+    this.leaderKnownMs += elapsedMs;
+    if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
+    this.#readIfDue();
+  }
+
+  leaderChanged(): void {
+    this.leaderKnownMs = 0;
+    this.#asksAt = Number.NEGATIVE_INFINITY;
+    this.#readIfDue();
+  }
+
+  #readIfDue(): void {
+    const { env, role } = this.#replica;
+    if (role.leader !== NONE && !this.#isReading && env.now() >= this.#asksAt) void this.#read();
+  }
+
+  async #read(): Promise<void> {
+    const { env, log, config, reads } = this.#replica;
+    const askedAt = env.now();
+    this.#isReading = true;
+    try {
+      await reads.barrier(PATIENT);
+      this.#currentAt = askedAt;
+      this.#asksAt = askedAt + config.electionMs;
+      this.waitedMs = 0;
+    } catch (error) {
+      if (error !== errors.stopped)
+        log.debug({ error: String(error) }, "could not confirm that this member is up to date");
+    }
+    this.#isReading = false;
+  }
+}
