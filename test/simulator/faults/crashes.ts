@@ -191,7 +191,8 @@ export class Crashes {
 
   /** The time for which a machine stays down. */
   downtime(machine: Machine): number {
-    if (this.#deps.isOver()) return 1;
+    // A member whose disk stays full would start hundreds of times a second.
+    if (this.#deps.isOver()) return machine.diskState.full ? this.#deps.plan.electionMs : 1;
     const random = this.#loops.get(machine)?.random;
     if (random !== undefined) {
       return random.chance(0.85) ? random.real(1, 50) : this.#deps.plan.electionMs * random.real(0.5, 3);
