@@ -102,6 +102,7 @@ export const EXPECTED_OF_RARE_REQUESTS = {
   "linearizability: alarm requests": 0.2,
   "linearizability: partly serializable txns": 0.3,
   "linearizability: refused by an alarm": 0.2,
+  "linearizability: txns with only conditions": 0.2,
 };
 
 export const EXPECTED_OF_STRANDED_LEADERS = {

@@ -47,7 +47,8 @@ export async function keepDisarming(simulation: Simulation, workload: Workload):
 async function readWithTxn(deps: Deps): Promise<void> {
   const { client, random } = deps;
   if (random.chance(0.3)) await client.put(anyMember(deps));
-  await client.send(anyMember(deps), calls.txn(client.requests.readTxn()));
+  const txn = random.chance(0.25) ? client.requests.conditions() : client.requests.readTxn();
+  await client.send(anyMember(deps), calls.txn(txn));
 }
 
 /** Also asks followers, and names learners, members that are down, and the leader itself. */

@@ -154,6 +154,11 @@ export class Requests {
     });
   }
 
+  /** A transaction with only conditions, with which programs check a lock. */
+  conditions(): TxnRequest {
+    return TxnRequest.create({ compare: Array.from({ length: this.#random.between(1, 2) }, () => this.#compare()) });
+  }
+
   #ops(depth: number): RequestOp[] {
     return Array.from({ length: this.#random.below(4) }, () => this.#op(depth));
   }

@@ -86,6 +86,7 @@ async function strand(deps: Deps, leader: number): Promise<void> {
     const member = random.pick([leader, random.pick(side)]);
     void client.put(member);
     void client.send(member, calls.range(client.requests.readRange("now")));
+    void client.send(member, calls.txn(client.requests.conditions()));
     void client.keepAlive(member, [ID]);
     const leading = side.find((number) => leads(deps, number));
     if (leading !== undefined && passed >= STEPS_DOWN_WITHIN) {

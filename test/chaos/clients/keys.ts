@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RangeRequest, type RequestOp, TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { calls } from "../../simulator/calls.ts";
+import { hasOnlyConditions } from "../../simulator/checkers/model.ts";
 import { Requests } from "../../simulator/requests.ts";
 import { now } from "../events.ts";
 import { KEYS } from "../history.ts";
@@ -23,6 +24,12 @@ export class KeyRequests extends Requests {
   override range(): { readonly key: string; readonly rangeEnd: string } {
     const { key, rangeEnd } = super.range();
     return { key: key === "\0" ? "k" : key, rangeEnd: rangeEnd === "\0" ? "l" : rangeEnd };
+  }
+
+  /** Members may run etcd or a release up to 0.5, which answer conditions alone from their own state. */
+  override txn(depth = 0): TxnRequest {
+    const txn = super.txn(depth);
+    return hasOnlyConditions(txn) ? { ...txn, compare: [] } : txn;
   }
 }
 

@@ -230,9 +230,10 @@ describe("general linearizability", () => {
   });
 
   test.each<[TxnOp[], number]>([
-    [[], 0],
+    [[], 1],
     [[get("b")], 1],
-  ])("TX-11: only a transaction without ranges may compare an outdated state (%#)", (ops, violations) => {
+    [[get("b", "", { serializable: true })], 0],
+  ])("TX-11: only a transaction of serializable ranges may compare an outdated state (%#)", (ops, violations) => {
     goodRun();
     cluster.ask(put("b", "old"));
     cluster.ask(put("b", "new"));

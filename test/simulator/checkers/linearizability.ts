@@ -75,6 +75,7 @@ function checkRead(findings: Findings, truth: Truth, operation: Operation): void
   findings.count("reads");
   const ops = request.kind === "txn" ? [...request.success, ...request.failure] : [];
   if (ops.some((op) => op.kind === "range" && op.serializable)) findings.count("partly serializable txns");
+  if (request.kind === "txn" && ops.length === 0) findings.count("txns with only conditions");
   const known = revisionAt(truth, invoked.seq);
   const { revision } = outcome.response;
   if (revision < known) {

@@ -226,8 +226,13 @@ export function isReadTxn(txn: TxnRequest): boolean {
   return [...txn.success, ...txn.failure].every((op) => op.kind === "range");
 }
 
+export function hasOnlyConditions(txn: Record<"compare" | "success" | "failure", readonly unknown[]>): boolean {
+  return txn.compare.length > 0 && txn.success.length === 0 && txn.failure.length === 0;
+}
+
 /** Whether the transaction need not be linearizable (TX-11). An empty one need not. */
 export function isSerializableTxn(txn: TxnRequest): boolean {
+  if (hasOnlyConditions(txn)) return false;
   return [...txn.success, ...txn.failure].every((op) => op.kind === "range" && op.serializable);
 }
 

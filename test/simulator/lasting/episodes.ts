@@ -164,9 +164,10 @@ class LastingEpisode {
     const key = client.requests.key();
     const bytes = random.chance(this.#largeShare) ? WRONG_MTU.largestBytes : 0;
     const value = Buffer.from(client.requests.value().padEnd(bytes, "."), "latin1");
+    const reading = random.chance(0.25) ? calls.txn(client.requests.conditions()) : calls.range({ key });
     const [write, read] = await Promise.all([
       client.send(number, calls.put({ key, value }), DEADLINE_MS),
-      client.send(number, calls.range({ key }), DEADLINE_MS),
+      client.send(number, reading, DEADLINE_MS),
     ]);
     if (write.kind !== "ok") return `a write at member ${number}: ${write.reason}`;
     return read.kind === "ok" ? undefined : `a read at member ${number}: ${read.reason}`;

@@ -16,6 +16,16 @@ export const rareRequestMutants: readonly Mutant[] = [
     direct: only(["isolate"], RARE),
   },
   {
+    name: "conditions-skip-the-read-barrier",
+    file: "src/services/kv.ts",
+    from: `=== 0) return compare.length === 0;`,
+    to: `=== 0) return compare.length >= 0;`,
+    why: "A member that is cut off confirms a lock that is lost.",
+    seenBy: ["linearizability"],
+    scenario: ["services/kv", "a transaction with only conditions"],
+    direct: only(["isolate"], RARE),
+  },
+  {
     name: "failed-move-reported-as-done",
     file: "src/replica/leadership.ts",
     from: `if (softState().leader !== target) throw errors.timeoutLeaderTransfer;`,
