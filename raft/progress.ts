@@ -1,7 +1,7 @@
 /**
  * What a leader knows about the log of one member. The states are:
  *
- * - probe: the leader does not know where the logs agree. It sends one MsgApp at a time, and the next one after a
+ * - probe: the leader does not know where the logs agree. It sends one small MsgApp at a time, and the next one after a
  *   response to it or to a heartbeat.
  * - replicate: the member has everything up to match. The leader sends MsgApps without waiting for acknowledgements, up
  *   to the in-flight window, so next is ahead of match.
@@ -120,10 +120,13 @@ export function onAlive(pr: Progress, lastIndex: number): void {
   if (pr.state === "replicate" && pr.match < lastIndex && pr.match === matchAtBeat) pr.nudge = true;
 }
 
-/** A MsgApp was lost. Another one would be lost, too, so the leader waits for a response to a heartbeat. */
+/**
+ * A message was lost. Another one would be lost, too, so the leader waits for a response to a heartbeat. The entries in flight may
+ * still arrive, so the probe follows them. The member rejects it if they do not.
+ */
 export function onUnreachable(pr: Progress): void {
   if (pr.state !== "replicate") return;
-  becomeProbe(pr);
+  enter(pr, "probe", pr.next);
   pr.probeSent = true;
 }
 

@@ -18,15 +18,7 @@ import {
   termAt,
 } from "./log.ts";
 import type { Progress } from "./progress.ts";
-import {
-  becomeProbe,
-  becomeReplicate,
-  isPaused,
-  onAcknowledged,
-  onAlive,
-  onAppendSent,
-  onRejected,
-} from "./progress.ts";
+import { becomeReplicate, isPaused, onAcknowledged, onAlive, onAppendSent, onRejected } from "./progress.ts";
 import { majorityIndex } from "./quorum.ts";
 import { sendSnapshot } from "./snapshot.ts";
 import type { Leadership, Raft } from "./state.ts";
@@ -35,6 +27,8 @@ import type { Digest, Entry, Input, Message, NodeId } from "./types.ts";
 import { entryBytes } from "./types.ts";
 
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
+/** A probe is repeated after each heartbeat, also while earlier copies still cross a slow link. It may also be rejected. */
+const PROBE_BYTES = 2 << 10;
 
 // Leader: commit index.
 
@@ -128,28 +122,37 @@ function needsEmptyAppend(raft: Raft, { tellsCommit, pendingConfIndex }: Leaders
 
 /** Returns whether there may be more to send. */
 function sendAppend(raft: Raft, leadership: Leadership, pr: Progress): boolean {
-  const { log, config } = raft;
+  const { log } = raft;
   if (pr.reading !== undefined || isPaused(pr)) return false;
   const full = pr.state === "replicate" && isFull(raft, pr);
   const isEmpty = full || pr.next > lastIndex(log);
   if (pr.state === "replicate" && isEmpty && !needsEmptyAppend(raft, leadership, pr)) return false;
   const prevTerm = termAt(log, pr.next - 1);
   if (prevTerm === undefined) {
-    // The previous entry is no longer in memory. A follower with a full window is probed, with one MsgApp at a time.
-    if (full) becomeProbe(pr);
+    // The previous entry is no longer in memory.
     fetchOlder(raft, pr);
     return false;
   }
-  const entries = full ? [] : entriesBetween(log, pr.next, lastIndex(log), config.maxMessageBytes);
+  const entries = full ? [] : entriesBetween(log, pr.next, lastIndex(log), roomFor(raft, pr));
   sendEntries(raft, pr, prevTerm, digestAt(log, pr.next - 1), entries);
   return pr.state === "replicate" && entries.length > 0;
 }
 
-function sendEntries(raft: Raft, pr: Progress, prevTerm: number, digest: Digest, entries: readonly Entry[]): void {
-  const commit = commitInForce(raft.log);
-  const index = pr.next - 1;
+/** The bytes of entries to fetch for the next MsgApp. A fetch always returns the first entry. */
+function roomFor(raft: Raft, pr: Progress): number {
+  const { maxMessageBytes } = raft.config;
+  return pr.state === "probe" || isFull(raft, pr) ? Math.min(PROBE_BYTES, maxMessageBytes) : maxMessageBytes;
+}
+
+/** Sends an empty MsgApp instead if the window is full, or if the entries are too large for a probe. */
+function sendEntries(raft: Raft, pr: Progress, prevTerm: number, digest: Digest, fetched: readonly Entry[]): void {
   let bytes = 0;
-  for (const entry of entries) bytes += entryBytes(entry);
+  for (const entry of fetched) bytes += entryBytes(entry);
+  const isBareProbe = pr.state === "probe" && bytes > PROBE_BYTES;
+  const entries = isBareProbe || isFull(raft, pr) ? [] : fetched;
+  // A follower would not respond to the mere news of a commit.
+  const commit = isBareProbe ? 0 : commitInForce(raft.log);
+  const index = pr.next - 1;
   raft.outbox.push({
     type: "MsgApp",
     from: raft.id,
@@ -161,20 +164,20 @@ function sendEntries(raft: Raft, pr: Progress, prevTerm: number, digest: Digest,
     entries,
     commit,
   });
-  onAppendSent(pr, index + entries.length, bytes, commit);
+  onAppendSent(pr, index + entries.length, entries.length === 0 ? 0 : bytes, commit);
 }
 
 // Leader: entries that are no longer in memory.
 
 /** Entries below the window are applied here, so they cannot change while they are read from disk. */
 function fetchOlder(raft: Raft, pr: Progress): void {
-  const { log, config } = raft;
+  const { log } = raft;
   if (pr.next < log.storedFrom) {
     sendSnapshot(raft, pr);
     return;
   }
   pr.reading = { from: pr.next, ticks: 0 };
-  raft.logReads.push({ to: pr.id, from: pr.next, through: log.before.index, maxBytes: config.maxMessageBytes });
+  raft.logReads.push({ to: pr.id, from: pr.next, through: log.before.index, maxBytes: roomFor(raft, pr) });
 }
 
 /**
@@ -224,7 +227,8 @@ export function handleAppendResponse(
     return;
   }
   const advanced = onAcknowledged(pr, message.index);
-  if (pr.state === "probe" && (advanced || message.index === pr.match)) becomeReplicate(pr);
+  // A lower index acknowledges a MsgApp from before the probe, and more of those may be in flight.
+  if (pr.state === "probe" && message.index === pr.next - 1) becomeReplicate(pr);
   // The follower may acknowledge a different index than the announced one, or have caught up without the snapshot.
   // Replication continues if the stored log has the next entry.
   if (pr.state === "snapshot" && advanced && pr.match + 1 >= log.storedFrom) becomeReplicate(pr);
@@ -292,12 +296,14 @@ export function handleAppend(raft: Raft, message: Message & { readonly type: "Ms
   commitTo(log, Math.min(message.commit, last));
   // The leader needs no response to the mere news of a commit. If the message was also a probe, it comes again, and is then no news.
   if (isNews && message.entries.length === 0) return;
+  // After a response to a bare probe, the leader would send a whole window of entries, which this member would drop.
+  if (message.entries.length === 0 && message.commit === 0 && isBehindWithApplying(raft)) return;
   acknowledge(raft, message.from, last);
 }
 
 /**
  * Whether too many bytes wait for this member's disk or state machine. The member then drops entries without a
- * response. The leader sends them again as probes, one MsgApp per heartbeat. Heartbeats continue, so there is no
+ * response. The leader then sends one probe per heartbeat. Heartbeats continue, so there is no
  * election.
  *
  * This applies only while committed entries wait, because their number decreases without further messages. Entries that
