@@ -92,7 +92,10 @@ class HttpPeerTransport implements PeerTransport {
         isPeer: (id) => this.#peers.has(id),
         acceptStream: (from, type, response) => this.#peers.get(from)?.acceptStream(type, response),
         addRemote: (from, urls) => this.#addRemote(from, urls),
-        onMessage: (message) => this.#receive(message),
+        onMessage: (message) => {
+          this.#peers.get(message.from)?.heard();
+          this.#receive(message);
+        },
         onSnapshot: async (message, file) => {
           if (this.#closed) throw new SnapshotRefusedError(503, "the member is stopping");
           await this.#callbacks.onSnapshot(message, file);

@@ -7,8 +7,13 @@ const MIB = 1024 * 1024;
 export const DEFAULT_PEER_LIMITS = {
   /** A stream that delivers nothing for this long is dead. Its writer sends link heartbeats three times as often. */
   readTimeoutMs: 5_000,
-  /** Timeout of a write to a stream. If the kernel does not accept it, the peer does not read. */
+  /** Timeout of a small POST, and of a write to a stream whose peer is silent. */
   writeTimeoutMs: 5_000,
+  /**
+   * A sender cannot see how far its bytes have come, so it gives them time for this speed: 1 Mbit/s, shared by eight transfers.
+   * The receiver of a stream sees each byte, and dials again after `readTimeoutMs` without one.
+   */
+  slowestBytesPerMs: 16,
   /** Timeout for the TCP connection of a stream. It is short, so that a stream is back soon after a partition. */
   dialTimeoutMs: 2_000,
   /** Timeout of a probe, and for the TLS handshake and the response headers of a stream. They take several round trips. */
@@ -22,7 +27,7 @@ export const DEFAULT_PEER_LIMITS = {
   streamQueueBytes: LARGEST_SHARES.peerQueueBytes,
   /** All replicas share this many times that size. Slow ones would otherwise fill the memory of the leader. */
   replicaQueues: 2,
-  /** Size of one write. It must be possible within the write timeout. */
+  /** Size of one write. */
   writeChunkBytes: MIB,
   pipelineQueueMessages: 64,
   pipelineInFlight: 4,

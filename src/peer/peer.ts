@@ -36,7 +36,7 @@ const STREAM_TYPES: readonly StreamType[] = ["message", "msgapp"];
 
 /**
  * Another member: two streams that this member dials and reads, two that the other member dials and this one writes,
- * the pipeline, and a snapshot transfer.
+ * a pipeline in place of each missing stream, and a snapshot transfer.
  */
 export class Peer {
   readonly urls: UrlPicker;
@@ -50,7 +50,8 @@ export class Peer {
   readonly #quietLog: QuietLog;
   readonly #dialers: readonly StreamDialer[];
   readonly #writers = new Map<StreamType, StreamWriter>();
-  readonly #pipeline: Pipeline;
+  readonly #pipelines: Readonly<Record<StreamType, Pipeline>>;
+  #heardAt = Number.NEGATIVE_INFINITY;
   #upload: AbortController | undefined;
   #probeTimer: Timer;
   readonly #counts = { sentBytes: 0, receivedBytes: 0, sentFailures: 0, receivedFailures: 0 };
@@ -64,16 +65,8 @@ export class Peer {
     this.urls = new UrlPicker(urls);
     this.reachability = new Reachability(context.env, context.logger, formatId(id));
     this.#quietLog = new QuietLog(context.env, context.logger);
-    this.#pipeline = new Pipeline({
-      ...context,
-      client: context.pipelineClient,
-      urls: this.urls,
-      onSent: (bytes) => {
-        this.#counts.sentBytes += bytes;
-        this.reachability.succeeded();
-      },
-      onFailure: (reason) => this.#sendFailed("pipeline", reason),
-    });
+    // A follower would reject a MsgApp that overtakes another, and the leader would send its entries again.
+    this.#pipelines = { message: this.#pipeline(context.limits.pipelineInFlight), msgapp: this.#pipeline(1) };
     this.#dialers = STREAM_TYPES.map((type) => this.#dialer(type));
     this.#probeTimer = this.#scheduleProbe();
   }
@@ -87,10 +80,16 @@ export class Peer {
    * Returns false if the message was dropped. MsgApp has its own stream, so that other messages do not wait behind it.
    */
   send(message: Message): boolean {
-    const channel = this.#writers.get(message.type === "MsgApp" ? "msgapp" : "message") ?? this.#pipeline;
+    const type = message.type === "MsgApp" ? "msgapp" : "message";
+    const channel = this.#writers.get(type) ?? this.#pipelines[type];
     const queued = channel.enqueue(message, this.queueBytes);
     if (!queued) this.#counts.sentFailures++;
     return queued;
+  }
+
+  /** The peer has sent something, on a stream or in a POST. */
+  heard(): void {
+    this.#heardAt = this.#context.env.now();
   }
 
   /** A failure does not mark the peer as unreachable, because a snapshot can fail for other reasons. */
@@ -129,6 +128,7 @@ export class Peer {
     const encoder = type === "message" ? messageEncoder() : msgAppEncoder();
     const replaced = this.#writers.get(type);
     const writer = new StreamWriter(env, limits, encoder, response, {
+      heardAt: () => this.#heardAt,
       onWritten: (bytes) => {
         this.#counts.sentBytes += bytes;
       },
@@ -143,6 +143,10 @@ export class Peer {
       },
     });
     this.#writers.set(type, writer);
+    // The stream must not overtake the entries in the pipeline.
+    for (const message of type === "msgapp" ? this.#pipelines.msgapp.takeAll() : []) {
+      if (!this.send(message)) this.#context.lost(this.#id);
+    }
     if (replaced !== undefined) {
       replaced.close();
       this.#context.lost(this.#id);
@@ -167,7 +171,7 @@ export class Peer {
     this.#stop("the peer transport is closed");
     for (const writer of this.#writers.values()) writer.close();
     this.#writers.clear();
-    this.#pipeline.close();
+    for (const type of STREAM_TYPES) this.#pipelines[type].close();
   }
 
   #stop(reason: string): void {
@@ -185,6 +189,20 @@ export class Peer {
     this.#context.lost(this.#id);
   }
 
+  #pipeline(pipelineInFlight: number): Pipeline {
+    return new Pipeline({
+      ...this.#context,
+      limits: { ...this.#context.limits, pipelineInFlight },
+      client: this.#context.pipelineClient,
+      urls: this.urls,
+      onSent: (bytes) => {
+        this.#counts.sentBytes += bytes;
+        this.reachability.succeeded();
+      },
+      onFailure: (reason) => this.#sendFailed("pipeline", reason),
+    });
+  }
+
   #dialer(type: StreamType): StreamDialer {
     const { logger } = this.#context;
     const fields = { "stream-reader-type": type, "remote-peer-id": formatId(this.#id) };
@@ -196,6 +214,7 @@ export class Peer {
       onMessage: (message) => this.#received(message),
       onBytes: (count) => {
         this.#counts.receivedBytes += count;
+        this.heard();
       },
       onConnected: () => {
         logger.info(fields, "established TCP streaming connection with remote peer");

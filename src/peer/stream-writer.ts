@@ -9,7 +9,12 @@ import type { FrameEncoder } from "./frames.ts";
 import type { PeerLimits } from "./limits.ts";
 import { messageBytes } from "./message-size.ts";
 
+/** A write may have to wait until the kernel has sent this much: a third of the largest send buffer of Linux. */
+const KERNEL_BACKLOG_BYTES = 1_400_000;
+
 export interface WriterHooks {
+  /** When this member last received anything from the peer. */
+  heardAt(): number;
   onWritten(bytes: number): void;
   /** Called once, but not if `close` ended the stream. */
   onClose(reason: string): void;
@@ -165,10 +170,14 @@ export class StreamWriter {
     this.#tick = this.#setTick();
   }
 
-  /** A message larger than `writeChunkBytes` gets more time, enough for 1 MB/s. */
+  /**
+   * A write to a slow link takes long, so it goes on while the peer is heard. That peer replaces a stream that makes no progress.
+   * The time is still limited, because the peer may be unable to dial.
+   */
   #deadline(since: number): number {
-    const extraBytes = Math.max(0, this.#writingBytes - this.#limits.writeChunkBytes);
-    return since + this.#limits.writeTimeoutMs + extraBytes / 1000;
+    const { writeTimeoutMs, slowestBytesPerMs } = this.#limits;
+    const latest = since + (KERNEL_BACKLOG_BYTES + this.#writingBytes) / slowestBytesPerMs;
+    return Math.min(Math.max(since, this.#hooks.heardAt()), latest) + writeTimeoutMs;
   }
 
   #fail(reason: string): void {

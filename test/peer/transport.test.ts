@@ -220,7 +220,7 @@ describe("a message that cannot be sent", () => {
     expect(a.transport.traffic(2n)?.sentFailures).toBe(6);
     const alone = await dialling(undefined, { limits });
     alone.transport.send(appends);
-    expect(alone.transport.traffic(2n)?.sentFailures).toBe(2);
+    expect(alone.transport.traffic(2n)?.sentFailures).toBe(5);
   });
 
   it("is dropped if the member is down, without blocking", async () => {
