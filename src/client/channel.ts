@@ -22,6 +22,8 @@ export interface ChannelSettings {
   readonly openingMs?: number;
   /** The longest time between two attempts to connect. Default: two minutes. */
   readonly reconnectMs?: number;
+  /** Begins with a random address of a name, instead of the first. */
+  readonly shufflesAddresses?: boolean;
 }
 
 export interface UnaryRpc<Request, Response> {
@@ -80,8 +82,10 @@ export interface Channel {
   open<Request, Response>(
     rpc: UnaryRpc<Request, Response>,
     head: CallHead,
-    onEnd: () => void,
+    onEnd: (error: CallError | null) => void,
   ): StreamCall<Request, Response>;
+  /** Returns a new channel to the same address, with a connection of its own. It shuffles the addresses of a name. */
+  another(): Channel;
   /** Calls must have been canceled. */
   close(): void;
 }

@@ -1,4 +1,5 @@
 import { TlsContext } from "../platform/tls/tls-context.ts";
+import { LONGEST_TIMER_MS } from "./abortable.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection } from "./connection.ts";
@@ -23,6 +24,11 @@ export interface ConnectOptions {
   readonly tls?: TlsOptions;
   /** Limit for each request that has none of its own. Default: 10,000. */
   readonly timeoutMs?: number;
+  /**
+   * The time between two pings. The client leaves a member that is silent for 2 s after a ping. It must be longer than the
+   * members' `--grpc-keepalive-min-time`, which is 5 s by default. Default: 6,000.
+   */
+  readonly keepaliveMs?: number;
 }
 
 const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
@@ -31,6 +37,7 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
   user: true,
   tls: true,
   timeoutMs: true,
+  keepaliveMs: true,
 };
 
 export interface TlsOptions {
@@ -82,7 +89,9 @@ export function connect(given: string | readonly string[] | ConnectOptions, surp
   if (typeof surplus === "object")
     warnOnce("connect() ignores its second argument", "Write connect({ endpoints, ...options }).");
   const options: ConnectOptions = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
-  const { user, tls, timeoutMs = TIMEOUT_MS } = options;
+  const { user, tls, timeoutMs = TIMEOUT_MS, keepaliveMs = KEEPALIVE_MS } = options;
+  if (!Number.isInteger(keepaliveMs) || keepaliveMs < 1 || keepaliveMs > LONGEST_TIMER_MS)
+    throw new TypeError(`keepaliveMs must be a whole number from 1 to ${LONGEST_TIMER_MS}, not ${keepaliveMs}`);
   warnOfUnknown("connect()", options, CONNECT_OPTIONS);
   if (typeof tls === "object") warnOfUnknown("connect({ tls })", tls, TLS_OPTIONS);
   const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
@@ -91,7 +100,9 @@ export function connect(given: string | readonly string[] | ConnectOptions, surp
     secureContext: tls && secureContextOf(tls),
     verifiesServer: tls?.insecureSkipVerify !== true,
     tlsNames: { ca: "tls.ca", certificate: "tls.cert and tls.key" },
-    keepaliveMs: KEEPALIVE_MS,
+    keepaliveMs,
+    // A load balancer can lead the next connection to the same silent member.
+    ...(keepaliveMs < KEEPALIVE_MS && { openingMs: KEEPALIVE_TIMEOUT_MS }),
     keepaliveTimeoutMs: KEEPALIVE_TIMEOUT_MS,
     reconnectMs: RECONNECT_MS,
   };

@@ -81,6 +81,9 @@ const OF_ONE_MEMBER: ReadonlySet<RequestError["reason"]> = new Set(["notSupporte
 /** A stream ends with these when its member stops, loses its leader or is out of reach. Another member can continue. */
 const BROKEN_STREAM = new Set(["Unavailable", "Internal", "Canceled", "DeadlineExceeded"]);
 
+/** The only address may be that of a load balancer. These retries leave about a second for a new connection. */
+const RETRIES_AFTER_WITHDRAWAL = 6;
+
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 1_000;
 
@@ -300,7 +303,8 @@ export class Connection {
         }
         if (error.code === "DeadlineExceeded")
           throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });
-        const canRepeat = (isRepeatable || !mayBeApplied) && this.#isRetryable(error);
+        const mayMove = isWithdrawal(error.message) && attempt < RETRIES_AFTER_WITHDRAWAL;
+        const canRepeat = (isRepeatable || !mayBeApplied) && (mayMove || this.#isRetryable(error));
         if (!canRepeat || !(await waitForRetry(attempt, deadline, timeoutMs, signal)))
           throw error.with({ mayBeApplied });
         noLeader = error.reason === "noLeader" ? error : undefined;

@@ -3,6 +3,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { READS_REFUSALS } from "../api/errors.ts";
 import { onAbort } from "./abortable.ts";
 import {
+  type CallError,
   type CallHead,
   type Cancelable,
   type Channel,
@@ -11,27 +12,33 @@ import {
   type StreamCall,
   type UnaryRpc,
 } from "./channel.ts";
+import { Refusals } from "./refusals.ts";
 import { RequestError } from "./request-error.ts";
-import { wallNow } from "./timers.ts";
+import { steadyNow, wallNow } from "./timers.ts";
 
 export interface CallPlan extends CallHead {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The connection to one member. */
+/** The connection to one address. It is replaced if its member keeps refusing calls. Running calls end on their own connection. */
 export class Endpoint {
   readonly address: string;
-  readonly #channel: Channel;
-  /** The running calls. Closing a channel does not cancel them. */
-  readonly #open = new Set<Cancelable>();
+  /** New calls use this channel. */
+  #channel: Channel;
+  /** Takes over when it is connected. Until then, the old member answers what needs no leader, and gives its errors. */
+  #successor: Channel | undefined;
+  /** The running calls of the present channel and of former ones. */
+  readonly #open = new Map<Channel, Set<Cancelable>>();
+  readonly #refusals = new Refusals();
   readonly #listeners = new Set<() => void>();
-  #isWatching = false;
+  #watched: Channel | undefined;
   #lookup: Promise<boolean> | undefined;
   #isClosed = false;
 
   constructor(address: string, channel: Channel) {
     this.address = address;
     this.#channel = channel;
+    this.#open.set(channel, new Set());
   }
 
   /** Connects in the background if there is no connection. */
@@ -92,38 +99,89 @@ export class Endpoint {
   ): Promise<Response> {
     const { signal } = plan;
     return new Promise((resolve, reject) => {
-      const call = this.#channel.call(rpc, request, declared(plan), (error, answer) => {
+      const channel = this.#channel;
+      const call = channel.call(rpc, request, declared(plan), (error, answer) => {
         removeListener();
-        this.#open.delete(call);
+        this.#ended(channel, call, error);
         if (error === null) resolve(answer as Response);
         else reject(signal?.aborted ? signal.reason : error);
       });
-      this.#open.add(call);
+      this.#open.get(channel)?.add(call);
       const removeListener = onAbort(signal, () => call.cancel());
     });
   }
 
   /** Opens a stream in both directions. */
   open<Request, Response>(rpc: UnaryRpc<Request, Response>, head: CallHead): StreamCall<Request, Response> {
-    const call = this.#channel.open(rpc, declared(head), () => this.#open.delete(call));
-    this.#open.add(call);
+    const channel = this.#channel;
+    const call = channel.open(rpc, declared(head), (error) => this.#ended(channel, call, error));
+    this.#open.get(channel)?.add(call);
     return call;
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const call of this.#open) call.cancel();
-    this.#channel.close();
+    this.#dropSuccessor();
+    for (const [channel, calls] of this.#open) {
+      for (const call of calls) call.cancel();
+      channel.close();
+    }
+  }
+
+  #ended(channel: Channel, call: Cancelable, error: CallError | null): void {
+    this.#open.get(channel)?.delete(call);
+    if (this.#isClosed) return;
+    if (channel !== this.#channel) this.#closeIfUnused(channel);
+    else if (error !== null && this.#successor === undefined && this.#refusals.record(error, steadyNow())) {
+      this.#successor = channel.another();
+      this.#awaitSuccessor();
+    }
+  }
+
+  #awaitSuccessor(): void {
+    const successor = this.#successor;
+    if (successor === undefined) return;
+    const state = successor.state(true);
+    if (state === "ready") this.#switchTo(successor);
+    else if (state === "failed") this.#dropSuccessor();
+    else successor.onNextState(() => this.#awaitSuccessor());
+  }
+
+  #dropSuccessor(): void {
+    const successor = this.#successor;
+    this.#successor = undefined;
+    successor?.close();
+  }
+
+  #switchTo(successor: Channel): void {
+    const former = this.#channel;
+    this.#channel = successor;
+    this.#successor = undefined;
+    this.#open.set(successor, new Set());
+    this.#closeIfUnused(former);
+    this.#notify();
+  }
+
+  #closeIfUnused(former: Channel): void {
+    if (this.#open.get(former)?.size !== 0) return;
+    this.#open.delete(former);
+    former.close();
+  }
+
+  #notify(): void {
+    for (const listener of [...this.#listeners]) listener();
+    this.#watch();
   }
 
   /** One watcher serves all listeners, because a channel cannot remove a watcher. */
   #watch(): void {
-    if (this.#isWatching || this.#isClosed || this.#listeners.size === 0) return;
-    this.#isWatching = true;
-    this.#channel.onNextState(() => {
-      this.#isWatching = false;
-      for (const listener of [...this.#listeners]) listener();
-      this.#watch();
+    const channel = this.#channel;
+    if (this.#watched === channel || this.#isClosed || this.#listeners.size === 0) return;
+    this.#watched = channel;
+    channel.onNextState(() => {
+      if (channel !== this.#channel) return;
+      this.#watched = undefined;
+      this.#notify();
     });
   }
 }

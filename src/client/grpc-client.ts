@@ -1,18 +1,21 @@
 import { isIP } from "node:net";
-import { type ChannelOptions, Client, Metadata } from "@grpc/grpc-js";
+import { type ChannelOptions, type Client, Metadata } from "@grpc/grpc-js";
 import { decode, encode } from "../../proto/codec.ts";
 import { READS_REFUSALS } from "../api/errors.ts";
 import { type Address, parseAddress } from "../platform/network/address.ts";
 import type { ChannelSettings, UnaryRpc } from "./channel.ts";
+import { DialingClient } from "./dialing-client.ts";
 import { proxyFor } from "./proxy.ts";
 import { SocketCredentials } from "./socket-credentials.ts";
+
+const SHUFFLED = { loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }] };
 
 /** Opens a client of another cluster or member. `endpoint` is a client URL, or host:port. */
 export function openGrpcClient(endpoint: string, options: ChannelSettings): Client {
   const address = parseAddress(endpoint);
   const credentials = new SocketCredentials(address, options);
   const { target, tunnel } = routeTo(endpoint, address);
-  return new Client(target, credentials, {
+  const channelOptions = {
     ...tunnel,
     // The rules of grpc-js differ from those of etcd's client. For example, it uses a proxy for loopback addresses.
     "grpc.enable_http_proxy": 0,
@@ -29,7 +32,9 @@ export function openGrpcClient(endpoint: string, options: ChannelSettings): Clie
       // A member can return with another IP address. The default is 30 seconds.
       "grpc.dns_min_time_between_resolutions_ms": options.reconnectMs,
     }),
-  });
+    ...(options.shufflesAddresses && { "grpc.service_config": JSON.stringify(SHUFFLED) }),
+  };
+  return new DialingClient(target, credentials, channelOptions, options);
 }
 
 /** The name that is looked up to reach the endpoint, which can be that of a proxy. Undefined if there is none. */

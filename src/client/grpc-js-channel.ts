@@ -24,10 +24,14 @@ const STATES: Readonly<Record<connectivityState, ChannelState>> = {
 /** The channel of the client library. */
 export class GrpcJsChannel implements Channel {
   readonly hostName: string | undefined;
+  readonly #address: string;
+  readonly #settings: ChannelSettings;
   readonly #client: Client;
 
   constructor(address: string, settings: ChannelSettings) {
     this.hostName = hostNameOf(address);
+    this.#address = address;
+    this.#settings = settings;
     this.#client = openGrpcClient(address, settings);
   }
 
@@ -62,7 +66,7 @@ export class GrpcJsChannel implements Channel {
   open<Request, Response>(
     { path, request, response }: UnaryRpc<Request, Response>,
     { metadata, deadline }: CallHead,
-    onEnd: () => void,
+    onEnd: (error: CallError | null) => void,
   ): StreamCall<Request, Response> {
     const stream = this.#client.makeBidiStreamRequest(
       path,
@@ -71,10 +75,17 @@ export class GrpcJsChannel implements Channel {
       converted(metadata),
       optionsOf(deadline),
     );
-    stream.on("status", onEnd);
+    let failure: CallError | null = null;
+    stream.on("status", () => onEnd(failure));
     // Errors also reject the reads. Without a listener they would end the process if nothing reads at that moment.
-    stream.on("error", () => undefined);
+    stream.on("error", (error: CallError) => {
+      failure = error;
+    });
     return stream;
+  }
+
+  another(): Channel {
+    return new GrpcJsChannel(this.#address, { ...this.#settings, shufflesAddresses: true });
   }
 
   close(): void {

@@ -100,13 +100,17 @@ export function requestErrorOf(error: unknown): RequestError {
   return new RequestError(codeNames.get((error as Partial<CallError>).code ?? Code.Unknown) ?? "Unknown", message);
 }
 
+/** Whether the member says that it has not begun the request. */
+export const hasRefusalTrailer = ({ metadata }: Partial<CallError>): boolean =>
+  metadata?.get(REFUSAL_TRAILER)?.[0] === "true";
+
 /** Whether a member may have carried out a request that failed with this error of gRPC, or still may. */
 export function mayBeCarriedOut(error: unknown): boolean {
   if (error instanceof RequestError) return error.mayBeApplied;
   const { code, reason, message } = requestErrorOf(error);
   if (!UNCERTAIN.has(code)) return false;
   // "server stopped" alone can also end a request that is in the log. etcd never sends the trailer.
-  if ((error as Partial<CallError>).metadata?.get(REFUSAL_TRAILER)?.[0] === "true") return false;
+  if (hasRefusalTrailer(error as Partial<CallError>)) return false;
   if (reason !== undefined) return !REFUSED.has(reason);
   return !(message === PROPOSAL_DROPPED || TOO_LARGE.test(message) || NOT_DELIVERED.test(message));
 }

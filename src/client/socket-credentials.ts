@@ -28,9 +28,8 @@ export class SocketCredentials extends ChannelCredentials {
     return this.#tls !== undefined;
   }
 
-  /** Channels with equal credentials and options can share a connection. */
   override _equals(other: ChannelCredentials): boolean {
-    return this === other || (other instanceof SocketCredentials && !this._isSecure() && !other._isSecure());
+    return this === other;
   }
 
   override _createSecureConnector(): experimental.SecureConnector {

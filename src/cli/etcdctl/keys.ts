@@ -1,9 +1,10 @@
 import type { PutRequest, RangeRequest, RangeResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Connection } from "../../client/connection.ts";
+import type { Connection, Origin } from "../../client/connection.ts";
 import { type WireRange, wireKey, wireRange } from "../../client/key-range.ts";
 import { requestErrorOf } from "../../client/request-error.ts";
+import { shortestAttemptMs } from "../../client/request-queue.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import type { Flags, ParsedWords } from "./flags.ts";
@@ -40,11 +41,29 @@ export const get: Action = async ({ args, flags, session, printer }) => {
   printer.response(rpcs.KVRange, response, rangeViews(printer, response, isValueOnly));
 };
 
-/** Joins the responses of RangeStream. Only the last one has the header and the count. */
+/** Tries other members while one has no leader. */
 async function streamedRange(connection: Connection, request: Partial<RangeRequest>): Promise<RangeResponse> {
-  const { endpoint, credentials } = await connection.ready();
+  const deadline = Date.now() + connection.timeoutMs;
+  for (let attempt = 0; ; attempt++) {
+    const origin = await connection.ready();
+    try {
+      return await streamedRangeAt(origin, request, deadline);
+    } catch (error) {
+      if (requestErrorOf(error).reason !== "noLeader") throw error;
+      await connection.recover(error, origin, attempt);
+      if (deadline - Date.now() < shortestAttemptMs(connection.timeoutMs)) throw error;
+    }
+  }
+}
+
+/** Joins the responses of RangeStream. Only the last one has the header and the count. */
+async function streamedRangeAt(
+  { endpoint, credentials }: Origin,
+  request: Partial<RangeRequest>,
+  deadline: number,
+): Promise<RangeResponse> {
   const metadata = request.serializable ? credentials.anyMember : credentials.withLeader;
-  const call = endpoint.open(rpcs.KVRangeStream, { metadata, deadline: Date.now() + connection.timeoutMs });
+  const call = endpoint.open(rpcs.KVRangeStream, { metadata, deadline });
   call.end(rpcs.KVRangeStream.request.create(request));
   const parts: RangeResponse[] = [];
   try {

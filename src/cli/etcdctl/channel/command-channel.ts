@@ -11,7 +11,7 @@ import type {
   StreamCall,
   UnaryRpc,
 } from "../../../client/channel.ts";
-import { limitOpening } from "../../../client/opening-limit.ts";
+import { limitDialing, limitOpening } from "../../../client/opening-limit.ts";
 import { explainFailure, isRefusedCertificate } from "../../../client/tls-causes.ts";
 import { parseAddress, type SocketPlace } from "../../../platform/network/address.ts";
 import { whyUntimely } from "../../own-certificate.ts";
@@ -105,7 +105,7 @@ export class CommandChannel implements Channel {
   open<Request, Response>(
     { path, request, response }: UnaryRpc<Request, Response>,
     head: CallHead,
-    onEnd: () => void,
+    onEnd: (error: CallError | null) => void,
   ): StreamCall<Request, Response> {
     const exchange = new Exchange(path, head, this.#settings, onEnd);
     this.#place(exchange);
@@ -125,6 +125,10 @@ export class CommandChannel implements Channel {
         }
       },
     };
+  }
+
+  another(): Channel {
+    return new CommandChannel(this.#url, { ...this.#settings, shufflesAddresses: true });
   }
 
   close(): void {
@@ -174,6 +178,7 @@ export class CommandChannel implements Channel {
     for (const place of places) {
       if (winner !== undefined || this.#state === "closed") break;
       const opened = (socket: Socket): void => {
+        limitDialing(socket, this.#settings);
         limitOpening(socket, this.#settings);
         rivals.set(socket, place);
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import { type ChannelSettings, NO_TUNNEL } from "../../../client/channel.ts";
-import { type HttpProxy, proxyFor } from "../../../client/proxy.ts";
+import { type HttpProxy, openTunnel, proxyFor } from "../../../client/proxy.ts";
 import { explainFailure } from "../../../client/tls-causes.ts";
 import {
   type Address,
@@ -12,7 +12,7 @@ import {
   type SocketPlace,
 } from "../../../platform/network/address.ts";
 
-type TlsSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer" | "tlsNames">;
+type RouteSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer" | "tlsNames" | "shufflesAddresses">;
 
 export class Route {
   /** As `hostName` of a channel. */
@@ -21,12 +21,12 @@ export class Route {
   readonly authority: string;
   readonly isSecure: boolean;
   readonly #address: Address;
-  readonly #settings: TlsSettings;
+  readonly #settings: RouteSettings;
   readonly #proxy: HttpProxy | undefined;
   /** The member or its proxy. */
   readonly #first: SocketPlace;
 
-  constructor(address: Address, settings: TlsSettings) {
+  constructor(address: Address, settings: RouteSettings) {
     this.#address = address;
     this.#settings = settings;
     this.#proxy = address.kind === "tcp" ? proxyFor(address, process.env) : undefined;
@@ -45,6 +45,7 @@ export class Route {
     const found = await dns.lookup(this.hostName, { all: true }).catch((cause: unknown) => {
       throw new Error(`Name resolution failed for target dns:${this.hostName}:${first.port}`, { cause });
     });
+    if (this.#settings.shufflesAddresses) found.push(...found.splice(0, Math.floor(Math.random() * found.length)));
     const turns = found.map(({ address, family }, at) => ({
       host: address,
       turn: found.slice(0, at).filter((earlier) => earlier.family === family).length,
@@ -62,7 +63,7 @@ export class Route {
     const step = <Result>(done: Promise<Result>): Promise<Result> => Promise.race([done, closed]);
     if (this.#proxy === undefined) await step(once(socket, "connect"));
     else {
-      await step(tunnel(socket, this.authority, this.#proxy)).catch((cause: unknown) => {
+      await step(openTunnel(socket, this.authority, this.#proxy.credentials)).catch((cause: unknown) => {
         throw new Error(NO_TUNNEL, { cause });
       });
     }
@@ -79,14 +80,4 @@ export class Route {
     await new Promise((resolve, reject) => secured.once("secureConnect", resolve).on("error", reject));
     return secured;
   }
-}
-
-async function tunnel(socket: Socket, target: string, { credentials }: HttpProxy): Promise<void> {
-  const { request } = await import("node:http");
-  const login = credentials && { "Proxy-Authorization": `Basic ${Buffer.from(credentials).toString("base64")}` };
-  const headers = { Host: target, ...login };
-  const asked = request({ method: "CONNECT", path: target, headers, createConnection: () => socket }).end();
-  const [{ statusCode }, , early] = await once(asked, "connect");
-  if (statusCode !== 200) throw new Error(`the proxy answered with the status ${statusCode}`);
-  if (early.length > 0) socket.unshift(early);
 }
