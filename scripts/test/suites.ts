@@ -59,6 +59,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: CLUSTER,
     cores: 2,
   },
+  "lasting-faults": { tier: "all", files: ["chaos/lasting.long"], tools: NETWORK, cores: 2 },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {

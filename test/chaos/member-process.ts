@@ -8,7 +8,6 @@ import { ORDERS, type Order } from "./inside/orders.ts";
 import type { Place } from "./network.ts";
 import type { Program } from "./programs.ts";
 
-const RESTART_MS = 500;
 /** A member that keeps ending would fill the report. */
 const MOST_PROBLEMS = 3;
 
@@ -29,6 +28,8 @@ export class MemberProcess {
   /** These apply from the next start on. */
   program: Program;
   flags: readonly string[] = [];
+  /** The time after which a process that has ended starts again. */
+  restartMs = 500;
   /** The last term in which it became the leader. */
   ledTerm = 0;
   /** A member without data ends if it cannot reach the others. */
@@ -171,7 +172,7 @@ export class MemberProcess {
       const text = `${this.name} ended by itself with ${ending}: ${life.lastError.slice(0, 800)}`;
       recordEvent(this.#directory, { kind: "problem", text, at: now() });
     }
-    setTimeout(() => this.#start(), RESTART_MS);
+    setTimeout(() => this.#start(), this.restartMs);
   }
 
   #log(line: string): void {

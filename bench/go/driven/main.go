@@ -1,4 +1,4 @@
-// etcd's client, driven by test/chaos/lasting/clients/go.ts. It watches one key, holds a lease, and makes one call for
+// etcd's client, driven by test/chaos/lasting/clients/go.ts. It watches one key twice, holds a lease, and makes one call for
 // each line of its input. It repeats nothing beyond what etcd's client repeats by itself.
 package main
 
@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"time"
 
@@ -61,10 +62,10 @@ func connect(given settings) *etcd.Client {
 	return must(etcd.New(config))
 }
 
-func watchAtHome(client *etcd.Client, given settings) etcd.WatchChan {
+func watchAtHome(ctx context.Context, client *etcd.Client, given settings) etcd.WatchChan {
 	for range placements {
 		watcher := etcd.NewWatcher(client)
-		changes := watcher.Watch(context.Background(), given.Key, etcd.WithCreatedNotify())
+		changes := watcher.Watch(ctx, given.Key, etcd.WithCreatedNotify())
 		if created := <-changes; created.Header.MemberId == given.HomeID {
 			return changes
 		}
@@ -72,6 +73,21 @@ func watchAtHome(client *etcd.Client, given settings) etcd.WatchChan {
 		time.Sleep(50 * time.Millisecond)
 	}
 	panic("no watch reached the wanted member")
+}
+
+func follow(name string, changes etcd.WatchChan) <-chan object {
+	pairs := make(chan object)
+	go func() {
+		var err error
+		for response := range changes {
+			err = response.Err()
+			for _, event := range response.Events {
+				pairs <- pairOf(event.Kv)
+			}
+		}
+		report(object{"kind": "lost", "what": "watch", "reason": fmt.Sprintf("%s: %v", name, err)})
+	}()
+	return pairs
 }
 
 func renewAtHome(client *etcd.Client, given settings, id etcd.LeaseID) <-chan *etcd.LeaseKeepAliveResponse {
@@ -120,16 +136,16 @@ func main() {
 	must(0, json.Unmarshal([]byte(os.Args[1]), &given))
 	client := connect(given)
 
-	changes := watchAtHome(client, given)
+	plain := follow("plain", watchAtHome(context.Background(), client, given))
+	strict := follow("WithRequireLeader", watchAtHome(etcd.WithRequireLeader(context.Background()), client, given))
+	// A change counts when both watches have delivered it.
 	go func() {
-		var err error
-		for response := range changes {
-			err = response.Err()
-			for _, event := range response.Events {
-				report(object{"kind": "change", "pair": pairOf(event.Kv)})
+		for pair := range plain {
+			if !maps.Equal(pair, <-strict) {
+				panic("the two watches have different events")
 			}
+			report(object{"kind": "change", "pair": pair})
 		}
-		report(object{"kind": "lost", "what": "watch", "reason": fmt.Sprint(err)})
 	}()
 
 	lease := must(client.Grant(context.Background(), given.TTLSeconds)).ID

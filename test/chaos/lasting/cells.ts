@@ -1,10 +1,16 @@
 /** Turns the records of the users into the cells of the table, and checks their history. */
+import { WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { isSamePair } from "../../simulator/checkers/model-store.ts";
+import type { KeyValue } from "../../simulator/history.ts";
+import { watchResponseOf } from "../../simulator/wire.ts";
 import { checkLinearizable, checkWrites } from "../checkers/keys.ts";
 import { replay, revisionOf } from "../checkers/replay.ts";
-import type { Call, Entry } from "../history.ts";
+import { type Call, type Entry, JOURNAL } from "../history.ts";
 import type { User } from "./user.ts";
 
+export const TTL_SECONDS = 15;
+/** A lease that gets its full time from a new leader, and no renewal, expires while the fault lasts. */
+export const FAULT_MS = 25_000;
 /** Clients must be served from this time after the fault on. */
 export const GRACE_MS = 5_000;
 /** A watch is behind while it lacks a write that was acknowledged this long ago. */
@@ -78,17 +84,24 @@ export function missesOf({ calls, failed, lastFailureMs = 0, lagMs, lostWatches,
   return misses;
 }
 
-/** Returns the wrong answers. `journal` has the events of all revisions. */
-export function violationsOf(users: readonly Observer[], journal: readonly Entry[]): string[] {
-  const replayed = replay([...users.flatMap(({ calls }) => calls), ...journal]);
+/** The history as the checkers need it. `journal` has the puts of all revisions, and was read after the last call. */
+export function entriesOf(users: readonly Observer[], journal: readonly KeyValue[]): Entry[] {
+  const calls = users.flatMap((user) => user.calls);
+  const at = Math.max(...calls.map(({ until }) => until)) + 1;
+  const events = journal.map((kv) => ({ kind: "put", kv, prevKv: undefined }) as const);
+  const message = { kind: "response", response: { ...watchResponseOf(WatchResponse.create({})), events } } as const;
+  return [...calls, { kind: "watch", client: JOURNAL, member: "", stream: 0, from: at, until: at, message }];
+}
+
+/** Returns the wrong answers. */
+export function violationsOf(users: readonly Observer[], journal: readonly KeyValue[]): string[] {
+  const replayed = replay(entriesOf(users, journal));
   const violations = [checkWrites(replayed), checkLinearizable(replayed)]
     .filter(({ isSatisfied }) => !isSatisfied)
     .map(({ name, summary }) => `${name}: ${summary}`);
-  if (replayed.broken !== undefined) return violations;
-  const written = replayed.truth.changes.flatMap((changes) => changes ?? []);
   for (const { name, key, changes } of users) {
-    const right = written.filter(({ kv }) => kv.key === key);
-    const wrong = changes.find(({ kv }, index) => right[index] === undefined || !isSamePair(right[index].kv, kv));
+    const right = journal.filter((kv) => kv.key === key);
+    const wrong = changes.find(({ kv }, index) => right[index] === undefined || !isSamePair(right[index], kv));
     if (wrong) violations.push(`the watch of ${name} has a gap or a wrong event at revision ${wrong.kv.modRevision}`);
   }
   return violations;

@@ -1,29 +1,41 @@
 /** The process of one row. It is the first of its namespace, so the members and clients end with it. */
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
-import { watchResponseOf } from "../../simulator/wire.ts";
+import type { KeyValue } from "../../simulator/history.ts";
 import { until } from "../../support/until.ts";
 import { eventsOf, now } from "../events.ts";
-import { appendHistory, JOURNAL, type Watched } from "../history.ts";
+import { appendHistory } from "../history.ts";
 import type { MemberProcess } from "../member-process.ts";
 import { namespacePlaces, output } from "../network.ts";
 import { Balancer } from "./balancer.ts";
-import { type Cell, COLUMNS, cellOf, GRACE_MS, missesOf, type Span, seconds, violationsOf } from "./cells.ts";
+import {
+  type Cell,
+  COLUMNS,
+  cellOf,
+  entriesOf,
+  FAULT_MS,
+  GRACE_MS,
+  LAG_MS,
+  missesOf,
+  type Span,
+  seconds,
+  TTL_SECONDS,
+  violationsOf,
+} from "./cells.ts";
 import type { ClientSettings } from "./clients/client.ts";
 import { goClient } from "./clients/go.ts";
 import { jsonClient } from "./clients/json.ts";
 import { libraryClient } from "./clients/library.ts";
 import { LASTING_FAULTS, type LastingFault } from "./faults.ts";
 import { pairOf } from "./gateway.ts";
-import type { RowResult, RowSettings } from "./rows.ts";
+import { NOT_SET_UP, type RowResult, type RowSettings } from "./rows.ts";
 import { insist, PATIENCE_MS, Trio } from "./trio.ts";
-import { CALL_MS, keyValueOf, User } from "./user.ts";
+import { CALL_MS, keyValueOf, User, workUntil } from "./user.ts";
 
-const TTL_SECONDS = 15;
-/** A lease that gets its full time from a new leader, and no renewal, expires within this time. */
-const FAULT_MS = 25_000;
+/** The watches at each member before the fault. A Go client has two. */
+const WATCHES = COLUMNS.length + COLUMNS.filter(({ client }) => client === "Go").length;
 /** The checkers then have enough to check, even if no call succeeds during the fault. */
 const CALLS_BEFORE = 8;
 /** A time-to-live is a limit on time too, so a patient row has a longer one. */
@@ -55,27 +67,25 @@ async function startUsers(trio: Trio): Promise<User[]> {
     library: libraryClient,
     JSON: (given: ClientSettings, user: User) => jsonClient(trio.trust, given, user),
   };
-  const users: User[] = [];
-  for (const { name, client, route } of COLUMNS) {
-    const opening = trio.members.map(async (member, home) => {
-      const user = new User(name, member.name);
-      const given: ClientSettings = {
-        ...(route === "balancer"
-          ? { endpoints: [await balancer.open(member)], home: 0 }
-          : { endpoints: trio.members.map(({ clientUrl }) => clientUrl), home }),
-        homeId: (await trio.headerAt(member)).member_id,
-        authorityFile: trio.authorityFile,
-        key: name,
-        ttlSeconds: isPatient ? PATIENT_TTL_SECONDS : TTL_SECONDS,
-        detectsSilence: fault.isSilent === true,
-      };
-      return { user, opened: await open[client](given, user) };
-    });
-    for (const { user, opened } of await Promise.all(opening)) {
-      user.start(opened, users.push(user));
-      await sleep(CALL_MS / (COLUMNS.length * trio.members.length));
-    }
-  }
+  const headers = await Promise.all(trio.members.map((member) => trio.headerAt(member)));
+  const seats = COLUMNS.flatMap((column) => trio.members.map((member, home) => ({ ...column, member, home })));
+  const starting = seats.map(async ({ name, client, route, member, home }, index) => {
+    const user = new User(name, member.name);
+    const given: ClientSettings = {
+      ...(route === "balancer"
+        ? { endpoints: [await balancer.open(member)], home: 0 }
+        : { endpoints: trio.members.map(({ clientUrl }) => clientUrl), home }),
+      homeId: headers[home]?.member_id ?? "",
+      authorityFile: trio.authorityFile,
+      key: name,
+      ttlSeconds: isPatient ? PATIENT_TTL_SECONDS : TTL_SECONDS,
+      detectsSilence: fault.isSilent === true,
+    };
+    await sleep((index * CALL_MS) / seats.length);
+    user.start(await open[client](given, user), index);
+    return user;
+  });
+  const users = await Promise.all(starting);
   const isServed = ({ calls, changes }: User): boolean =>
     changes.length > 0 && calls.filter(({ outcome }) => outcome.kind === "ok").length >= CALLS_BEFORE;
   await until("all clients are served before the fault", () => users.every(isServed), PATIENCE_MS);
@@ -86,12 +96,6 @@ async function startUsers(trio: Trio): Promise<User[]> {
 function cellsOf(trio: Trio, users: readonly User[], span: Span): Cell[] {
   const usersOf = (column: string): User[] => users.filter(({ key }) => key === column);
   return COLUMNS.map(({ name }) => cellOf(usersOf(name), trio.faultAt, span));
-}
-
-/** Lets the users work until this time, and waits for the outcomes of their calls. */
-async function workUntil(users: readonly User[], time: number): Promise<void> {
-  await sleep(Math.max(0, time - now()));
-  await Promise.all(users.map((user) => user.settle()));
 }
 
 async function timedSpan({ faultAt }: Trio, users: readonly User[]): Promise<Span> {
@@ -125,25 +129,13 @@ async function patientSpan(trio: Trio, users: readonly User[], witness: MemberPr
 }
 
 /** Reads what each revision has changed. */
-async function journalAt(trio: Trio, member: MemberProcess): Promise<Watched[]> {
+async function journalAt(trio: Trio, member: MemberProcess): Promise<KeyValue[]> {
   const revision = Number((await trio.headerAt(member)).revision);
-  const empty = watchResponseOf(WatchResponse.create({}));
-  const journal: Watched[] = [];
+  const journal: KeyValue[] = [];
   const all = { key: btoa("\0"), range_end: btoa("\0"), start_revision: 1 };
-  for await (const response of trio.gatewayOf(member).watch(all)) {
-    const pairs = (response.events ?? []).map(({ kv }) => keyValueOf(atob(kv.key), pairOf(kv)));
-    const events = pairs.map((kv) => ({ kind: "put", kv, prevKv: undefined }) as const);
-    const message = { kind: "response", response: { ...empty, events } } as const;
-    journal.push({
-      kind: "watch",
-      client: JOURNAL,
-      member: member.name,
-      stream: 0,
-      from: now(),
-      until: now(),
-      message,
-    });
-    if (pairs.some(({ modRevision }) => modRevision >= revision)) break;
+  for await (const { events = [] } of trio.gatewayOf(member).watch(all)) {
+    journal.push(...events.map(({ kv }) => keyValueOf(atob(kv.key), pairOf(kv))));
+    if ((journal.at(-1)?.modRevision ?? 0) >= revision) break;
   }
   return journal;
 }
@@ -159,25 +151,35 @@ function writeFailures({ faultAt }: Trio, users: readonly User[]): void {
   }
 }
 
-async function measure(): Promise<RowResult> {
+/** The witness is a member without a fault. */
+async function setUp() {
   const trio = await startMembers();
   const users = await startUsers(trio);
   const leader = await insist(() => trio.leader());
   const [follower, witness] = trio.members.filter((member) => member !== leader) as [MemberProcess, MemberProcess];
   const [victim, others] = settings.role === "leader" ? [leader, [follower, witness]] : [follower, [witness, leader]];
-  const problems: string[] = [];
   const watchers = await trio.watchersAt(victim);
-  // On a busy machine, a client can leave its member before the fault.
-  if (isPatient ? !(watchers > 0) : watchers !== COLUMNS.length) {
-    problems.push(`${victim.name} had ${watchers} watches before the fault, instead of one of each column`);
-  }
+  if (watchers !== WATCHES) throw new Error(`${victim.name} has ${watchers} watches, instead of ${WATCHES}`);
+  return { trio, users, leader, victim, others, witness };
+}
 
+async function measure(): Promise<RowResult> {
+  const { trio, users, leader, victim, others, witness } = await setUp().catch((error) => {
+    console.error(`${settings.name} could not be set up: ${error}`);
+    process.exit(NOT_SET_UP);
+  });
+  const problems: string[] = [];
   let cells: Cell[] = [];
   let elections = 0;
   const last = async (): Promise<void> => {
     trio.faultAt = now();
     trio.note(`${victim.name}: ${fault.title}. The leader is ${leader.name}`);
+    const stalls = monitorEventLoopDelay({ resolution: 100 });
+    stalls.enable();
     const span = await (isPatient ? patientSpan(trio, users, witness) : timedSpan(trio, users));
+    const stallMs = stalls.max / 1e6;
+    if (!isPatient && stallMs > LAG_MS)
+      problems.push(`the machine is too busy: clients stalled for ${seconds(stallMs)}`);
     cells = cellsOf(trio, users, span);
     elections = eventsOf(directory).filter((event) => event.kind === "leader" && event.at > trio.faultAt).length;
     writeFailures(trio, users);
@@ -189,7 +191,7 @@ async function measure(): Promise<RowResult> {
   await Promise.all([victim.hold("SIGKILL"), ...users.map((user) => user.stop())]);
   const observed = users.map((user) => ({ ...user, name: user.name, changes: [...user.changes] }));
   const journal = await insist(() => journalAt(trio, witness));
-  appendHistory(directory, "all", [...users.flatMap(({ calls }) => calls), ...journal]);
+  appendHistory(directory, "all", entriesOf(observed, journal));
   problems.push(...violationsOf(observed, journal));
   for (const event of eventsOf(directory)) {
     // A member may exit if its disk fails.

@@ -11,6 +11,9 @@ import { type FaultName, LASTING_FAULTS } from "./faults.ts";
 
 /** A row that takes longer hangs. */
 export const ROW_LIMIT_MS = 300_000;
+/** The exit code of a row that failed before its fault. On a busy machine, a client can leave its member too early. */
+export const NOT_SET_UP = 3;
+const SET_UP_ATTEMPTS = 3;
 
 export interface Row {
   readonly name: string;
@@ -45,13 +48,14 @@ export async function buildHelpers(folder: string): Promise<RowSettings["helpers
 }
 
 /** Leaves the logs and the history in the directory. */
-export async function runRow(settings: RowSettings, interrupted: AbortSignal): Promise<RowResult> {
+export async function runRow(settings: RowSettings, interrupted: AbortSignal, attempt = 1): Promise<RowResult> {
   const { directory } = settings;
   mkdirSync(directory, { recursive: true });
   const node = [process.execPath, NO_OPTIMIZER, "--import=tsx", join(import.meta.dirname, "row.ts")];
   const [command, ...words] = [...PRIVATE, ...node, JSON.stringify(settings)];
   const child = spawn(command, words, {
     cwd: root,
+    detached: true,
     stdio: ["pipe", "inherit", "inherit"],
     timeout: ROW_LIMIT_MS,
     killSignal: "SIGKILL",
@@ -61,6 +65,10 @@ export async function runRow(settings: RowSettings, interrupted: AbortSignal): P
   const [code, signal] = await once(child, "exit");
   interrupted.removeEventListener("abort", stop);
   rmSync(join(directory, "data"), { recursive: true, force: true, maxRetries: 5 });
+  if (code === NOT_SET_UP && attempt < SET_UP_ATTEMPTS && !interrupted.aborted) {
+    rmSync(directory, { recursive: true });
+    return await runRow(settings, interrupted, attempt + 1);
+  }
   if (code !== 0) return { cells: [], problems: [`the row broke off with ${signal ?? `code ${code}`}`], elections: 0 };
   return JSON.parse(readFileSync(join(directory, "result.json"), "utf8"));
 }

@@ -9,6 +9,8 @@ import type { Place } from "../network.ts";
 import { Gateway } from "./gateway.ts";
 
 export const PATIENCE_MS = 90_000;
+/** A member that keeps exiting must not take the CPU from the others. */
+const RESTART_MS = 5_000;
 
 /** Repeats a step of the harness until it succeeds. */
 export async function insist<Result>(attempt: () => Promise<Result>): Promise<Result> {
@@ -43,6 +45,7 @@ export class Trio {
       const { cert, key } = authority.issue(member.name, "both", 30, { names: [], addresses });
       const pem = `${member.dataDir}.pem`;
       writeFileSync(pem, cert + key, { mode: 0o600 });
+      member.restartMs = RESTART_MS;
       member.flags = [
         `--initial-cluster=${this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`,
         ...["cert-file", "key-file", "peer-cert-file", "peer-key-file"].map((flag) => `--${flag}=${pem}`),

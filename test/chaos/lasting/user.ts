@@ -1,5 +1,6 @@
 /** The work of one client, and the record of what the client has seen. */
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue, Outcome, Request, Response } from "../../simulator/history.ts";
 import { get, put, txn } from "../../simulator/plain-requests.ts";
 import { now } from "../events.ts";
@@ -7,10 +8,10 @@ import type { Call } from "../history.ts";
 import type { Answer, CallKind, Client, Listener, Pair } from "./clients/client.ts";
 
 /** A call begins this often, whether or not earlier calls have ended. */
-export const CALL_MS = 250;
+export const CALL_MS = 500;
 const CYCLE: readonly CallKind[] = ["put", "get", "txn", "get"];
-/** Every fifth write has 4 KB, which do not fit into a packet even if they are compressed. */
-const LARGE_EVERY = 10;
+/** Every third write has 4 KB, which do not fit into a packet even if they are compressed. */
+const LARGE_EVERY = 6;
 const LARGE_RANDOM_BYTES = 3_000;
 
 export function keyValueOf(key: string, { value, createRevision, modRevision, version }: Pair): KeyValue {
@@ -85,4 +86,10 @@ export class User implements Listener {
     const kvs = pairs.map((pair) => keyValueOf(this.key, pair));
     return { kind: "range", revision, kvs, more: false, count: kvs.length };
   }
+}
+
+/** Lets the users work until this time, and waits for the outcomes of the calls that they have begun by then. */
+export async function workUntil(users: readonly User[], time: number): Promise<void> {
+  await sleep(Math.max(0, time - now()));
+  await Promise.all(users.map((user) => user.settle()));
 }
