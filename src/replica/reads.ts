@@ -37,7 +37,7 @@ interface Round {
   readonly firstId: bigint;
   readonly startedAt: number;
   askedAt: number;
-  readers: readonly Reader[];
+  readonly readers: readonly Reader[];
 }
 
 interface ConfirmedRound {
@@ -179,6 +179,11 @@ export class Reads {
     this.#scheduleStart();
   }
 
+  /** Fails the reads of clients. The reads of the member itself go on. */
+  refuseWaiting(error: ApiError): void {
+    this.#failReaders(({ limits }) => (limits === PATIENT || limits === ONLY_CONFIRMED ? undefined : error));
+  }
+
   stop(reason = errors.stopped): void {
     this.#stopped = reason;
     this.#timer?.cancel();
@@ -254,33 +259,33 @@ export class Reads {
         this.#options.onRetry?.(this.#lastId.toString(16).padStart(2 * ID_BYTES, "0"), retryMs);
         this.#repeat();
       }
-      this.#waiting = this.#waiting.filter((reader) => !this.#expired(reader, now));
-      this.#confirmed = this.#confirmed
-        .map(({ index, readers }) => ({ index, readers: readers.filter((reader) => !this.#expired(reader, now)) }))
-        .filter(({ readers }) => readers.length > 0);
-      for (const round of this.#rounds) {
-        round.readers = round.readers.filter((reader) => !this.#expired(reader, now));
-        if (round.readers.length === 0) this.#options.observer.slowReadRounds++;
-      }
-      this.#rounds = this.#rounds.filter(({ readers }) => readers.length > 0);
-      this.#scheduleStart();
+      this.#failReaders((reader) => expiryOf(reader, now));
       if (this.#count > 0) this.#watchTime();
     }, 100);
   }
 
-  #expired(reader: Reader, now: number): boolean {
-    const error = reader.limits.aborted
-      ? errors.canceled
-      : reader.limits.deadline !== undefined && now >= reader.limits.deadline
-        ? errors.deadlineExceeded
-        : now >= reader.expiresAt
-          ? errors.timeout
-          : undefined;
-    if (error === undefined) return false;
-    this.#count--;
-    this.#options.observer.failedReads++;
-    reader.waiter.fail(error);
-    return true;
+  /** Fails each reader for which `errorOf` returns an error, and drops the rounds that have no reader left. */
+  #failReaders(errorOf: (reader: Reader) => ApiError | undefined): void {
+    const { observer } = this.#options;
+    const failed: [Reader, ApiError][] = [];
+    const stays = (reader: Reader): boolean => {
+      const error = errorOf(reader);
+      if (error !== undefined) failed.push([reader, error]);
+      return error === undefined;
+    };
+    const remaining = <T extends Round | ConfirmedRound>(rounds: readonly T[]): T[] =>
+      rounds
+        .map((round) => ({ ...round, readers: round.readers.filter(stays) }))
+        .filter(({ readers }) => readers.length > 0);
+    const inFlight = this.#rounds.length;
+    this.#waiting = this.#waiting.filter(stays);
+    this.#confirmed = remaining(this.#confirmed);
+    this.#rounds = remaining(this.#rounds);
+    observer.slowReadRounds += inFlight - this.#rounds.length;
+    observer.failedReads += failed.length;
+    this.#count -= failed.length;
+    this.#scheduleStart();
+    for (const [{ waiter }, error] of failed) waiter.fail(error);
   }
 
   #resolve(readers: readonly Reader[]): void {
@@ -290,4 +295,10 @@ export class Reads {
       for (const { waiter } of readers) waiter.succeed();
     });
   }
+}
+
+function expiryOf({ limits, expiresAt }: Reader, now: number): ApiError | undefined {
+  if (limits.aborted) return errors.canceled;
+  if (limits.deadline !== undefined && now >= limits.deadline) return errors.deadlineExceeded;
+  return now >= expiresAt ? errors.timeout : undefined;
 }

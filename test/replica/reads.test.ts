@@ -173,6 +173,20 @@ test("G-6: a read ends at the client's deadline, or when the client cancels it",
   expect(cancelled.state).toBe(errors.canceled);
 });
 
+test("a refusal fails the reads of clients at every stage, and not those of the member", async () => {
+  const ofClient = () => track(reads.barrier(limitsOf(PATIENT.signal)));
+  const confirmed = ofClient();
+  await env.settle();
+  await answer(0, 12);
+  const inFlight = ofClient();
+  const own = [track(reads.sharedConfirmation()), await begin()];
+  const waiting = ofClient();
+  reads.refuseWaiting(errors.noLeader);
+  await answer(1, 10);
+  for (const { state } of [confirmed, inFlight, waiting]) expect(state).toBe(errors.noLeader);
+  expect(own.map(({ state }) => state)).toEqual([DONE, DONE]);
+});
+
 test("a stop fails all reads", async () => {
   const waiting = await begin();
   const next = track(reads.barrier(PATIENT));

@@ -29,9 +29,10 @@ beforeEach(() => {
   caughtUp = Promise.resolve();
 });
 
-function call(): FakeCall<SnapshotRequest, SnapshotResponse> {
+function call(hindrance?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
   const server = {
     state: {},
+    service: { hindrance },
     status: () => ({ leader }),
     readBarrier: (limits: CallLimits) => withLimits(env, caughtUp, limits),
     versions: () => ({ storage: "3.6.0" }),
@@ -81,6 +82,14 @@ describe("N-7: Snapshot", () => {
     expect([open, given]).toEqual([0, 0]);
     await env.advance(2);
     expect([one.ended, given]).toEqual(["ok", pieces]);
+  });
+
+  test("does not wait at a member that knows that it cannot serve", async () => {
+    caughtUp = new Promise(() => undefined);
+    const one = call({ cause: "behind" });
+    one.send({});
+    await env.settle();
+    expect(one.ended).toBe("ok");
   });
 
   /** Reads one piece after each pause, and returns how the call ended. */

@@ -205,6 +205,7 @@ export class ServiceCheck implements Part {
   #refuse(refusal: CannotServe): void {
     this.refusal = refusal;
     this.#replica.proposals.refuseHeld(refusal);
+    this.#replica.reads.refuseWaiting(refusal);
     for (const listener of [...this.#listeners]) listener(refusal);
   }
 }
