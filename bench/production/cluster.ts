@@ -1,6 +1,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import type { Cluster } from "../../test/support/cluster.ts";
 import { authority, craft, places, uses } from "../../test/support/crafted.ts";
+import { freePorts } from "../../test/support/ports.ts";
 import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
 
 const FLAGS = [
@@ -26,7 +27,12 @@ export function rsaCertificates(): Certificates {
 
 /** Starts three members that require certificates from clients and peers. */
 export async function startWithTls(certificates: Certificates, binary: string): Promise<Cluster> {
-  const cluster = await createSecureCluster(certificates, [binary, binary, binary], FLAGS);
+  const httpPorts = await freePorts(3);
+  const cluster = await createSecureCluster(certificates, [binary, binary, binary], (position) => [
+    ...FLAGS,
+    // With TLS on a shared port, etcd passes gRPC through Go's slower HTTP server, and advises against that.
+    `--listen-client-http-urls=https://127.0.0.1:${httpPorts[position]}`,
+  ]);
   try {
     // `cluster.start` would wait for a line that the members do not log at this level.
     for (const member of cluster.members) member.start();

@@ -56,13 +56,13 @@ export function initialWithHttps(places: readonly Place[]): string {
 export async function createSecureCluster(
   certificates: Certificates,
   binaries: readonly string[] = [quorate, quorate, quorate],
-  extraFlags: readonly string[] = [],
+  extraFlags: readonly string[] | ((position: number) => readonly string[]) = [],
   env: Readonly<Record<string, string>> = {},
 ): Promise<Cluster> {
   const flagsOf = (place: Place, all: readonly Place[]) => [
     initialWithHttps(all),
     ...certificates.flagsOf(place),
-    ...extraFlags,
+    ...(typeof extraFlags === "function" ? extraFlags(all.indexOf(place)) : extraFlags),
   ];
   const { members, directory } = await createCluster(binaries.length, flagsOf, binaries, env);
   return new Cluster(members, directory, credentialsIn(certificates.files.directory));
