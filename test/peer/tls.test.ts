@@ -70,7 +70,7 @@ describe("members that speak TLS with each other", () => {
     await until(() => b.received.length === 2, "both messages");
     assert.deepEqual(
       b.received.find(({ type }) => type === "MsgApp"),
-      { digest: undefined, synced: undefined, ...append(1n, 2n, 0, 20, 100_000) },
+      { digest: undefined, ...append(1n, 2n, 0, 20, 100_000) },
     );
     const call = await a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 30_000 });
     expect(call.body.toString()).toBe("/members");
