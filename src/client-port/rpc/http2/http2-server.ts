@@ -56,8 +56,6 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
 
 /** etcd's Go client compares this text, and concludes that no member has seen the call. */
 const NO_CONNECTION = "there is no connection available";
-/** etcd's Go client repeats these calls after any error with the code Unavailable, so they can tell it the reason. */
-const ALWAYS_REPEATED: ReadonlySet<string> = new Set([rpcs.KVRange.path, rpcs.AuthAuthenticate.path]);
 /** A stranded client keeps a connection for this time. A balancer may then have another member for it. */
 const STRANDED_CONNECTION_MS = 5_000;
 
@@ -215,10 +213,10 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
    * - Clients with READS_REFUSALS keep the connection, to ask for the status.
    * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
    * - Most other gRPC clients repeat a refused stream, but only once. So their next connection must wait for the member.
-   * A stream that has had responses cannot be refused. It ends with NO_CONNECTION, because clients give up a watch after "no leader".
+   * A stream that has had responses cannot be refused. It ends with an error after which clients resume it.
    */
   sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady, hasResponded = false): void {
-    const { metadata, handler } = head;
+    const { metadata } = head;
     const { code, message } = error;
     if (metadata.has(READS_REFUSALS)) {
       stream.fail(code, message, true);
@@ -236,7 +234,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     }
     // A program that requires a leader must learn that its watch gets no events (W-15).
     const mustKnow = isStranded && metadata.get("hasleader") === "true";
-    const getsReason = mustKnow || (isLasting && ALWAYS_REPEATED.has(handler.rpc.path));
+    const getsReason = mustKnow || (isLasting && isRepeatedAfter(message, head));
     if (repeatsOften || hasResponded) stream.fail(code, getsReason ? message : NO_CONNECTION, true);
     else connection?.refuse(stream);
   }
@@ -249,6 +247,12 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   over(call: GrpcCall): void {
     if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();
   }
+}
+
+/** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */
+function isRepeatedAfter(message: string, { handler: { kind, rpc } }: CallHead): boolean {
+  if (kind === "stream") return message !== errors.noLeader.message;
+  return rpc.path === rpcs.KVRange.path || rpc.path === rpcs.AuthAuthenticate.path;
 }
 
 function refusal(stream: Http2Stream, error: ApiError): StreamReceiver {
