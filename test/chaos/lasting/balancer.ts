@@ -32,9 +32,11 @@ export class Balancer {
     this.#isBalancing = true;
   }
 
-  #next(): MemberProcess | undefined {
+  /** During an election, all probes can fail. The balancer then uses all members. */
+  #next(): MemberProcess {
     const ready = this.#trio.members.filter((member) => !this.#unready.has(member));
-    return ready[this.#turn++ % ready.length];
+    const usable = ready.length > 0 ? ready : this.#trio.members;
+    return usable[this.#turn++ % usable.length] as MemberProcess;
   }
 
   async #probe(member: MemberProcess): Promise<void> {
@@ -48,11 +50,7 @@ export class Balancer {
   }
 }
 
-function relay(client: Socket, member: MemberProcess | undefined): void {
-  if (member === undefined) {
-    client.destroy();
-    return;
-  }
+function relay(client: Socket, member: MemberProcess): void {
   const upstream = connect({ host: member.place.host, port: member.place.clientPort, noDelay: true });
   // After an error, the pipeline destroys both sockets, so the client sees the failure.
   pipeline(client, upstream, client, () => upstream.destroy());

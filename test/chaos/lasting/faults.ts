@@ -77,8 +77,7 @@ export const LASTING_FAULTS = {
   killed: {
     title: "killed",
     async run({ victim, last }) {
-      const wasRunning = await victim.hold("SIGKILL");
-      await last();
+      const [wasRunning] = await Promise.all([victim.hold("SIGKILL"), last()]);
       return wasRunning && victim.pid === undefined;
     },
   },

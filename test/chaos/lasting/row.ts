@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue } from "../../simulator/history.ts";
 import { until } from "../../support/until.ts";
 import { eventsOf, now } from "../events.ts";
-import { appendHistory } from "../history.ts";
+import { appendHistory, type Call } from "../history.ts";
 import type { MemberProcess } from "../member-process.ts";
 import { namespacePlaces, output } from "../network.ts";
 import { Balancer } from "./balancer.ts";
@@ -17,7 +17,6 @@ import {
   entriesOf,
   FAULT_MS,
   GRACE_MS,
-  LAG_MS,
   missesOf,
   type Span,
   seconds,
@@ -38,6 +37,8 @@ import { CALL_MS, keyValueOf, User, workUntil } from "./user.ts";
 const WATCHES = COLUMNS.length + COLUMNS.filter(({ client }) => client === "Go").length;
 /** The checkers then have enough to check, even if no call succeeds during the fault. */
 const CALLS_BEFORE = 8;
+/** The machine is too busy for a measurement if a call before the fault, or a pause of this process, takes so long. */
+const STALL_MS = 750;
 /** A time-to-live is a limit on time too, so a patient row has a longer one. */
 const PATIENT_TTL_SECONDS = 30;
 /** Each user makes every kind of call in this time, and a large write. */
@@ -53,6 +54,7 @@ async function startMembers(): Promise<Trio> {
   for (const member of trio.members) {
     if (fault.disks === "small")
       await output("mount", "-t", "tmpfs", "-o", "size=256m,mode=700", "disk", member.dataDir);
+    if (fault.isSilent) member.flags = [...member.flags, "--grpc-keepalive-min-time=1s"];
     member.release();
   }
   for (const member of trio.members) await insist(() => trio.gatewayOf(member).page("/readyz"));
@@ -86,8 +88,10 @@ async function startUsers(trio: Trio): Promise<User[]> {
     return user;
   });
   const users = await Promise.all(starting);
+  const isGood = ({ outcome, from, until }: Call): boolean =>
+    outcome.kind === "ok" && (isPatient || until - from < STALL_MS);
   const isServed = ({ calls, changes }: User): boolean =>
-    changes.length > 0 && calls.filter(({ outcome }) => outcome.kind === "ok").length >= CALLS_BEFORE;
+    changes.length > 0 && calls.length >= CALLS_BEFORE && calls.slice(-CALLS_BEFORE / 2).every(isGood);
   await until("all clients are served before the fault", () => users.every(isServed), PATIENCE_MS);
   balancer.balance();
   return users;
@@ -178,7 +182,7 @@ async function measure(): Promise<RowResult> {
     stalls.enable();
     const span = await (isPatient ? patientSpan(trio, users, witness) : timedSpan(trio, users));
     const stallMs = stalls.max / 1e6;
-    if (!isPatient && stallMs > LAG_MS)
+    if (!isPatient && stallMs > STALL_MS)
       problems.push(`the machine is too busy: clients stalled for ${seconds(stallMs)}`);
     cells = cellsOf(trio, users, span);
     elections = eventsOf(directory).filter((event) => event.kind === "leader" && event.at > trio.faultAt).length;
