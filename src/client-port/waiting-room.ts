@@ -121,7 +121,7 @@ export class WaitingRoom {
       const waitedMs = env.now() - since;
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);
-      if (offer === "everything" || (offer === "own state" && waitedMs >= SENT_AWAY_MS)) enter();
+      if (offer === "everything" || (offer === "own state" && waitedMs >= Math.max(SENT_AWAY_MS, leastMs))) enter();
       else if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
       else if (offer === "rescue" && waitedMs >= leastMs) enter();
       else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();

@@ -14,6 +14,10 @@ export interface MemberState {
   readonly connected: Member | undefined;
 }
 
+/** A member that was isolated does so for a moment after its return. One that has withdrawn would never end the wait. */
+const sendsClientsAway = ({ server }: Member): boolean =>
+  server.service.refusal !== undefined && !server.withdrawn.aborted;
+
 /** Waits for the majority of a test cluster, unless the test has killed or isolated too many members. */
 export class Majority {
   readonly #env: Env;
@@ -49,7 +53,8 @@ export class Majority {
     for (; this.#hasMajority; await this.pause()) {
       if (this.#all.some(({ isPresent, isStarting, connected }) => isPresent && (isStarting || !connected))) continue;
       const members = this.#connected;
-      if (await this.#catchUp(members)) return members;
+      if (members.some(sendsClientsAway)) continue;
+      if ((await this.#catchUp(members)) && !members.some(sendsClientsAway)) return members;
     }
     return [];
   }

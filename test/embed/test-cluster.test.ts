@@ -78,6 +78,7 @@ describe("members that fail", () => {
     await majority.put("k", "v", { repeat: true });
     await using alone = connect({ endpoints: leader.endpoint, timeoutMs: 300 });
     await expect(alone.get("k")).rejects.toThrow();
+    await expect.poll(async () => (await fetch(`${leader.endpoint}/readyz`)).text()).toContain("no leader");
     await leader.revive();
     await using back = connect(leader.endpoint);
     expect((await back.get("k"))?.value).toBe("v");

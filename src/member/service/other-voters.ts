@@ -18,7 +18,11 @@ export class OtherVoters {
   /** True if a voter says that it serves, or if enough voters for a majority give no answer. */
   get mayServe(): boolean {
     const { voters } = this.#replica.raft;
-    return voters.some((id) => this.#known.get(id) === "serves") || isMajority(this.silent.length, voters.length);
+    return this.doServe || isMajority(this.silent.length, voters.length);
+  }
+
+  get doServe(): boolean {
+    return this.#replica.raft.voters.some((id) => this.#known.get(id) === "serves");
   }
 
   get silent(): bigint[] {

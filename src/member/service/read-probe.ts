@@ -8,10 +8,12 @@ import type { Replica } from "../../replica/replica.ts";
  * and that entries arrive here. Heartbeats show less, because they also reach a member that is far behind.
  */
 export class ReadProbe {
-  /** How long this member has been without a leader, or has waited for a read, since the last read succeeded. */
+  /** How long this member has been without a leader, or has waited for its answer or entries, since the last read succeeded. */
   waitedMs = 0;
   /** For how long the member has been busy with committed entries. */
   applyingMs = 0;
+  /** How long reads have waited for that since the last one succeeded, not counting the time within one large entry. */
+  backlogMs = 0;
   leaderKnownMs = 0;
   readonly #replica: Replica;
   #currentAt: number | undefined;
@@ -19,6 +21,7 @@ export class ReadProbe {
   #isReading = false;
   /** The last entry that could be applied at the previous tick. */
   #applicable = 0;
+  #appliedAtTick = 0;
 
   constructor(replica: Replica) {
     this.#replica = replica;
@@ -29,15 +32,14 @@ export class ReadProbe {
     return this.#currentAt === undefined ? undefined : Math.ceil(this.#replica.env.now() - this.#currentAt);
   }
 
-  /**
-   * The time for applying entries does not count. The other members have to apply a large entry too, and the watchers that slow
-   * this member down would do the same to another one.
-   */
   ticked(elapsedMs: number): void {
     const { role, machine, raft } = this.#replica;
     const isApplying = machine.appliedIndex < this.#applicable;
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
     this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
+    const isInLongEntry = machine.isInEntry && machine.appliedIndex === this.#appliedAtTick;
+    this.#appliedAtTick = machine.appliedIndex;
+    if (this.#isReading && isApplying && !isInLongEntry) this.backlogMs += elapsedMs;
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
     this.#readIfDue();
@@ -63,6 +65,7 @@ export class ReadProbe {
       this.#currentAt = askedAt;
       this.#asksAt = askedAt + config.electionMs;
       this.waitedMs = 0;
+      this.backlogMs = 0;
     } catch (error) {
       if (error !== errors.stopped)
         log.debug({ error: String(error) }, "could not confirm that this member is up to date");

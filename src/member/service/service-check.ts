@@ -22,6 +22,8 @@ const HINDERED = 2.5;
 const SETTLED = 0.5;
 /** A slow link or disk works now and then. So a member that sends clients away takes them back only after this time without a hindrance. */
 const RECOVERED = 3;
+/** Waiting for the apply counts half. The load that slows this member down may do the same to the next one. */
+const BACKLOG_WEIGHT = 0.5;
 /** A tick counts for at most this many heartbeat intervals. During a pause of the process, the answers may have arrived. */
 const LONGEST_TICK = 3;
 
@@ -29,6 +31,7 @@ const TEXTS: Record<HindranceCause, string> = {
   "no leader": "no leader",
   disk: "the disk of this member is too slow",
   behind: "this member hears its leader, but does not get its entries or answers in time",
+  backlog: "this member applies entries more slowly than they arrive",
   link: "the link between this member and its leader drops large packets",
   "no commit": "this leader commits nothing, although its followers answer heartbeats",
 };
@@ -50,6 +53,7 @@ export class ServiceCheck implements Part {
   #isReady = false;
   #tickedAt: number;
   #doubtedAt = Number.NEGATIVE_INFINITY;
+  #othersServedAt = Number.NEGATIVE_INFINITY;
   #others: OtherVoters | undefined;
   /** Why the member sends clients away, and until when at least. */
   #absence: { readonly cause: HindranceCause; readonly until: number } | undefined;
@@ -89,6 +93,7 @@ export class ServiceCheck implements Part {
   ready(): void {
     this.#isReady = true;
     this.#probe.waitedMs = 0;
+    this.#probe.backlogMs = 0;
   }
 
   roleChanged({ role }: SoftState): void {
@@ -132,7 +137,7 @@ export class ServiceCheck implements Part {
     const { config, role, stalls } = this.#replica;
     const limitMs = electionTimeouts * config.electionMs;
     const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
-    if (waitedMs < limitMs) return undefined;
+    if (waitedMs < limitMs) return BACKLOG_WEIGHT * this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
     if (stalls.diskMs >= DOUBTFUL * config.electionMs) return "disk";
     if (this.replication !== undefined && this.replication.waitedMs >= DOUBTFUL * config.electionMs) return "no commit";
     // A new leader needs some time to answer.
@@ -141,14 +146,14 @@ export class ServiceCheck implements Part {
 
   #peersBehind(cause: HindranceCause): readonly bigint[] {
     const { role, memberId } = this.#replica;
-    if (cause === "disk") return [];
+    if (cause === "disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
     if (cause === "no leader") return this.#others?.silent ?? [];
     return [role.leader].filter((id) => id !== NONE && id !== memberId);
   }
 
   #decide(): void {
-    const { env, role } = this.#replica;
+    const { env, config, role } = this.#replica;
     const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
     if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
     if (!isDoubtful && this.#absence === undefined) {
@@ -158,10 +163,14 @@ export class ServiceCheck implements Part {
     this.#others ??= new OtherVoters(this.#replica);
     this.#others.poll();
     const cause = this.#causeAfter(HINDERED);
-    // As long as this member leads without committing, no other member can write either.
-    if (!this.#others.mayServe || cause === "no commit") this.#takeClientsBack();
-    else if (cause !== undefined) this.#sendClientsAway(cause);
-    else if (this.#absence !== undefined && env.now() >= this.#absence.until) void this.#recover();
+    // Under a load that overwhelms all members, their silence means nothing.
+    const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
+    if (haveBetter) this.#othersServedAt = env.now();
+    // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
+    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= HINDERED * config.electionMs;
+    if (isFutile) this.#takeClientsBack();
+    else if (cause === undefined) void this.#recover();
+    else if (haveBetter) this.#sendClientsAway(cause);
   }
 
   #sendClientsAway(cause: HindranceCause): void {
@@ -177,9 +186,9 @@ export class ServiceCheck implements Part {
 
   /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */
   async #recover(): Promise<void> {
-    if (this.#isTestingLink) return;
-    const { isLeader, role, withdrawn } = this.#replica;
+    const { env, isLeader, role, withdrawn } = this.#replica;
     const absence = this.#absence;
+    if (absence === undefined || env.now() < absence.until || this.#isTestingLink) return;
     this.#isTestingLink = true;
     const isSound = isLeader || (await echoes(this.#replica, role.leader, HINDERED));
     this.#isTestingLink = false;

@@ -13,7 +13,8 @@ import type { ServerContext, Totals } from "./server-context.ts";
 export class ClientAccount implements Intake {
   readonly peer: string;
   readonly host: string;
-  readonly connectedAt: number;
+  /** Moves to the time at which the client acknowledges the settings. Calls that have waited for the connection arrive then. */
+  connectedAt: number;
   /** Too many of its writes wait for their turn. */
   isPaused = false;
   /** See pause-limit.ts. */

@@ -56,8 +56,6 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
 
 /** etcd's Go client compares this text, and concludes that no member has seen the call. */
 const NO_CONNECTION = "there is no connection available";
-/** A stranded client keeps a connection for this time. A balancer may then have another member for it. */
-const STRANDED_CONNECTION_MS = 5_000;
 
 export const http2Defaults = { ...rpcDefaults, limits: DEFAULT_HTTP2_LIMITS } as const;
 
@@ -225,28 +223,28 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     const connection = this.#connections.get(client);
     const isLasting = error instanceof CannotServe;
     const repeatsOften = metadata.has("client-api-version");
-    const isStranded = isLasting && repeatsOften && this.#isStranded(client, head);
-    // Each new connection would delay the serializable reads of a stranded client.
-    if (!isStranded || this.env.now() - client.connectedAt >= STRANDED_CONNECTION_MS) {
+    const returned =
+      isLasting && repeatsOften && isEndless(head) ? this.#returning.add(client, head.handler.rpc.path) : undefined;
+    if (!returned?.keepsConnection) {
       // The connection stays open for calls that are on their way. They must get the same answer.
       connection?.sendOn();
       if (isLasting || !repeatsOften) this.options.holdNext?.(client.host);
     }
     // A program that requires a leader must learn that its watch gets no events (W-15).
-    const mustKnow = isStranded && metadata.get("hasleader") === "true";
+    const mustKnow = returned?.isStranded && metadata.get("hasleader") === "true";
     const getsReason = mustKnow || (isLasting && isRepeatedAfter(message, head));
     if (repeatsOften || hasResponded) stream.fail(code, getsReason ? message : NO_CONNECTION, true);
     else connection?.refuse(stream);
   }
 
-  /** Only for what etcd's Go client repeats without end: its streams, and the login before each. Other calls end at their deadline. */
-  #isStranded({ host }: ClientAccount, { handler: { kind, rpc } }: CallHead): boolean {
-    return (kind === "stream" || rpc.path === rpcs.AuthAuthenticate.path) && this.#returning.add(host, rpc.path);
-  }
-
   over(call: GrpcCall): void {
     if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();
   }
+}
+
+/** etcd's Go client repeats its streams without end, and the login before each. Other calls end at their deadline. */
+function isEndless({ handler: { kind, rpc } }: CallHead): boolean {
+  return kind === "stream" || rpc.path === rpcs.AuthAuthenticate.path;
 }
 
 /** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */

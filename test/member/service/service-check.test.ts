@@ -1,0 +1,94 @@
+import { expect, test } from "vitest";
+import { ServiceCheck } from "../../../src/member/service/service-check.ts";
+import { ECHO_PATH } from "../../../src/member/service/service-questions.ts";
+import { PeerCallError, type PeerRequest } from "../../../src/peer/transport.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
+
+type Peers = "serving" | "not serving" | "silent" | "closed" | "talking nonsense";
+
+/** Member 1 follows member 2. A test changes `world`, and lets time pass. */
+function follower(peers: Peers) {
+  const env = new FakeEnv();
+  const world = { peers, answersReads: true, dropsLarge: false, leader: 2n, diskMs: 0, commit: 0, isInEntry: false };
+  const reads: (() => void)[] = [];
+  const request = async (id: bigint, { path }: PeerRequest) => {
+    if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
+    if (world.peers === "silent" || (path === ECHO_PATH && world.dropsLarge)) throw new PeerCallError("late", true);
+    const answer = world.peers === "talking nonsense" ? [] : { member: String(id), serves: world.peers === "serving" };
+    return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
+  };
+  Object.assign(world, { appliedIndex: 0, stable: 1 });
+  const check = new ServiceCheck({
+    env,
+    log: silent,
+    memberId: 1n,
+    config: { electionMs: 1_000, heartbeatMs: 100 },
+    role: world,
+    stalls: world,
+    machine: world,
+    raft: { voters: [1n, 2n, 3n], log: world },
+    withdrawn: new AbortController().signal,
+    reads: { barrier: () => new Promise<void>((resolve) => reads.push(resolve)), refuseWaiting: () => undefined },
+    proposals: { refuseHeld: () => undefined },
+    transport: { request, roundTripMs: () => 1 },
+  } as unknown as Replica);
+  check.ready();
+  const after = async (ms: number, tickMs = 100) => {
+    for (let passed = 0; passed < ms; passed += tickMs) {
+      await env.advance(tickMs);
+      check.ticked(undefined);
+      if (world.answersReads) for (const resolve of reads.splice(0)) resolve();
+      await env.settle();
+    }
+    return [check.hindrance?.cause, check.refusal === undefined ? "keeps" : "sends away"];
+  };
+  return { world, after };
+}
+
+const FAULTS = {
+  "no leader": { leader: 0n },
+  behind: { answersReads: false },
+  disk: { diskMs: 3_000 },
+  backlog: { answersReads: false, commit: 1 },
+};
+
+test.each([
+  ["no leader", "serving", "sends away"],
+  ["no leader", "silent", "sends away"],
+  ["no leader", "talking nonsense", "sends away"],
+  ["no leader", "not serving", "keeps"],
+  ["no leader", "closed", "keeps"],
+  ["behind", "serving", "sends away"],
+  ["disk", "serving", "sends away"],
+  ["disk", "not serving", "keeps"],
+  ["backlog", "serving", "sends away"],
+  ["backlog", "silent", "keeps"],
+] as const)("with the hindrance '%s' and peers that are %s, a member %s its clients", async (cause, peers, result) => {
+  const { world, after } = follower(peers);
+  const sound = { ...world };
+  expect(await after(5_000)).toEqual([undefined, "keeps"]);
+  Object.assign(world, FAULTS[cause]);
+  expect(await after(7_000)).toEqual([cause, result]);
+  Object.assign(world, sound, { peers: "serving" });
+  expect(await after(4_000)).toEqual([undefined, "keeps"]);
+});
+
+test("neither a pause of the process nor a large entry is a hindrance", async () => {
+  const { world, after } = follower("serving");
+  world.answersReads = false;
+  expect(await after(120_000, 60_000)).toEqual([undefined, "keeps"]);
+  Object.assign(world, { commit: 1, isInEntry: true });
+  expect(await after(20_000)).toEqual([undefined, "keeps"]);
+});
+
+test("clients stay away from a link that carries only reads, also during an election among the others", async () => {
+  const { world, after } = follower("serving");
+  Object.assign(world, { answersReads: false, dropsLarge: true });
+  await after(4_000);
+  world.answersReads = true;
+  expect(await after(10_000)).toEqual(["link", "sends away"]);
+  world.peers = "not serving";
+  expect(await after(2_000)).toEqual(["link", "sends away"]);
+});
