@@ -101,6 +101,7 @@ export const NOWHERE = 0;
 const LAG_GROWTH = 0.6;
 const NOTICE_MS = 2;
 const CONNECT_MS = 1;
+const PORT_CLOSED = Object.assign(new Error("connection refused"), { code: "ECONNREFUSED" });
 /** The HTTP headers of a call or of its response. */
 const HEAD_BYTES = 200;
 /** A receiver waits for this time for a sender of a snapshot whose power failed. */
@@ -552,12 +553,14 @@ export class Network {
   #call(from: number, owner: Owner, to: number, request: PeerRequest): Promise<PeerResponse> {
     const { world, random } = this.#deps;
     return new Promise((resolve, reject) => {
-      const fail = (message: string, connected: boolean): void => {
+      const fail = (message: string, connected: boolean, cause?: Error): void => {
         timer.cancel();
-        reject(new PeerCallError(message, connected));
+        reject(new PeerCallError(message, connected, cause));
       };
       let wasSent = false;
       const timer = world.schedule(owner, request.timeoutMs, "call timed out", () => fail("timed out", wasSent));
+      if (request.signal?.aborted) return fail("aborted", false);
+      request.signal?.addEventListener("abort", () => fail("aborted", wasSent), { once: true });
       const answer = ({ status, body = "", headers = {} }: Partial<PeerHttpAnswer> & { status: number }): void => {
         const back = this.transit(to, from);
         if (back === undefined || random.chance(this.weather.drop)) return;
@@ -589,7 +592,7 @@ export class Network {
         return;
       }
       if (station === undefined) {
-        world.schedule(owner, CONNECT_MS, "call refused", () => fail("connection refused", false));
+        world.schedule(owner, CONNECT_MS, "call refused", () => fail("connection refused", false, PORT_CLOSED));
         return;
       }
       const handle = (): void => {

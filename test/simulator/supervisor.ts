@@ -147,6 +147,9 @@ export class Supervisor {
       return;
     }
     if (/\(simulated\)/.test(text)) return;
+    // A stop has a time limit, which a lasting fault of the disk can exceed.
+    const isSlow = machine.diskState.slowFactor > 1 || machine.diskState.stalledUntil === Infinity;
+    if (plan.lasting !== undefined && isSlow && text.includes("the disk did not finish its work")) return;
     // The members that it was told are outdated, or none responded. It gets a new list and tries again.
     if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isFounder) {
       counts.add("joined in vain");
