@@ -107,7 +107,8 @@ export class NewestLogLeads implements Part {
       this.#askedDuring.set(asker, role.term);
       return;
     }
-    if (this.#preferredTo(memberId, this.#ownEnd) === undefined) enqueue({ kind: "campaign" });
+    // This also starts the wait of this member, which would otherwise begin only when the asker's wait is over.
+    if (this.#supports(memberId, this.#ownEnd)) enqueue({ kind: "campaign" });
   }
 
   #supports(candidate: NodeId, end: LogPoint): boolean {
