@@ -6,7 +6,7 @@ import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Trouble } from "../../replica/stall-detector.ts";
 import type { ServiceCheck } from "../service/service-check.ts";
-import { askLinks, ECHO_BYTES } from "../service/service-questions.ts";
+import { askLinks, ECHO_BYTES, echoes } from "../service/service-questions.ts";
 
 export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
   readonly replica: Replica;
@@ -36,11 +36,14 @@ const SLOWEST_BYTES_PER_MS = 125;
 const UNANSWERED_WAIT = 1.8;
 /** In election timeouts. The links of the others may be just as bad, so the pause between two resignations for a link doubles. */
 const LINK_PAUSE = { first: 15, longest: 600 };
+/** In election timeouts. An echo needs less on the slowest link, even next to other transfers. */
+const ECHO_TIMEOUT = 1.5;
 
 const CAUSES = {
   disk: "its disk is too slow",
   "event loop": "its event loop is blocked again and again",
   link: "its entries do not reach a majority in time",
+  "large packets": "large packets do not cross its links to a majority in time",
 } as const;
 
 /**
@@ -51,7 +54,7 @@ export class Resignation {
   readonly #deps: ResignationDeps;
   #nextAttemptAt = 0;
   #hasWarned = false;
-  #resignedFor: Trouble["cause"] | undefined;
+  #resignedFor: keyof typeof CAUSES | undefined;
   #linkPause = { ms: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(deps: ResignationDeps) {
@@ -66,28 +69,58 @@ export class Resignation {
   /** Called once per heartbeat interval. */
   check(): void {
     const { env, log, replica, service, electionMs } = this.#deps;
-    const { trouble } = service;
+    const { trouble, replication } = service;
     if (replica.stalls.isFit && trouble === undefined) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
+    const mayBlameLink = env.now() >= this.#linkPause.until;
+    if (replication?.hasLostVoter && mayBlameLink && trouble === undefined) {
+      replication.hasLostVoter = false;
+      void this.#resignIfUnreachable();
+    }
     if (trouble === undefined || !replica.isLeader || env.now() < this.#nextAttemptAt) return;
-    if (trouble.cause === "link" && env.now() < this.#linkPause.until) return;
+    if (trouble.cause === "link" && !mayBlameLink) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     void this.#resign(trouble).finally(() => {
       this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
     });
   }
 
+  #leadsIn(term: number): boolean {
+    const { replica } = this.#deps;
+    return replica.isLeader && replica.role.term === term && !replica.isStopping;
+  }
+
+  /**
+   * A leader still commits if its link drops only the large packets that come in. But no follower can forward a large write. The
+   * only sign is that such a follower falls silent, because its responses wait behind the write.
+   */
+  async #resignIfUnreachable(): Promise<void> {
+    const { log, replica, electionMs } = this.#deps;
+    const { term } = replica.role;
+    const better = await this.#betterMajority(async (id) => {
+      if (await echoes(replica, id, ECHO_TIMEOUT)) return false;
+      const answer = await askLinks(replica, id);
+      if (typeof answer === "string" || answer.echoMs === undefined) return false;
+      return Math.max(answer.delayMs, answer.echoMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;
+    });
+    if (better.length === 0 || !this.#leadsIn(term)) return;
+    this.#resignedFor = "large packets";
+    replica.observer.resignations++;
+    log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);
+    this.#resignedForLink();
+    replica.enqueue({ kind: "stepDown" });
+  }
+
   async #resign({ cause, ms }: Trouble): Promise<void> {
     const { log, replica, leadership, service, rankOf } = this.#deps;
     const { term } = replica.role;
-    const stillLeads = (): boolean => replica.isLeader && replica.role.term === term && !replica.isStopping;
     const better = await this.#betterMajority(async (id, voters) =>
       cause === "link" ? await this.#hasBetterLinks(id) : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
     );
-    if (!stillLeads() || (cause === "link" && service.trouble?.cause !== cause)) return;
+    if (!this.#leadsIn(term) || (cause === "link" && service.trouble?.cause !== cause)) return;
     const fields = { cause, delay: durationText(ms) };
     const [successor] = replica
       .status()
@@ -104,7 +137,7 @@ export class Resignation {
     // A transfer would have to send the successor the entries that are stuck.
     if (cause === "link") this.#resignedForLink();
     else await leadership.transferTo(successor.id);
-    if (stillLeads()) replica.enqueue({ kind: "stepDown" });
+    if (this.#leadsIn(term)) replica.enqueue({ kind: "stepDown" });
   }
 
   #resignedForLink(): void {

@@ -16,6 +16,8 @@ export class ReplicationWatch {
   waitedMs = 0;
   /** At most this much had to reach a follower when that wait began. */
   awaitedBytes = 0;
+  /** Set when a voter stops answering heartbeats. The resignation clears it when it tests the links. */
+  hasLostVoter = false;
   readonly #raft: Raft;
   readonly #electionMs: number;
   readonly #followers = new Map<NodeId, Follower>();
@@ -36,13 +38,15 @@ export class ReplicationWatch {
     }
     const before = new Map(this.#followers);
     this.#followers.clear();
-    for (const { id: peer, match, state, recentActive } of leadership?.progress ?? []) {
+    for (const { id: peer, match, state, recentActive, learner } of leadership?.progress ?? []) {
       // A snapshot has deadlines of its own.
       if (peer === id || state === "snapshot") continue;
       const known = before.get(peer);
       const isStalled = match === known?.match && match < lastIndex(log);
       const silentMs = recentActive ? 0 : (known?.silentMs ?? this.#electionMs) + elapsedMs;
       this.#followers.set(peer, { match, stalledMs: isStalled ? known.stalledMs + elapsedMs : 0, silentMs });
+      const wasHeard = known !== undefined && known.silentMs < this.#electionMs;
+      if (wasHeard && !learner && !this.hears(peer)) this.hasLostVoter = true;
     }
   }
 

@@ -57,7 +57,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-step-down-after-a-failed-transfer",
     file: "src/member/cluster/resignation.ts",
-    from: `    if (stillLeads()) replica.enqueue({ kind: "stepDown" });\n`,
+    from: `    if (this.#leadsIn(term)) replica.enqueue({ kind: "stepDown" });\n`,
     to: "",
     why: "A slow leader whose successor does not campaign stays in office.",
     seenBy: ["slow leader"],
