@@ -113,6 +113,7 @@ export const EXPECTED_OF_STRANDED_LEADERS = {
 
 export const EXPECTED_OF_LASTING_FAULTS = {
   "lasting faults: majorities that serve": 0,
+  "lasting faults: members that are not ready": 0,
 };
 
 export const EXPECTED_OF_ROLES = {

@@ -1,6 +1,13 @@
 import { expect, test } from "vitest";
 import { runPassing } from "./bundled.ts";
-import { EXPECTED_OF_RARE_REQUESTS, EXPECTED_OF_ROLES, EXPECTED_OF_STRANDED_LEADERS } from "./expected-looks.ts";
+import {
+  EXPECTED_OF_LASTING_FAULTS,
+  EXPECTED_OF_RARE_REQUESTS,
+  EXPECTED_OF_ROLES,
+  EXPECTED_OF_STRANDED_LEADERS,
+} from "./expected-looks.ts";
+import { LASTING_FAULTS } from "./lasting/faults.ts";
+import { withEpisodes, withLastingFaults } from "./lasting/plan.ts";
 import { directed } from "./mutants/mutant.ts";
 import { interruptedEntries } from "./mutants/plans.ts";
 import { mutantNamed } from "./mutants/table.ts";
@@ -15,6 +22,7 @@ const withRoles = (plan: Plan): Plan => withPriorities(withReplicas({ ...plan, s
 
 test.each([
   ["leaders that are cut off with their learners", withStrandedLeaders, EXPECTED_OF_STRANDED_LEADERS],
+  ["lasting faults", withLastingFaults, EXPECTED_OF_LASTING_FAULTS],
   ["rare requests", withRareRequests, EXPECTED_OF_RARE_REQUESTS],
   ["priorities and replicas", withRoles, EXPECTED_OF_ROLES],
 ])("seeds with %s pass, and reach each of their checks", { timeout: 400_000 }, async (_name, direct, expected) => {
@@ -38,6 +46,11 @@ test("entries that are applied in slices survive every kind of interruption", { 
 test.each([1, 3, 5])("slow and paused leaders in a cluster of %i", async (members) => {
   const { faults } = await runPassing(withSlowLeaders({ ...drawPlan(`slow ${members}`), members, preVote: true }));
   for (const episode of EPISODES) expect(faults[`slow leader: ${episode}`]).toBe(1);
+});
+
+test.each(LASTING_FAULTS)("the others serve while the leader has a lasting fault: %s", async (fault) => {
+  const { checked } = await runPassing(withEpisodes(drawPlan(fault), 3, [[["leader", fault]]]));
+  expect(checked["lasting faults: majorities that serve"]).toBe(1);
 });
 
 test("leases do not age while the event loop of the leader is blocked", async () => {

@@ -1,5 +1,4 @@
 /** Keeps the faults of a minority until the sound members have shown that they serve without a repair. */
-import { majority } from "../../../raft/quorum.ts";
 import { calls } from "../calls.ts";
 import type { Counter } from "../collections.ts";
 import type { Machine } from "../machine.ts";
@@ -17,15 +16,15 @@ const DEADLINE_MS = 5_000;
 /** An episode ends when the sound members have served this many rounds in a row. */
 const STEADY_ROUNDS = 30;
 /** For each faulty member, because one may succeed the other as leader. */
-const ALLOWED = { failedRounds: 8, terms: 3 };
+const ALLOWED = { failedRounds: 8, unawareRounds: 5, terms: 3 };
 /** The time for the recovery from earlier faults. */
 const RECOVERY_ROUNDS = 40;
-/** The length of an episode without a sound majority. */
-const HOPELESS_ROUNDS = 60;
 
 interface Round {
-  /** Why a request has failed, for each member at which one has. */
+  /** The reason for each member that has failed a request, or says that it cannot serve. */
   readonly failures: ReadonlyMap<Machine, string>;
+  /** The members that have failed a request, and seemed ready before and after it. */
+  readonly unaware: readonly Machine[];
   readonly leader: Machine | undefined;
 }
 
@@ -41,6 +40,7 @@ class LastingEpisode {
   readonly #victims: Victim[] = [];
   /** The probability that a write is too large for a link with a wrong MTU. */
   readonly #largeShare: number;
+  readonly #unawareRounds = new Map<Machine, number>();
   #name = "no fault";
 
   constructor(deps: Deps, episode: Episode) {
@@ -51,13 +51,12 @@ class LastingEpisode {
 
   /** If `isAbrupt`, the faults begin before the members have recovered from earlier ones. */
   async play(isAbrupt: boolean): Promise<void> {
-    const { plan, world, onChange } = this.#deps;
+    const { world, onChange } = this.#deps;
     if (!isAbrupt) await this.#recover();
     this.#strike();
     const onEnd = world.trace.observer?.faultLasts();
     if (isAbrupt) await this.#recover();
-    const hasMajority = plan.members - this.#victims.length >= majority(plan.members);
-    await (hasMajority ? this.#demandService() : this.#demandCalm());
+    await this.#demandService();
     world.note("fault", "repaired", this.#name);
     for (const { repair } of this.#victims) repair();
     onEnd?.();
@@ -101,6 +100,7 @@ class LastingEpisode {
       if (failure !== undefined && ++failed > ALLOWED.failedRounds * this.#victims.length) {
         this.#fail(`the sound members have failed in ${failed} rounds: ${failure}`);
       }
+      this.#checkAwareness(round);
       this.#checkTerm(lastTerm);
       return steady >= STEADY_ROUNDS;
     });
@@ -108,15 +108,16 @@ class LastingEpisode {
     this.#deps.checked.add("lasting faults: majorities that serve");
   }
 
-  /** No leader can do better than the current one, so elections are of no use. */
-  async #demandCalm(): Promise<void> {
-    const lastTerm = this.#term() + ALLOWED.terms;
-    let rounds = 0;
-    await this.#roundsUntil(() => {
-      this.#checkTerm(lastTerm);
-      return ++rounds >= HOPELESS_ROUNDS;
-    });
-    this.#deps.checked.add("lasting faults: calm without a majority");
+  /** A faulty member need not serve, but then it must say so. */
+  #checkAwareness({ failures, unaware }: Round): void {
+    this.#deps.checked.add("lasting faults: members that are not ready", failures.size - unaware.length);
+    for (const machine of unaware) {
+      const rounds = (this.#unawareRounds.get(machine) ?? 0) + 1;
+      this.#unawareRounds.set(machine, rounds);
+      if (rounds > ALLOWED.unawareRounds * this.#victims.length) {
+        this.#fail(`a member has seemed ready in ${rounds} rounds that it failed: ${failures.get(machine)}`);
+      }
+    }
   }
 
   #checkTerm(lastTerm: number): void {
@@ -145,22 +146,34 @@ class LastingEpisode {
   }
 
   async #round(): Promise<Round> {
-    const { cluster } = this.#deps;
+    const { cluster, world, random } = this.#deps;
     const leader = cluster.leader();
+    const unaware: Machine[] = [];
     const failures = new Map<Machine, string>();
     await Promise.all(
       cluster.machines.map(async (machine) => {
-        const failure = await this.#ask(machine);
-        if (failure !== undefined) failures.set(machine, failure);
+        await world.delay(undefined, random.real(0, ROUND_MS), "think");
+        const before = this.#whyUnready(machine);
+        const error = await this.#ask(machine);
+        const unready = before ?? this.#whyUnready(machine);
+        const failure = unready ?? error;
+        if (failure !== undefined) failures.set(machine, `member ${machine.number} ${failure}`);
+        if (error !== undefined && unready === undefined) unaware.push(machine);
       }),
     );
-    return { failures, leader };
+    return { failures, unaware, leader };
+  }
+
+  /** What a balancer would learn from its probe. */
+  #whyUnready({ life }: Machine): string | undefined {
+    if (!life?.isServing || life.isStopping || life.heldUntil > this.#deps.world.now) return "does not answer";
+    const hindrance = life.member?.server.service.hindrance;
+    return hindrance && `says that it cannot serve: ${hindrance.cause}`;
   }
 
   /** Returns why the write or the read has failed. */
   async #ask({ number }: Machine): Promise<string | undefined> {
-    const { client, random, world } = this.#deps;
-    await world.delay(undefined, random.real(0, ROUND_MS), "think");
+    const { client, random } = this.#deps;
     const key = client.requests.key();
     const bytes = random.chance(this.#largeShare) ? WRONG_MTU.largestBytes : 0;
     const value = Buffer.from(client.requests.value().padEnd(bytes, "."), "latin1");
@@ -169,8 +182,8 @@ class LastingEpisode {
       client.send(number, calls.put({ key, value }), DEADLINE_MS),
       client.send(number, reading, DEADLINE_MS),
     ]);
-    if (write.kind !== "ok") return `a write at member ${number}: ${write.reason}`;
-    return read.kind === "ok" ? undefined : `a read at member ${number}: ${read.reason}`;
+    if (write.kind !== "ok") return `fails a write: ${write.reason}`;
+    return read.kind === "ok" ? undefined : `fails a read: ${read.reason}`;
   }
 
   #fail(message: string): void {

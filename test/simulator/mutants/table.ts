@@ -3,6 +3,7 @@ import { archiveMutants } from "./archive.ts";
 import { healingMutants } from "./healing.ts";
 import { historyMutants } from "./histories.ts";
 import { joiningMutants } from "./joining.ts";
+import { lastingMutants } from "./lasting.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { raftMutants } from "./raft.ts";
@@ -31,6 +32,7 @@ export const mutants: readonly Mutant[] = [
   ...serverMutants,
   ...rareRequestMutants,
   ...slowLeaderMutants,
+  ...lastingMutants,
   ...watchMutants,
 ];
 

@@ -24,9 +24,13 @@ export function restartEmpty(host: Host, ...flags: string[]): void {
   host.start(...flags);
 }
 
-export async function tryPut({ server }: Host, key: string): Promise<"acknowledged" | "failed"> {
+export async function tryPut(
+  { server }: Host,
+  key: string,
+  value = Buffer.alloc(0),
+): Promise<"acknowledged" | "failed"> {
   try {
-    await server.propose({ put: PutRequest.create({ key }) }, PATIENT);
+    await server.propose({ put: PutRequest.create({ key, value }) }, PATIENT);
     return "acknowledged";
   } catch (error) {
     if (error instanceof ApiError) return "failed";

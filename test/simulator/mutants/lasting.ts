@@ -1,0 +1,41 @@
+import { type Episode, withEpisodes } from "../lasting/plan.ts";
+import type { Plan } from "../swarm.ts";
+import type { Mutant } from "./mutant.ts";
+
+/** Mistakes that do harm only while a fault lasts. */
+export const lastingMutants: readonly Mutant[] = [
+  {
+    name: "votes-against-a-working-leader",
+    file: "raft/election.ts",
+    from: "return checkQuorum && !message.transfer && raft.leader !== NONE",
+    to: "return !checkQuorum && !message.transfer && raft.leader !== NONE",
+    why: "Two members that do not reach each other take the leadership from each other again and again.",
+    seenBy: ["lasting faults"],
+    scenario: "harms no data",
+    direct: playing([["leader", "cut from one peer"]]),
+  },
+  {
+    name: "no-resignation-for-the-link",
+    file: "src/member/cluster/resignation.ts",
+    from: "const mayBlameLink = env.now() >= this.#linkPause.until;",
+    to: "const mayBlameLink = env.now() < this.#linkPause.until;",
+    why: "A leader whose heartbeats arrive stays in office, although its entries do not arrive.",
+    seenBy: ["lasting faults"],
+    scenario: "harms no data",
+    direct: playing([["leader", "cannot send large messages"]]),
+  },
+  {
+    name: "follower-ready-without-entries",
+    file: "src/member/service/read-probe.ts",
+    from: "(this.#isReading && !isApplying)",
+    to: "(this.#isReading && isApplying)",
+    why: "A follower that gets only heartbeats says that it is ready, and fails all requests.",
+    seenBy: ["lasting faults"],
+    scenario: "harms no data",
+    direct: playing([["follower", "cannot receive large messages"]]),
+  },
+];
+
+function playing(episode: Episode): (plan: Plan) => Plan {
+  return (plan) => withEpisodes(plan, 3, [episode]);
+}

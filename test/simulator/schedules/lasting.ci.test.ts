@@ -1,0 +1,139 @@
+/** Faults that last, in clusters of three. The election timeout is one second. */
+import { expect, test, vi } from "vitest";
+import { must } from "../../../raft/assert.ts";
+import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { type Stage, until } from "../joining/stage.ts";
+import { WRONG_MTU } from "../lasting/faults.ts";
+import type { LinkLimits } from "../narrow-link.ts";
+import { startAll, tryPut } from "./steps.ts";
+
+const LARGE = Buffer.alloc(4_000);
+const termOf = (hosts: readonly Host[]): number => Math.max(...hosts.map(({ server }) => server.status().raftTerm));
+
+/** The script gets the leader first. */
+function inCluster(script: (hosts: Hosts, stage: Stage) => Promise<void>) {
+  return play([FOUNDERS], async (all, stage) => {
+    const hosts = await startAll(all);
+    await stage.sleep(3_000);
+    await script(hosts, stage);
+  });
+}
+
+/** Returns the repair. */
+function narrow({ network }: Stage, from: readonly Host[], to: readonly Host[], limits: LinkLimits): () => void {
+  const links = from.flatMap((a) => to.map((b) => [a.number, b.number] as const));
+  for (const link of links) network.narrow(...link, limits);
+  return () => {
+    for (const link of links) network.widen(...link);
+  };
+}
+
+function refusalsOf(hosts: readonly Host[]) {
+  const onRefusal = vi.fn();
+  for (const { server } of hosts) server.service.onRefusal(onRefusal);
+  return onRefusal;
+}
+
+test.each(["out", "in", "in and out"])("a leader is replaced if large messages do not get %s", (ways) =>
+  inCluster(async ([leader, ...others], stage) => {
+    const term = termOf(others);
+    if (ways !== "in") narrow(stage, [leader], others, WRONG_MTU);
+    if (ways !== "out") narrow(stage, others, [leader], WRONG_MTU);
+    void tryPut(others[0], "stuck", LARGE);
+    await stage.sleep(7_000);
+    for (let second = 0; second < 20; second++) {
+      for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
+      await stage.sleep(1_000);
+    }
+    for (const { server } of others) expect(server.service.hindrance).toBeUndefined();
+    expect(termOf(others)).toBe(term + 1);
+  }),
+);
+
+test("the leader stays if all links drop large messages", () =>
+  inCluster(async (hosts, stage) => {
+    const term = termOf(hosts);
+    const repair = narrow(stage, hosts, hosts, WRONG_MTU);
+    expect(await tryPut(hosts[0], "stuck", LARGE)).toBe("failed");
+    await stage.sleep(60_000);
+    for (const { server } of hosts) expect(server.service.refusal).toBeUndefined();
+    expect(termOf(hosts)).toBe(term);
+    repair();
+    for (const host of hosts) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
+  }));
+
+// A forwarded write blocks the responses to heartbeats until its stream breaks, so leaders do lose their majority.
+test("no leader resigns if all links drop large messages, and all members get large writes", () =>
+  inCluster(async (hosts, stage) => {
+    const term = termOf(hosts);
+    narrow(stage, hosts, hosts, WRONG_MTU);
+    for (let second = 0; second < 60; second++) {
+      for (const host of hosts) void tryPut(host, "stuck", LARGE);
+      await stage.sleep(1_000);
+    }
+    for (const { logged } of hosts) expect(logged).not.toContain("gives up the leadership");
+    expect(termOf(hosts) - term).toBeLessThanOrEqual(30);
+  }));
+
+test.each([
+  ["the leader", 0],
+  ["a follower", 1],
+] as const)("a put of 500 kB at %s causes no election on links of 1 Mbit/s", (_name, position) =>
+  inCluster(async (hosts, stage) => {
+    const term = termOf(hosts);
+    const committed = hosts[0].server.status().raftIndex;
+    narrow(stage, hosts, hosts, { bitsPerSecond: 1_000_000 });
+    void tryPut(hosts[position], "k", Buffer.alloc(500_000));
+    await stage.sleep(20_000);
+    for (const { server } of hosts) expect(server.status().raftIndex).toBeGreaterThan(committed);
+    expect(termOf(hosts)).toBe(term);
+  }),
+);
+
+test("no member sends its clients away during an ordinary election", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    const onRefusal = refusalsOf(others);
+    stage.world.hold(must(leader.pod.process, "the leader runs"), 10_000);
+    await stage.sleep(9_000);
+    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
+    expect(onRefusal).not.toHaveBeenCalled();
+  }));
+
+test("the last running member keeps its clients", () =>
+  inCluster(async ([leader, follower, last], stage) => {
+    const onRefusal = refusalsOf([last]);
+    leader.kill();
+    follower.kill();
+    await stage.sleep(15_000);
+    expect(last.server.service.hindrance?.cause).toBe("no leader");
+    expect(onRefusal).not.toHaveBeenCalled();
+  }));
+
+test("a follower sends its clients away until its link is repaired", () =>
+  inCluster(async (hosts, stage) => {
+    const [leader, follower] = hosts;
+    const { service } = follower.server;
+    const term = termOf(hosts);
+    const onRefusal = refusalsOf(hosts);
+    const repair = narrow(stage, [follower], hosts, WRONG_MTU);
+    void tryPut(follower, "stuck", LARGE);
+    await stage.sleep(20_000);
+    expect(service.refusal).toBeDefined();
+    repair();
+    await until(stage, "the follower takes its clients back", () => service.refusal === undefined);
+    expect(await tryPut(follower, "k", LARGE)).toBe("acknowledged");
+    expect(onRefusal).toHaveBeenCalledOnce();
+    expect(termOf([leader])).toBe(term);
+  }));
+
+test("after a restart, two members wait for a paused one at the same time", () =>
+  inCluster(async ([paused, newer, older], stage) => {
+    older.kill();
+    expect(await tryPut(newer, "k")).toBe("acknowledged");
+    stage.world.hold(must(paused.pod.process, "the leader runs"), 60_000);
+    newer.kill();
+    const start = stage.world.now;
+    for (const host of [newer, older]) host.start();
+    await newer.serves();
+    expect(stage.world.now - start).toBeLessThan(16_000);
+  }));
