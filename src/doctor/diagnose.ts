@@ -24,6 +24,7 @@ import { differentHistories } from "./rules/histories.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
 import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
+import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
@@ -77,7 +78,12 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
-  const problems = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
+  const known = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
+  const stalls = works ? apply(() => missingProgress(evidence, known)) : [];
+  const stalled = stalls.flatMap(({ members }) => members);
+  const isSymptom = ({ kind, members }: Problem): boolean =>
+    kind === "member-behind" && members.every((name) => stalled.includes(name));
+  const problems = [...known.filter((problem) => !isSymptom(problem)), ...stalls];
   return problems.sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
 }
 
@@ -122,6 +128,7 @@ const STATES: Readonly<Record<string, string>> = {
   "slow-disk": "slow disk",
   "half-alive": "half alive",
   "member-error": "reports an error",
+  "member-stalled": "makes no progress",
   "member-behind": "behind",
   "member-cut-off": "cut off from the leader",
   "replica-cut-off": "cut off from the leader",
@@ -136,7 +143,7 @@ const STATES: Readonly<Record<string, string>> = {
   "memory-nearly-full": "nearly full",
 };
 
-function stateOf({ survey }: Evidence, member: Patient, problems: readonly Problem[]): readonly [string, Severity] {
+function stateOf(evidence: Evidence, member: Patient, problems: readonly Problem[]): readonly [string, Severity] {
   const { name, vitals, isAlive } = member;
   if (isMoved(member)) return ["has no peer address", "warning"];
   const stateName = wordsFor(member.state) && member.state?.name;
@@ -150,7 +157,9 @@ function stateOf({ survey }: Evidence, member: Patient, problems: readonly Probl
   if (named !== undefined) return named;
   // A worse problem may hide the finding about the lag.
   if (member.isReplica && member.metrics !== undefined && !isUpToDate(member)) return ["behind", "warning"];
-  const look = survey.looks.find(({ url }) => url === member.address);
+  if (isStalled(evidence, member) || problems.some(({ kind }) => kind === "no-progress"))
+    return ["makes no progress", "warning"];
+  const look = evidence.survey.looks.find(({ url }) => url === member.address);
   const hasGaps = look !== undefined && (look.refusal !== undefined || lacksCertificates(look));
   if (member.metrics === undefined || hasGaps) return [`partly checked, ${programOf(vitals)}`, "notice"];
   return [`healthy, ${programOf(vitals)}`, "ok"];

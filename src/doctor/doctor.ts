@@ -6,9 +6,9 @@ import { backupsAt, type Verdicts } from "./backups.ts";
 import { diagnosisOf, problemsOf } from "./diagnose.ts";
 import type { Diagnosis, Problem } from "./diagnosis.ts";
 import { type Evidence, evidenceOf, type Sample } from "./evidence.ts";
+import { LOSS_WINDOW_MS, needsLongerLook } from "./lost-entries.ts";
 import type { DoctorOptions } from "./options.ts";
 import { isNothingReachable } from "./rules/addresses.ts";
-import { HANG_WINDOW_MS } from "./rules/pace.ts";
 import { Surveyor } from "./survey.ts";
 import { HOUR_MS, MINUTE_MS } from "./wording.ts";
 
@@ -18,7 +18,7 @@ const GAP_MS = 1_000;
 const STALE_MS = MINUTE_MS;
 /** These states also pass by in a healthy cluster: in an election or a renewal, after a start, or on a busy machine. */
 const UNSTEADY =
-  /^(no-leader|no-majority|members-disconnected|member-(down|not-started|cut-off|behind|moved|opening|waiting|joining|starting|removed|stopping)|replica-(down|cut-off|lag)|scaled-down|archive-(no-base|not-verified)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
+  /^(no-leader|no-majority|no-progress|members-disconnected|member-(down|not-started|cut-off|behind|stalled|moved|opening|waiting|joining|starting|removed|stopping)|replica-(down|cut-off|lag)|scaled-down|archive-(no-base|not-verified)|slow-disk|cannot-(restart|reconnect)|unreachable-timeout)$/;
 /** They count when they have lasted this long. */
 const CONFIRM_MS = 3_000;
 
@@ -36,7 +36,7 @@ export class Doctor {
   #running: Promise<Diagnosis> | undefined;
 
   constructor(session: Session, options: DoctorOptions) {
-    this.#surveyor = new Surveyor(session, { ...options, readsUsage: true });
+    this.#surveyor = new Surveyor(session, { ...options, readsUsage: true, testsProgress: true });
     this.#options = options;
   }
 
@@ -67,6 +67,7 @@ export class Doctor {
       const isConfirmed = problems.every((problem) => at - (this.#firstSeen.get(keyOf(problem)) ?? 0) >= CONFIRM_MS);
       giveUpAt ??= at + 3 * CONFIRM_MS;
       if (!hasRates && !isNothingReachable(evidence) && at < giveUpAt) continue;
+      if (needsLongerLook(evidence) && at < giveUpAt) continue;
       // Problems that replace each other for so long are no accident either.
       if (isConfirmed || at >= giveUpAt) return diagnosisOf(evidence, problems);
     }
@@ -95,11 +96,11 @@ export class Doctor {
     // Without rates, a member that has long been paused can seem alive.
     const alive = evidence.members.filter(({ isAlive, vitals }) => vitals !== undefined || (isAlive && hasRates));
     this.#alive = new Set(alive.map(({ id }) => id));
-    // One sample for each minute is enough, and those that tell a slow disk from one that hangs.
+    // One sample for each minute is enough, and the recent ones, which show lost entries and a disk that hangs.
     const minuteOf = (sample: Sample | undefined): number => Math.floor((sample?.at ?? 0) / MINUTE_MS);
     this.#history = [
       ...history.filter(
-        (sample, i) => at - sample.at < (minuteOf(sample) === minuteOf(history[i - 1]) ? HANG_WINDOW_MS : HOUR_MS),
+        (sample, i) => at - sample.at < (minuteOf(sample) === minuteOf(history[i - 1]) ? LOSS_WINDOW_MS : HOUR_MS),
       ),
       { at, vitals: new Map(evidence.answering.map(({ id, vitals }) => [id, vitals])) },
     ];

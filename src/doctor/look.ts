@@ -58,7 +58,7 @@ export interface Look {
   readonly list?: readonly Member[] | undefined;
   readonly hasUsers?: boolean | undefined;
   readonly metrics?: Metrics | undefined;
-  /** Only read if the metrics or the status show a problem. */
+  readonly failsReads?: boolean | undefined;
   readonly condition?: Condition | undefined;
   /** The report on clients, or why there is none. */
   readonly usage?: UsageResponse | string | undefined;
@@ -75,6 +75,7 @@ export interface Target {
   readonly isGiven: boolean;
   readonly maySendPassword: boolean;
   readonly readsUsage: boolean;
+  readonly testsProgress: boolean;
   /** Whether a member with this id may answer there. A client URL such as localhost can lead to another cluster. */
   readonly isExpected: (id: string) => boolean;
   readonly member: Awaited<ReturnType<Session["openMember"]>>;
@@ -108,10 +109,7 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
     };
   const look = { url, isGiven, ...answers, ...metrics, handshake };
   if (error === undefined) {
-    if (answers.status !== undefined) {
-      const needsKinds = answers.status.errors.length > 0 && look.metrics !== undefined && look.condition === undefined;
-      return needsKinds ? { ...look, condition: await readCondition(session, url, timeoutMs) } : look;
-    }
+    if (answers.status !== undefined) return look;
     const health = await pageOf(session, url, "/health?serializable=true", timeoutMs).catch(() => undefined);
     return { ...look, health: health?.body };
   }
@@ -176,7 +174,7 @@ export async function readMetrics(
     const metrics = await metricsOf(session, url, timeoutMs);
     if (metrics.get("etcd_server_id") === undefined)
       return { whyNoMetrics: `${url} serves metrics, but not those of a member` };
-    if (!metrics.get("quorate_archive_problem")) return { metrics };
+    if (metrics.get("quorate_build_info") === undefined) return { metrics };
     return { metrics, condition: await readCondition(session, url, timeoutMs) };
   } catch (error) {
     const isAbsent = error instanceof NoMetricsError && error.status === 503;
@@ -196,11 +194,13 @@ async function readCondition(session: Session, url: string, timeoutMs: number): 
   return parseAs(isCondition, Buffer.from(page.body));
 }
 
-type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage"> & { readonly error?: RequestError };
+type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage" | "failsReads"> & {
+  readonly error?: RequestError;
+};
 
 /** Requests go without a login first, because a login needs a leader. None of them writes to the log. */
 async function ask(
-  { member: { connection, endpoint }, readsUsage }: Target,
+  { member: { connection, endpoint }, readsUsage, testsProgress }: Target,
   mayLogIn: () => Promise<boolean>,
   timeoutMs: number,
 ): Promise<Answers> {
@@ -233,8 +233,17 @@ async function ask(
   if (error !== undefined && !status.hasAnswered && !needsLogin(error) && error.reason === undefined) return { error };
   const hasUsers = needsLogin(read.error) || (read.error === undefined ? false : undefined);
   const usage = report && (report.response ?? whyNoUsage(report.error));
-  return { status: status.response, refusal: error, list: list.response?.members, hasUsers, usage };
+  const mayHaveLeader = status.response?.leader !== 0n && error?.reason !== "noLeader";
+  const probe =
+    testsProgress && mayHaveLeader ? await anonymous(rpcs.KVRange, { key: "\0", countOnly: true }) : undefined;
+  const failsReads = probe?.error && isUnserved(probe.error);
+  return { status: status.response, refusal: error, list: list.response?.members, hasUsers, usage, failsReads };
 }
+
+/** A missing permission is no lack of progress, and learners refuse all linearizable reads. */
+const isUnserved = ({ code, reason }: RequestError): boolean =>
+  reason !== "notSupportedForLearner" &&
+  (code === "Unavailable" || code === "DeadlineExceeded" || reason === "deadlineExceeded");
 
 interface Outcome<Response> {
   readonly response?: Response;

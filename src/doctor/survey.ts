@@ -25,6 +25,8 @@ export interface SurveyOptions {
   readonly metricsUrls?: readonly string[];
   /** Also asks the members what their clients use. */
   readonly readsUsage?: boolean;
+  /** Also tries a linearizable read at each member. */
+  readonly testsProgress?: boolean;
 }
 
 export interface SurveyedMember extends RoleFigures {
@@ -84,7 +86,7 @@ export class Surveyor {
 
   async #survey(timeoutMs: number): Promise<Survey> {
     const session = this.#session;
-    const { metricsUrls = [], readsUsage = false } = this.#options;
+    const { metricsUrls = [], readsUsage = false, testsProgress = false } = this.#options;
     const reached = await Promise.all((await session.addresses).map((address) => session.reach(address)));
     const given = reached.map(({ url }) => url);
     const at = Date.now();
@@ -106,7 +108,7 @@ export class Surveyor {
       this.#connections.set(url, member);
       const maySendPassword = isSecureUrl(url) || !given.every(isSecureUrl);
       const isGiven = given.includes(url);
-      const target = { url, isGiven, maySendPassword, isExpected, readsUsage, member: await member };
+      const target = { url, isGiven, maySendPassword, isExpected, readsUsage, testsProgress, member: await member };
       const result = await lookAt(session, target, timeoutMs);
       // A new connection does not wait for the pauses of the old one, or of the kernel.
       if (result.failure !== undefined) this.#disconnect(url);
@@ -174,7 +176,10 @@ export class Surveyor {
       address: answer?.url,
       failure: answer === undefined ? (tried?.failure ?? other) : undefined,
       metrics,
-      vitals: (status ?? metrics) && vitalsOf(status, metrics, answer?.health, condition),
+      vitals: (status ?? metrics) && {
+        ...vitalsOf(status, metrics, answer?.health, condition),
+        failsReads: answer?.failsReads,
+      },
     };
   }
 

@@ -1,5 +1,5 @@
 import type { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
-import { type Condition, ERROR_KINDS, type ErrorKind, type Trouble } from "../api/condition.ts";
+import { type Condition, ERROR_KINDS, type ErrorKind, type Hindrance, type Trouble } from "../api/condition.ts";
 import { hexId } from "../api/ids.ts";
 import type { ArchiveStatus } from "../archive/status.ts";
 import type { Metrics } from "../cli/etcdctl/metrics.ts";
@@ -34,6 +34,11 @@ export interface Vitals {
   readonly hasLostData?: boolean;
   /** etcd tells none, and earlier releases only some. */
   readonly state?: StateName | undefined;
+  /** The member's own verdict. etcd and releases before 0.6.0 tell neither this nor `stalledPeers`. */
+  readonly hindrance?: Hindrance | undefined;
+  readonly stalledPeers?: readonly string[] | undefined;
+  /** The member knows a leader, but has not completed a linearizable read. */
+  readonly failsReads?: boolean | undefined;
   readonly measured: Measured | undefined;
 }
 
@@ -43,6 +48,7 @@ export type Measured = ReturnType<typeof measuredOf>;
 export interface Peer {
   readonly isActive: boolean;
   readonly receivedBytes: number;
+  readonly sentBytes?: number | undefined;
   readonly lostAt: number | undefined;
 }
 
@@ -68,6 +74,8 @@ export function vitalsOf(
   const common = {
     state,
     hasLostData,
+    hindrance: condition?.hindrance,
+    stalledPeers: condition?.stalledPeers,
     quota: quota > 0 ? quota : undefined,
     measured: metrics && measuredOf(metrics, condition),
   };
@@ -147,8 +155,9 @@ function measuredOf(metrics: Metrics, condition: Condition | undefined) {
     metrics.series(name).find(({ labels }) => labels[label] === id)?.value;
   const peers = metrics.series("etcd_network_active_peers").map(({ labels: { Remote: id = "" }, value }) => {
     const receivedBytes = ofPeer("etcd_network_peer_received_bytes_total", "From", id) ?? 0;
+    const sentBytes = ofPeer("etcd_network_peer_sent_bytes_total", "To", id);
     const lostAt = time(ofPeer("quorate_peer_lost_timestamp_seconds", "Remote", id)) || undefined;
-    return [id, { isActive: value > 0, receivedBytes, lostAt }] as const;
+    return [id, { isActive: value > 0, receivedBytes, sentBytes, lostAt }] as const;
   });
   const build = metrics.series("quorate_build_info").at(0);
   return {

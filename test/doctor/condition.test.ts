@@ -3,7 +3,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { StatusResponse } from "../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../proto/generated/services.ts";
 import { CONDITION_PATH, type Condition } from "../../src/api/condition.ts";
+import { errors as apiErrors } from "../../src/api/errors.ts";
 import type { Session } from "../../src/cli/etcdctl/session.ts";
 import { lookAt, type Target } from "../../src/doctor/look.ts";
 import { vitalsOf } from "../../src/doctor/vitals.ts";
@@ -14,7 +16,7 @@ const FAILING = `${METRICS}quorate_archive_problem{kind="access"} 1\n`;
 const state = { name: "serving" };
 
 /** Without `errors`, the member refuses gRPC calls and /metrics. */
-async function look(metrics: string, condition: Condition | string, errors?: string[]) {
+async function look(metrics: string, condition: Condition | string, errors?: string[], readError?: Error) {
   const server = createServer(({ url }, response) => {
     if (url === CONDITION_PATH) response.end(typeof condition === "string" ? condition : JSON.stringify(condition));
     else response.writeHead(errors ? 200 : 503).end(metrics);
@@ -24,10 +26,14 @@ async function look(metrics: string, condition: Condition | string, errors?: str
   onTestFinished(() => void server.close());
   const url = `http://127.0.0.1:${port}`;
   const session = { reach: async () => ({ url, access: {} }) } as unknown as Session;
-  const call = async () => (errors ? StatusResponse.create({ errors }) : Promise.reject(new Error("refused")));
+  const call = async (rpc: unknown) => {
+    if (errors === undefined) throw new Error("refused");
+    if (rpc === rpcs.KVRange && readError !== undefined) throw readError;
+    return StatusResponse.create({ errors, leader: 1n });
+  };
   const seen = await lookAt(
     session,
-    { url, isGiven: true, member: { endpoint: { call } } } as unknown as Target,
+    { url, isGiven: true, testsProgress: true, member: { endpoint: { call } } } as unknown as Target,
     60_000,
   );
   return { ...seen, ...vitalsOf(seen.status, seen.metrics, "", seen.condition) };
@@ -53,4 +59,18 @@ test.each(["404 page not found", '{"state":null}'])("released texts count if the
   const { errors, measured } = await look(`${FAILING}# NOTE archive-access no bucket\n`, page, texts);
   expect(errors.map(({ kind }) => kind)).toEqual(["resigned", "out-of-memory", "other"]);
   expect(measured?.quorate?.archive?.problems.get("access")).toBe("no bucket");
+});
+
+test("the verdict on progress is read even if nothing else shows a problem", async () => {
+  const verdict = { hindrance: { cause: "no commit", text: "stuck", peers: ["b"] }, stalledPeers: ["b"] } as const;
+  expect(await look(METRICS, { state, ...verdict }, [])).toMatchObject(verdict);
+});
+
+test.for([
+  ["timeout", true],
+  ["noLeader", true],
+  ["userEmpty", false],
+  ["notSupportedForLearner", false],
+] as const)("a read that ends with %s shows missing progress: %s", async ([reason, failsReads]) => {
+  expect(await look(METRICS, "", [], apiErrors[reason])).toMatchObject({ failsReads, status: { leader: 1n } });
 });

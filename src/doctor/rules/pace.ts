@@ -11,7 +11,7 @@ const HALF_ALIVE = "repair.md#a-member-that-is-only-half-alive";
 /** The mean time of a synced write. A good disk needs a hundredth of it. */
 const SLOW_SYNC_MS = 250;
 /** A slow disk, too, may end no write between two samples. */
-export const HANG_WINDOW_MS = 3_500;
+const HANG_WINDOW_MS = 3_500;
 const DISK_WINDOW_MS = 5 * MINUTE_MS;
 /** With fewer writes in that window, one slow write would decide. */
 const ENOUGH_SYNCS = 20;

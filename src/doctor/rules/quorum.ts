@@ -49,9 +49,11 @@ const hasReplica = (link: readonly Patient[]): boolean => link.some(({ isReplica
 /** The word for the members that count for the majority. */
 const votersWord = ({ replicas }: Evidence): string => (replicas.length > 0 ? "voters" : "members");
 
+export const withPeerUrl = ({ name, peerUrls }: Patient): string =>
+  peerUrls.length > 0 ? `${name} (${peerUrls[0]})` : name;
+
 function linksText(links: readonly (readonly Patient[])[]): string {
-  const text = ({ name, peerUrls }: Patient): string => (peerUrls.length > 0 ? `${name} (${peerUrls[0]})` : name);
-  return links.map((pair) => `There is no connection between ${listed(pair.map(text))}.`).join(" ");
+  return links.map((pair) => `There is no connection between ${listed(pair.map(withPeerUrl))}.`).join(" ");
 }
 
 /** Returns at most one problem. With it, the cluster does not work, and smaller faults between members do not matter. */
