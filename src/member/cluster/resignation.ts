@@ -34,10 +34,13 @@ const RETRY_SHARE = 0.25;
 const SLOWEST_BYTES_PER_MS = 125;
 /** In election timeouts. Without an answer about their links, the others count as better only after this wait. */
 const UNANSWERED_WAIT = 1.8;
-/** In election timeouts. The links of the others may be just as bad, so the pause between two resignations for a link doubles. */
+/**
+ * In election timeouts. The links of the others may be just as bad, so the pause between two resignations for a link doubles.
+ * It does not apply if the echoes of the others arrive, and those of the leader do not.
+ */
 const LINK_PAUSE = { first: 15, longest: 600 };
 /** In election timeouts. An echo needs less on the slowest link, even next to other transfers. */
-const ECHO_TIMEOUT = 1.5;
+const ECHO_TIMEOUT = 1;
 
 const CAUSES = {
   disk: "its disk is too slow",
@@ -75,13 +78,11 @@ export class Resignation {
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
-    const mayBlameLink = env.now() >= this.#linkPause.until;
-    if (replication?.hasLostVoter && mayBlameLink && trouble === undefined) {
+    if (replication?.hasLostVoter && trouble === undefined) {
       replication.hasLostVoter = false;
       void this.#resignIfUnreachable();
     }
     if (trouble === undefined || !replica.isLeader || env.now() < this.#nextAttemptAt) return;
-    if (trouble.cause === "link" && !mayBlameLink) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     void this.#resign(trouble).finally(() => {
       this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
@@ -98,14 +99,9 @@ export class Resignation {
    * only sign is that such a follower falls silent, because its responses wait behind the write.
    */
   async #resignIfUnreachable(): Promise<void> {
-    const { log, replica, electionMs } = this.#deps;
+    const { log, replica } = this.#deps;
     const { term } = replica.role;
-    const better = await this.#betterMajority(async (id) => {
-      if (await echoes(replica, id, ECHO_TIMEOUT)) return false;
-      const answer = await askLinks(replica, id);
-      if (typeof answer === "string" || answer.echoMs === undefined) return false;
-      return Math.max(answer.delayMs, answer.echoMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;
-    });
+    const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters));
     if (better.length === 0 || !this.#leadsIn(term)) return;
     this.#resignedFor = "large packets";
     replica.observer.resignations++;
@@ -118,7 +114,9 @@ export class Resignation {
     const { log, replica, leadership, service, rankOf } = this.#deps;
     const { term } = replica.role;
     const better = await this.#betterMajority(async (id, voters) =>
-      cause === "link" ? await this.#hasBetterLinks(id) : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
+      cause === "link"
+        ? await this.#hasBetterLinks(id, voters)
+        : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
     );
     if (!this.#leadsIn(term) || (cause === "link" && service.trouble?.cause !== cause)) return;
     const fields = { cause, delay: durationText(ms) };
@@ -149,22 +147,41 @@ export class Resignation {
     this.#linkPause = { ms, until: env.now() + ms };
   }
 
-  /**
-   * Whether this voter would have got the waiting entries to a majority much sooner. A link that drops large packets also drops a TLS
-   * handshake, and with it the question. So a voter that answers only heartbeats is better once the slowest link would have been done.
-   */
-  async #hasBetterLinks(id: bigint): Promise<boolean> {
-    const { replica, service, electionMs } = this.#deps;
+  /** Whether this voter gets large messages to a majority much sooner than this leader does. */
+  async #hasBetterLinks(id: bigint, voters: readonly bigint[]): Promise<boolean> {
+    const { env, replica, service, electionMs } = this.#deps;
+    const askedAt = env.now();
     const answer = await askLinks(replica, id);
-    if (answer === "down" || !service.replication?.hears(id)) return false;
+    if (answer === "down" || service.replication === undefined) return false;
+    if (answer === "unknown") return this.#isOverdue(id);
     const { waitedMs, awaitedBytes } = service.replication;
-    if (answer === "unknown") {
-      const sendingMs = (awaitedBytes * (replica.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
-      return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;
+    const losesEcho = async (): Promise<boolean> => !(await echoes(replica, id, ECHO_TIMEOUT));
+    // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
+    if (answer === "no route") {
+      if (!this.#isOverdue(id)) return false;
+      return (await this.#stallsOf(id, voters)) <= BETTER_SHARE * waitedMs || (await losesEcho());
     }
-    if (answer.echoMs === undefined) return false;
-    const sendingMs = answer.echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
-    return Math.max(answer.delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
+    const { echoMs, delayMs } = answer;
+    if (echoMs === undefined) return false;
+    const sendingMs = echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
+    const isFaster = waitedMs >= electionMs && Math.max(delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
+    if (isFaster && env.now() >= this.#linkPause.until) return true;
+    // A link that is merely full delays the question too. If only the echo is lost, the size of the entries does not matter.
+    const questionMs = env.now() - askedAt - echoMs;
+    const isPrompt = Math.max(delayMs, echoMs, questionMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;
+    return (isFaster || isPrompt) && (await losesEcho());
+  }
+
+  /**
+   * Whether the voter answers heartbeats, and the slowest link would have delivered the entries by now. A link that drops large
+   * packets also drops a TLS handshake, and with it all questions.
+   */
+  #isOverdue(id: bigint): boolean {
+    const { env, replica, service, electionMs } = this.#deps;
+    if (!service.replication?.hears(id) || env.now() < this.#linkPause.until) return false;
+    const { waitedMs, awaitedBytes } = service.replication;
+    const sendingMs = (awaitedBytes * (replica.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
+    return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;
   }
 
   /** Resolves with the first better voters that are a majority, or with none. */

@@ -38,7 +38,11 @@ const isLinksAnswer = shape<LinksAnswer>({ member: text, delayMs: count, echoMs:
 /** A peer is "down" if its port is closed, or if it says that it is starting. */
 export type NoAnswer = "down" | "unknown";
 
-export const askService = (replica: Replica, id: bigint) => ask(replica, id, SERVICE_PATH, isServiceAnswer);
+export async function askService(replica: Replica, id: bigint): Promise<ServiceAnswer | NoAnswer> {
+  const answer = await ask(replica, id, SERVICE_PATH, isServiceAnswer);
+  return answer === "no route" ? "unknown" : answer;
+}
+
 export const askLinks = (replica: Replica, id: bigint) => ask(replica, id, LINKS_PATH, isLinksAnswer);
 
 async function ask<Answer extends { readonly member: string }>(
@@ -46,10 +50,11 @@ async function ask<Answer extends { readonly member: string }>(
   id: bigint,
   path: string,
   isValid: (value: unknown) => value is Answer,
-): Promise<Answer | NoAnswer> {
+): Promise<Answer | NoAnswer | "no route"> {
   const response = await call(replica, id, { method: "GET", path }, 1);
   if (typeof response === "string") return response;
   if (response.status === 503) return "down";
+  if (response.status === 404) return "no route";
   const answer = parseAs(isValid, response.body);
   return answer?.member === hexId(id) ? answer : "unknown";
 }

@@ -17,8 +17,8 @@ export const lastingMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-link",
     file: "src/member/cluster/resignation.ts",
-    from: "const mayBlameLink = env.now() >= this.#linkPause.until;",
-    to: "const mayBlameLink = env.now() < this.#linkPause.until;",
+    from: "if (echoMs === undefined) return false;",
+    to: "if (echoMs === undefined || echoMs >= 0) return false;",
     why: "A leader whose heartbeats arrive stays in office, although its entries do not arrive.",
     seenBy: ["lasting faults"],
     scenario: "harms no data",

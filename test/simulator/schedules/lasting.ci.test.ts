@@ -1,18 +1,22 @@
 /** Faults that last, in clusters of three. The election timeout is one second. */
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { STALLS_PATH } from "../../../src/member/cluster/resignation.ts";
+import { ECHO_PATH, LINKS_PATH } from "../../../src/member/service/service-questions.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
 import type { LinkLimits } from "../narrow-link.ts";
-import { startAll, tryPut } from "./steps.ts";
+import { intercept, startAll, tryPut } from "./steps.ts";
 
 const LARGE = Buffer.alloc(4_000);
 const termOf = (hosts: readonly Host[]): number => Math.max(...hosts.map(({ server }) => server.status().raftTerm));
 
 /** The script gets the leader first. */
-function inCluster(script: (hosts: Hosts, stage: Stage) => Promise<void>) {
+function inCluster(script: (hosts: Hosts, stage: Stage) => Promise<void>, missingRoutes: readonly string[] = []) {
   return play([FOUNDERS], async (all, stage) => {
+    for (const route of missingRoutes) intercept(stage, route, () => ({ status: 404, body: "" }));
     const hosts = await startAll(all);
     await stage.sleep(3_000);
     await script(hosts, stage);
@@ -48,6 +52,37 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
     for (const { server } of others) expect(server.service.hindrance).toBeUndefined();
     expect(termOf(others)).toBe(term + 1);
   }),
+);
+
+test("a leader that drops large messages resigns as soon for a huge write, and for a second time", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    narrow(stage, others, others, { bitsPerSecond: 10_000_000 });
+    for (let times = 0; times < 2; times++) {
+      const repair = narrow(stage, [leader], others, WRONG_MTU);
+      void tryPut(leader, "stuck", Buffer.alloc(1_000_000));
+      await stage.sleep(4_500);
+      const successor = others.find(({ isLeader }) => isLeader);
+      expect(successor).toBeDefined();
+      repair();
+      await successor?.server.moveLeader(leader.server.memberId, PATIENT);
+    }
+  }));
+
+test.each([
+  ["Quorate 0.5", [LINKS_PATH, ECHO_PATH]],
+  ["etcd", [LINKS_PATH, ECHO_PATH, STALLS_PATH]],
+])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
+  inCluster(async ([leader, ...others], stage) => {
+    const term = termOf(others);
+    for (const { pod } of others) pod.diskState.stalledUntil = stage.world.now + 5_000;
+    expect(await tryPut(leader, "k")).toBe("acknowledged");
+    await stage.sleep(6_000);
+    expect(termOf(others)).toBe(term);
+    narrow(stage, [leader], others, WRONG_MTU);
+    void tryPut(leader, "stuck", LARGE);
+    await stage.sleep(5_500);
+    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
+  }, missing),
 );
 
 test("the leader stays if all links drop large messages", () =>

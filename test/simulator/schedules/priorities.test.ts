@@ -6,12 +6,11 @@ import { PATIENT } from "../../../src/api/call-limits.ts";
 import { STANDING_PATH } from "../../../src/member/cluster/priorities/standing.ts";
 import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
 import { setVoters } from "../../../src/member/lifecycle/sites/set-voters.ts";
-import type { PeerHttpAnswer } from "../../../src/peer/transport.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { JOIN_TOKEN } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { createSimEnv } from "../sim-env.ts";
-import { joining, startAll, tryPut } from "./steps.ts";
+import { intercept, joining, startAll, tryPut } from "./steps.ts";
 
 const flag = (priority = 1): string => `--leader-priority=${priority}`;
 const termOf = ({ server }: Host): number => server.status().raftTerm;
@@ -40,21 +39,10 @@ function withFollowers(priorities: readonly number[], script: (hosts: Hosts, sta
   });
 }
 
-/** Members that start after this call serve the route of priorities with `answer`, if it returns something. */
-function intercept({ network }: Stage, answer: () => PeerHttpAnswer | undefined): void {
-  const open = network.open.bind(network);
-  network.open = (host, owner, env, identity, callbacks) => {
-    const handle = must(callbacks.handle, "a member has routes").bind(callbacks);
-    const instead: typeof handle = async (method, path, ...rest) =>
-      (path === STANDING_PATH ? answer() : undefined) ?? handle(method, path, ...rest);
-    return open(host, owner, env, identity, Object.assign(callbacks, { handle: instead }));
-  };
-}
-
 test("members exchange nothing until one has a priority", () =>
   play([FOUNDERS], async (hosts, stage) => {
     const onRequest = vi.fn(() => undefined);
-    intercept(stage, onRequest);
+    intercept(stage, STANDING_PATH, onRequest);
     const [first, second] = await startAll(hosts);
     await move(first, second);
     await stage.sleep(10_000);
@@ -81,7 +69,7 @@ test.each([
   ["stays if the other member answers nonsense", { status: 200, body: Buffer.from("null") }, false],
 ])("priority 0 wins the election that only it can win, and %s", (_, answer, handsOver) =>
   withFollowers([0], async ([leader, small, other], stage) => {
-    intercept(stage, () => answer && { ...answer, contentType: "text/plain" });
+    intercept(stage, STANDING_PATH, () => answer && { ...answer, contentType: "text/plain" });
     other.kill();
     await leader.put("key", 1);
     leader.kill();

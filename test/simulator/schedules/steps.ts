@@ -1,9 +1,12 @@
 /** Steps that the schedules in this folder share. */
 import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
+import type { PeerHttpAnswer } from "../../../src/peer/transport.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import type { Host, Hosts } from "../../member/lifecycle/history/branch-scene.ts";
+import type { Stage } from "../joining/stage.ts";
 import { peerUrl } from "../sim-network.ts";
 
 export const joining = (...founders: number[]): string[] => [
@@ -36,4 +39,15 @@ export async function tryPut(
     if (error instanceof ApiError) return "failed";
     throw error;
   }
+}
+
+/** Members that start after this call serve the route with `answer`, if it returns something. */
+export function intercept({ network }: Stage, route: string, answer: () => PeerHttpAnswer | undefined): void {
+  const open = network.open.bind(network);
+  network.open = (host, owner, env, identity, callbacks) => {
+    const handle = must(callbacks.handle, "a member has routes").bind(callbacks);
+    const instead: typeof handle = async (method, path, ...rest) =>
+      (path === route ? answer() : undefined) ?? handle(method, path, ...rest);
+    return open(host, owner, env, identity, Object.assign(callbacks, { handle: instead }));
+  };
 }
