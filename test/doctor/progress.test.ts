@@ -34,8 +34,8 @@ test("a member that is behind keeps that finding, which then names the link", ()
   expect(problems).toMatchObject([{ kind: "member-behind", meaning: expect.stringContaining(LINK) }]);
 });
 
-test("a disk is not blamed on the link", () => {
-  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: hindered("disk") });
+test.for(["disk", "backlog"] as const)("a %s is not blamed on the link", (cause) => {
+  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: hindered(cause) });
   expect(problems).toMatchObject([{ nextStep: "Check the log, the disk and the processor of m2." }]);
 });
 

@@ -51,7 +51,7 @@ function explanationOf({ members }: Evidence, stalls: readonly Stall[]): Pick<Fi
   );
   const names = listed(namesOf(stalls.map(({ member }) => member)));
   const machines = `the log, the disk and the processor of ${names}`;
-  if (stalls.every(({ member }) => member.vitals?.hindrance?.cause === "disk"))
+  if (stalls.every(({ member }) => ["disk", "backlog"].includes(member.vitals?.hindrance?.cause ?? "")))
     return { meaning: signs, nextStep: `Check ${machines}.` };
   const mtu =
     "Test the MTU in both directions: `ping -M do -s 1472 HOST` must pass if the interface has an MTU of 1500. If only smaller packets pass, lower the MTU or repair the tunnel.";
