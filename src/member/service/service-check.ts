@@ -168,7 +168,7 @@ export class ServiceCheck implements Part {
     if (haveBetter) this.#othersServedAt = env.now();
     // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
     const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= HINDERED * config.electionMs;
-    if (isFutile) this.#takeClientsBack();
+    if (isFutile) this.#serveAgain();
     else if (cause === undefined) void this.#recover();
     else if (haveBetter) this.#sendClientsAway(cause);
   }
@@ -193,11 +193,11 @@ export class ServiceCheck implements Part {
     const isSound = isLeader || (await echoes(this.#replica, role.leader, HINDERED));
     this.#isTestingLink = false;
     if (this.#absence !== absence || this.#replica.role.leader !== role.leader || withdrawn.aborted) return;
-    if (isSound) this.#takeClientsBack();
+    if (isSound) this.#serveAgain();
     else if (role.leader !== NONE) this.#sendClientsAway("link");
   }
 
-  #takeClientsBack(): void {
+  #serveAgain(): void {
     if (this.#absence === undefined) return;
     this.#absence = undefined;
     this.refusal = undefined;
