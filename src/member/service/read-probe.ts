@@ -1,3 +1,4 @@
+import { lastIndex } from "../../../raft/log.ts";
 import { NONE } from "../../../raft/types.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
@@ -14,6 +15,8 @@ export class ReadProbe {
   applyingMs = 0;
   /** How long reads have waited for that since the last one succeeded, not counting the time within one large entry. */
   backlogMs = 0;
+  /** For how long the log has had uncommitted entries, and none was committed. Reads succeed meanwhile, but writes do not. */
+  uncommittedMs = 0;
   leaderKnownMs = 0;
   readonly #replica: Replica;
   #currentAt: number | undefined;
@@ -22,6 +25,7 @@ export class ReadProbe {
   /** The last entry that could be applied at the previous tick. */
   #applicable = 0;
   #appliedAtTick = 0;
+  #commitAtTick = 0;
 
   constructor(replica: Replica) {
     this.#replica = replica;
@@ -40,6 +44,9 @@ export class ReadProbe {
     const isInLongEntry = machine.isInEntry && machine.appliedIndex === this.#appliedAtTick;
     this.#appliedAtTick = machine.appliedIndex;
     if (this.#isReading && isApplying && !isInLongEntry) this.backlogMs += elapsedMs;
+    const isStuck = raft.log.commit === this.#commitAtTick && raft.log.commit < lastIndex(raft.log);
+    this.#commitAtTick = raft.log.commit;
+    this.uncommittedMs = isStuck ? this.uncommittedMs + elapsedMs : 0;
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
     this.#readIfDue();

@@ -119,7 +119,8 @@ export class ServiceCheck implements Part {
   answer(): ServiceAnswer {
     const { env, config, memberId } = this.#replica;
     const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
-    return { member: hexId(memberId), serves: this.#isReady && isSettled && this.refusal === undefined };
+    const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
+    return { member: hexId(memberId), serves: this.#isReady && isSettled && commits && this.refusal === undefined };
   }
 
   /** Serves LINKS_PATH. Questions that overlap share one test. */
