@@ -5,14 +5,14 @@ import type { Mutant } from "./mutant.ts";
 /** Mistakes that do harm only while a fault lasts. */
 export const lastingMutants: readonly Mutant[] = [
   {
-    name: "votes-against-a-working-leader",
+    name: "campaign-without-pre-vote",
     file: "raft/election.ts",
-    from: "return checkQuorum && !message.transfer && raft.leader !== NONE",
-    to: "return !checkQuorum && !message.transfer && raft.leader !== NONE",
-    why: "Two members that do not reach each other take the leadership from each other again and again.",
+    from: "if (raft.config.preVote && !transfer) askForPrevotes(raft);",
+    to: "if (raft.config.preVote && transfer) askForPrevotes(raft);",
+    why: "A member that misses its leader raises its term again and again.",
     seenBy: ["lasting faults"],
     scenario: "harms no data",
-    direct: playing([["leader", "cut from one peer"]]),
+    direct: playing([["follower", "cannot receive"]]),
   },
   {
     name: "no-resignation-for-the-link",
