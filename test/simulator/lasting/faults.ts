@@ -45,9 +45,9 @@ export const lastingFaults = {
   "drops large messages": (deps, victim) => narrow(deps, linksOf(deps, victim, BOTH), WRONG_MTU),
   "cannot send large messages": (deps, victim) => narrow(deps, linksOf(deps, victim, ["out"]), WRONG_MTU),
   "cannot receive large messages": (deps, victim) => narrow(deps, linksOf(deps, victim, ["in"]), WRONG_MTU),
-  // Simulated clients write little, so only the lower end is too slow for them.
+  // A cluster supports links down to 1 Mbit/s. Simulated clients write little, so their links may be slower.
   "slow link": (deps, victim) =>
-    narrow(deps, linksOf(deps, victim, BOTH), { bitsPerSecond: Math.round(deps.random.logReal(20_000, 1_000_000)) }),
+    narrow(deps, linksOf(deps, victim, BOTH), { bitsPerSecond: Math.round(deps.random.logReal(100_000, 1_000_000)) }),
   "disk hangs": (deps, victim) => impair(deps, victim, { stalledUntil: Infinity }),
   "slow disk": (deps, victim) =>
     impair(deps, victim, { slowFactor: deps.random.logReal(50, 5_000) / deps.plan.syncMs }),
