@@ -78,6 +78,7 @@ test.each(["follower", "leader"])("Go programs are served beside a cut-off %s", 
   console.log(`  cut-off ${role}: ${cell.failed} of ${cell.calls} calls failed from ${seconds(GRACE_MS)} on`);
   console.log(`  last failed call: ${last}; watch lag: ${seconds(cell.lagMs)}; lost leases: ${cell.lostLeases}`);
   expect(counters).toMatch(/packets [1-9]/);
+  expect(users.flatMap(({ losses }) => [...losses.values()])).toEqual([]);
   expect(missesOf(cell)).toEqual([]);
   await victim.caughtUp(cluster.members);
 });
