@@ -4,8 +4,24 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test, vi } from "vitest";
 import { COLUMNS, missesOf } from "./lasting/cells.ts";
-import { buildHelpers, ROW_LIMIT_MS, ROWS, type RowSettings, runRow } from "./lasting/rows.ts";
+import { buildHelpers, ROW_LIMIT_MS, type Row, type RowSettings, runRow } from "./lasting/rows.ts";
 import { root } from "./programs.ts";
+
+/** Half of the table. A leader that has lost its office is a follower with the same fault, and a full disk ends its member. */
+const ROWS: readonly [Row["fault"], Row["role"]][] = [
+  ["paused", "follower"],
+  ["cut-off", "leader"],
+  ["cut-off", "follower"],
+  ["cannot-send", "leader"],
+  ["cannot-receive", "leader"],
+  ["one-peer", "leader"],
+  ["large-packets", "leader"],
+  ["large-packets", "follower"],
+  ["link-100kbit", "leader"],
+  ["disk-hangs", "follower"],
+  ["disk-slow", "leader"],
+  ["disk-full", "leader"],
+];
 
 const RUNS = join(root, "chaos-runs");
 const scratch = mkdtempSync(join(tmpdir(), "quorate-lasting-"));
@@ -19,7 +35,8 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => rmSync(scratch, { recursive: true }));
 
-test.concurrent.for(ROWS)("$name", async (row, { expect, signal }) => {
+test.concurrent.for(ROWS)("%s.%s", async ([fault, role], { expect, signal }) => {
+  const row = { name: `${fault}.${role}`, fault, role };
   const directory = mkdtempSync(join(RUNS, `${row.name}-`));
   const program = join(root, "bin/quorate");
   const { cells, problems } = await runRow({ ...row, directory, program, helpers, isPatient: true }, signal);
