@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { buildGoProgram } from "../../bench/go-program.ts";
 import { provide } from "../../scripts/install/tools.ts";
 import { cellOf, FAULT_MS, GRACE_MS, missesOf, seconds, TTL_SECONDS } from "../chaos/lasting/cells.ts";
@@ -66,7 +66,11 @@ test.each(["follower", "leader"])("Go programs are served beside a cut-off %s", 
   const users = await Promise.all(cluster.members.map((member) => startUser(role, member)));
   await until("all programs see writes", async () => users.every(({ changes }) => changes.length > 5));
 
+  onTestFailed(async () => {
+    for (const member of cluster.members) console.log(`The log of ${member.name}:\n${await member.log()}`);
+  });
   await nftAt(victim, CUT_OFF);
+  console.log(`  ${victim.name} is cut off at ${new Date().toISOString()}`);
   const faultAt = now();
   const span = { from: faultAt + GRACE_MS, until: faultAt + FAULT_MS };
   await workUntil(users, span.until);
@@ -78,7 +82,7 @@ test.each(["follower", "leader"])("Go programs are served beside a cut-off %s", 
   console.log(`  cut-off ${role}: ${cell.failed} of ${cell.calls} calls failed from ${seconds(GRACE_MS)} on`);
   console.log(`  last failed call: ${last}; watch lag: ${seconds(cell.lagMs)}; lost leases: ${cell.lostLeases}`);
   expect(counters).toMatch(/packets [1-9]/);
-  expect(users.flatMap(({ losses }) => [...losses.values()])).toEqual([]);
+  expect(users.flatMap(({ name, losses }) => [...losses.values()].map((text) => `${name}: ${text}`))).toEqual([]);
   expect(missesOf(cell)).toEqual([]);
   await victim.caughtUp(cluster.members);
 });
