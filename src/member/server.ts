@@ -123,7 +123,9 @@ export interface Server {
   readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals"> | undefined;
 
   /** Whether this member can do the work of its clients. */
-  readonly service: Readonly<Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "onRefusal">>;
+  readonly service: Readonly<
+    Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "forwardsRenewals" | "onRefusal">
+  >;
 
   status(): MemberStatus;
   /** Why this member runs, but cannot do all of its work. */

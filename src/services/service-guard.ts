@@ -48,7 +48,8 @@ export function guardService({ service }: Pick<Server, "service">, handlers: rea
   const guardStream = (handler: StreamHandler): AnyHandler => ({
     ...handler,
     open(responses, context) {
-      if (service.refusal !== undefined) return refuseStream(responses, service.refusal);
+      const isServed = service.forwardsRenewals && handler.rpc.path === rpcs.LeaseLeaseKeepAlive.path;
+      if (service.refusal !== undefined && !isServed) return refuseStream(responses, service.refusal);
       const receiver = handler.open(responses, context);
       const life = new StreamLife(
         service.onRefusal((refusal) => {

@@ -117,14 +117,16 @@ describe("a follower that is cut off from its peers", () => {
   });
 });
 
-test("a follower whose disk hangs does not refuse a write that it has forwarded", async () => {
+test("a follower whose disk hangs refuses neither a write that it has forwarded nor a renewal", async () => {
   const cluster = await startCluster(3, [], quorate, MAY_HANG);
   onTestFinished(() => cluster.destroy());
   const [leader, slow] = [await cluster.leader(), await cluster.follower()];
+  const { ID } = (await (await post(slow, "lease/grant", { TTL: 600 })).json()) as { ID: string };
   const heal = hangDisk(slow);
   const forwarded = tryEtcdctl([slow.endpoint], "put", "once", "v");
   await slow.logged(SENDS_AWAY);
   expect(await hindranceOf(slow)).toMatchObject({ cause: "disk" });
+  expect(await (await post(slow, "lease/keepalive", { ID })).json()).toMatchObject({ result: { TTL: "600" } });
   heal();
   await forwarded;
   await until("it is ready", async () => (await get(slow, "/readyz")).ok);

@@ -113,7 +113,13 @@ export class FakeServer {
         return () => this.corruptCallbacks.delete(callback);
       },
       restartObstacles: () => [],
-      service: { hindrance: undefined, stalledPeers: undefined, refusal: undefined, onRefusal: () => () => undefined },
+      service: {
+        hindrance: undefined,
+        stalledPeers: undefined,
+        refusal: undefined,
+        forwardsRenewals: false,
+        onRefusal: () => () => undefined,
+      },
       withdrawn: new AbortController().signal,
       status: () => this.status,
       troubles: notAsked,

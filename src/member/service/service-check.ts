@@ -79,6 +79,13 @@ export class ServiceCheck implements Part {
     return this.replication?.stalledFor(HINDERED * this.#replica.config.electionMs).map(hexId);
   }
 
+  /** A follower needs neither its disk nor its state to forward a renewal, and the client may have no other member. */
+  get forwardsRenewals(): boolean {
+    const { role, isLeader } = this.#replica;
+    const cause = this.#absence?.cause;
+    return (cause === "disk" || cause === "backlog") && role.leader !== NONE && !isLeader;
+  }
+
   get replicaLagMs(): number | undefined {
     return this.#replica.hasReplicaRole ? this.#probe.lagMs : undefined;
   }

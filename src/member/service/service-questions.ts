@@ -89,7 +89,8 @@ async function call(
   request: Pick<PeerRequest, "method" | "path" | "body">,
   electionTimeouts: number,
 ): Promise<PeerResponse | NoAnswer> {
-  const roundTripMs = Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
+  // Clients wait for the answer about the service, and a round trip that was measured across an outage is far too long.
+  const roundTripMs = request.path === SERVICE_PATH ? 0 : Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
   const patienceMs = Math.max(electionTimeouts * config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
   const late = new AbortController();
   const timer = env.setTimer(() => late.abort(), patienceMs);

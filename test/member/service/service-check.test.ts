@@ -13,7 +13,8 @@ function follower(peers: Peers) {
   const env = new FakeEnv();
   const world = { peers, answersReads: true, dropsLarge: false, leader: 2n, diskMs: 0, commit: 0, isInEntry: false };
   const reads: (() => void)[] = [];
-  const request = async (id: bigint, { path }: PeerRequest) => {
+  const request = async (id: bigint, { path, signal }: PeerRequest) => {
+    if (world.peers === "silent") await new Promise((resolve) => signal?.addEventListener("abort", resolve));
     if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
     if (world.peers === "silent" || (path === ECHO_PATH && world.dropsLarge)) throw new PeerCallError("late", true);
     const answer = world.peers === "talking nonsense" ? [] : { member: String(id), serves: world.peers === "serving" };
@@ -32,7 +33,7 @@ function follower(peers: Peers) {
     withdrawn: new AbortController().signal,
     reads: { barrier: () => new Promise<void>((resolve) => reads.push(resolve)), refuseWaiting: () => undefined },
     proposals: { refuseHeld: () => undefined },
-    transport: { request, roundTripMs: () => 1 },
+    transport: { request, roundTripMs: () => 4_000 },
   } as unknown as Replica);
   check.ready();
   const after = async (ms: number, tickMs = 100) => {
@@ -73,6 +74,12 @@ test.each([
   expect(await after(7_000)).toEqual([cause, result]);
   Object.assign(world, sound, { peers: "serving" });
   expect(await after(4_000)).toEqual([undefined, "keeps"]);
+});
+
+test("a member that is cut off decides before its watches fail, whatever round trip it has measured", async () => {
+  const { world, after } = follower("silent");
+  world.leader = 0n;
+  expect(await after(2_600)).toEqual(["no leader", "sends away"]);
 });
 
 test("neither a pause of the process nor a large entry is a hindrance", async () => {
