@@ -121,7 +121,7 @@ test("a follower whose disk hangs refuses neither a write that it has forwarded 
   const cluster = await startCluster(3, [], quorate, MAY_HANG);
   onTestFinished(() => cluster.destroy());
   const [leader, slow] = [await cluster.leader(), await cluster.follower()];
-  const { ID } = (await (await post(slow, "lease/grant", { TTL: 600 })).json()) as { ID: string };
+  const { ID } = (await (await post(leader, "lease/grant", { TTL: 600 })).json()) as { ID: string };
   const heal = hangDisk(slow);
   const forwarded = tryEtcdctl([slow.endpoint], "put", "once", "v");
   await slow.logged(SENDS_AWAY);

@@ -183,13 +183,12 @@ export class ServiceCheck implements Part {
 
   #sendClientsAway(cause: HindranceCause): void {
     const { env, config, log } = this.#replica;
-    const isNews = cause !== this.#absence?.cause;
     this.#absence = { cause, until: env.now() + (cause === "no leader" ? 0 : RECOVERED * config.electionMs) };
-    if (!isNews) return;
+    if (this.refusal !== undefined) return;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
     log.warn(fields, "this member cannot serve, and sends its clients to the other members");
     // Programs know this text, and know that such a call had no effect.
-    if (this.refusal === undefined) this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
+    this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
   }
 
   /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */

@@ -20,7 +20,7 @@ function follower(peers: Peers) {
     const answer = world.peers === "talking nonsense" ? [] : { member: String(id), serves: world.peers === "serving" };
     return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
   };
-  Object.assign(world, { appliedIndex: 0, stable: 1 });
+  Object.assign(world, { appliedIndex: 0, stable: 1, before: { index: 0 }, entries: [] });
   const check = new ServiceCheck({
     env,
     log: silent,
