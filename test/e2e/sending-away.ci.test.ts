@@ -81,6 +81,11 @@ describe("a follower that is cut off from its peers", () => {
     expect(stderr).toContain("Error: context deadline exceeded");
   });
 
+  test("makes the Go client repeat a login too", async () => {
+    const { stderr } = await tryEtcdctl([cut.endpoint], "--dial-timeout=1s", "--user=ann:secret", "get", "key");
+    expect(stderr).toContain("Error: context deadline exceeded");
+  });
+
   test("refuses JSON calls, and closes their connections", async () => {
     const response = await post(cut, "kv/put", { key: btoa("refused") });
     expect([response.status, response.headers.get("connection")]).toEqual([503, "close"]);

@@ -250,7 +250,7 @@ function isEndless({ handler: { kind, rpc } }: CallHead): boolean {
 /** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */
 function isRepeatedAfter(message: string, { handler: { kind, rpc } }: CallHead): boolean {
   if (kind === "stream") return message !== errors.noLeader.message;
-  return rpc.path === rpcs.KVRange.path || rpc.path === rpcs.AuthAuthenticate.path;
+  return rpc.path === rpcs.KVRange.path;
 }
 
 function refusal(stream: Http2Stream, error: ApiError): StreamReceiver {
