@@ -242,9 +242,9 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 }
 
-/** etcd's Go client repeats its streams without end, and the login before each. Other calls end at their deadline. */
-function isEndless({ handler: { kind, rpc } }: CallHead): boolean {
-  return kind === "stream" || rpc.path === rpcs.AuthAuthenticate.path;
+/** etcd's Go client repeats its streams without end, and the login before each, which has their metadata. Other calls end at their deadline. */
+function isEndless({ metadata, handler: { kind, rpc } }: CallHead): boolean {
+  return kind === "stream" || (rpc.path === rpcs.AuthAuthenticate.path && metadata.has("hasleader"));
 }
 
 /** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */
