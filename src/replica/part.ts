@@ -3,6 +3,7 @@ import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import type { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Sliced } from "../platform/scheduling/meter.ts";
 import type { Applied } from "../state/machine.ts";
+import type { Scope } from "./scope.ts";
 import type { Trouble } from "./stall-detector.ts";
 
 /**
@@ -26,9 +27,11 @@ export interface Part {
   readonly logNeededAfter?: number;
   /** Called when the leader, the term or the role of this member has changed. */
   roleChanged?(state: SoftState): void;
+  /** Called when this member has become the leader. `term` ends when it no longer leads in this term, or begins to stop. */
+  lead?(term: Scope): void;
   /** Called once per heartbeat interval, with what keeps this member from doing the work of a leader. */
   ticked?(trouble: Trouble | undefined): void;
-  /** Resolves when the part no longer reads the state store. */
+  /** Called after the end of the replica's scope. Resolves when the part no longer reads the state store. */
   stop?(): void | Promise<void>;
   /** A read of applied entries has met damage. */
   logDamaged?(error: WalDamagedError): void;

@@ -38,11 +38,11 @@ import { Node } from "./node.ts";
 import type { Part } from "./part.ts";
 import { type Guard, Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
+import { Scope } from "./scope.ts";
 import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { StallDetector } from "./stall-detector.ts";
-import { sleep } from "./timers.ts";
 import { V2Writes } from "./v2-copies.ts";
 
 export interface ReplicaDeps {
@@ -73,6 +73,8 @@ const REPORT_LOSS_MS = 10_000;
 export class Replica {
   readonly config: Config;
   readonly env: Env;
+  /** The scope of this incarnation. It ends when the stop begins, before the last writes and flushes. */
+  readonly scope: Scope;
   readonly log: Logger;
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -104,7 +106,7 @@ export class Replica {
   /** Where members have answered, and the addresses that the member list had for them then. */
   readonly #routes = new Map<bigint, { readonly listed: string; readonly urls: readonly string[] }>();
   #leader = 0n;
-  #isStopping = false;
+  #leading: { readonly term: number; readonly scope: Scope } | undefined;
   #appliedAtTick = 0;
   #lossReportedAt = Number.NEGATIVE_INFINITY;
   /** The promise that callers of `confirmLeadership` in one read round and term share. */
@@ -117,6 +119,7 @@ export class Replica {
     const { limits, maxRequestBytes, electionMs } = config;
     this.config = config;
     this.env = env;
+    this.scope = new Scope(env);
     this.log = log;
     this.#warnings = new LatencyWarnings(env, log, config, observer);
     this.stalls = new StallDetector(env, config);
@@ -215,7 +218,7 @@ export class Replica {
   }
 
   get isStopping(): boolean {
-    return this.#isStopping;
+    return this.scope.hasEnded;
   }
 
   status(): Status {
@@ -312,8 +315,8 @@ export class Replica {
     const disconnected = this.#disconnect();
     // After a start, the last writes of a branch are only in the log. A backup must have them.
     while (reason !== undefined && this.machine.appliedIndex < commitIndex(this.raft)) {
-      await sleep(this.env, this.config.heartbeatMs);
-      if (this.#isStopping) return await disconnected;
+      await this.scope.sleep(this.config.heartbeatMs);
+      if (this.scope.hasEnded) return await disconnected;
     }
     this.#withdrawal.abort(refusal);
     this.#node.abandon();
@@ -327,7 +330,7 @@ export class Replica {
 
   /** Resolves when all callers are answered, all data is on disk, and all work has ended. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
+    this.scope.end();
     this.turnCallersAway();
     await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshotSender.stop()]);
     await this.#node.stop();
@@ -370,11 +373,23 @@ export class Replica {
       this.#node.wake();
     }
     if (state.leader !== 0n) this.reads.leaderChanged(commitIndex(this.raft));
-    for (const part of this.#parts) part.roleChanged?.(state);
+    const leading = this.#renewLeading(state);
+    for (const part of this.#parts) {
+      part.roleChanged?.(state);
+      if (leading !== undefined) part.lead?.(leading);
+    }
+  }
+
+  /** Ends the scope of a term of leadership that is over. Returns a new scope if such a term begins. */
+  #renewLeading({ role, term }: SoftState): Scope | undefined {
+    if (role === "leader" && term === this.#leading?.term) return undefined;
+    this.#leading?.scope.end();
+    this.#leading = role === "leader" && !this.scope.hasEnded ? { term, scope: this.scope.child() } : undefined;
+    return this.#leading?.scope;
   }
 
   #replaced(): void {
-    if (this.#isStopping) return;
+    if (this.scope.hasEnded) return;
     this.turnCallersAway();
     this.#deps.onReplaced();
   }

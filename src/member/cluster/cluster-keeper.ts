@@ -9,6 +9,7 @@ import { Leadership } from "../../replica/leadership.ts";
 import type { LostDiskCheck } from "../../replica/lost-disk-check.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
 import type { HistoryKeeper } from "../lifecycle/history/history-keeper.ts";
@@ -38,7 +39,6 @@ export class ClusterKeeper implements Part {
   readonly #lostDiskCheck: LostDiskCheck;
   readonly #rootSetup: RootSetup | undefined;
   readonly #versionLog: VersionLog;
-  #isLeading = false;
   #setReady: (ready: Promise<void>) => void = () => undefined;
   /** Resolves when this member has announced itself and knows the cluster version. Then it can serve clients. */
   readonly ready = new Promise<void>((resolve) => {
@@ -57,7 +57,7 @@ export class ClusterKeeper implements Part {
     const { config, env, log, machine, memberId, raft, transport } = replica;
     const { cluster } = machine;
     const softState = (): SoftState => replica.role;
-    const common = { env, log, memberId, cluster, raft, transport, softState };
+    const common = { env, scope: replica.scope, log, memberId, cluster, raft, transport, softState };
     this.#replica = replica;
     this.#data = data;
     this.history = history;
@@ -131,22 +131,15 @@ export class ClusterKeeper implements Part {
     this.resignation.check();
   }
 
-  roleChanged({ role, term }: SoftState): void {
-    const isLeading = role === "leader";
-    if (isLeading === this.#isLeading) return;
-    this.#isLeading = isLeading;
-    if (isLeading) {
-      const id = hexId(this.#replica.memberId);
-      this.#replica.log.info({ term }, `${id} became leader at term ${term}`);
-      this.version.lead();
-    } else {
-      this.version.stop();
-    }
+  lead(term: Scope): void {
+    const { log, memberId, role } = this.#replica;
+    log.info({ term: role.term }, `${hexId(memberId)} became leader at term ${role.term}`);
+    this.version.lead();
+    term.signal.addEventListener("abort", () => this.version.stop());
   }
 
   stop(): void {
     this.#lostDiskCheck.stop();
-    this.version.stop();
   }
 
   #membersChanged(change: ConfChange): void {
