@@ -107,7 +107,7 @@ describe("import rules (docs/architecture.md)", () => {
 
   test("4: replica and member know the peers only as an interface; only main.ts imports a subcommand", () => {
     expect(
-      violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|history-claim)\.ts$/),
+      violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|question|history-claim)\.ts$/),
     ).toEqual([]);
     const commands = /^src\/(cli|doctor|console)\//;
     const users = all.filter(({ file, target }) => commands.test(target) && !commands.test(file));
@@ -190,6 +190,11 @@ describe("comments, names and files", () => {
     // takeRole is a released method of the client library.
     const withoutResult = /\btake(?!Role\b)(?:[A-Z]\w*)?\([^)]*\): (?:Promise<)?(?:void|boolean)\b/g;
     expect(files.flatMap((file) => code(file).join("").match(withoutResult) ?? [])).toEqual([]);
+  });
+
+  test("only `ask` sends requests through the peer transport (CONTRIBUTING.md, Add a question)", () => {
+    const senders = files.filter((file) => /transport\s*\??\.request\b/i.test(code(file).join("")));
+    expect(senders).toEqual(["src/peer/question.ts"]);
   });
 
   test("only the configuration reads the default limits: a member gets its own from there", () => {

@@ -10,8 +10,6 @@ import { parseBytes } from "./flag-values.ts";
 /** By the name of the flag. Members of different releases compare these texts, so their form must not change. */
 export type SharedSettings = ReadonlyMap<string, string>;
 
-/** The route at which a member tells them to its peers. */
-export const SETTINGS_PATH = "/quorate/settings";
 export const MAX_SETTING_LENGTH = 512;
 
 /** Equal settings have equal texts. A setting that is left out is not compared. */

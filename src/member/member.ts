@@ -13,6 +13,7 @@ import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
 import { refuseLostDisk } from "../datadir/start/join.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
+import { ask } from "../peer/question.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
@@ -320,8 +321,8 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
     peers: () =>
       others().map(
         ({ id }) =>
-          (path, timeoutMs) =>
-            transport.request(id, { method: "GET", path, timeoutMs }),
+          (question, argument, timeoutMs) =>
+            ask(transport, id, question, { argument, timeoutMs }),
       ),
     integrity: () => (corruptionAlarm.isCorrupt || replica.isStopping ? undefined : backend.integrity),
   });
@@ -339,6 +340,7 @@ function routesOf(
     archiver,
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),
+    memberId: replica.memberId,
     clusterId: replica.clusterId,
     cluster: members,
     announcements: () => unappliedMarked(replica.raft),

@@ -13,27 +13,32 @@ import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
-import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, type Report } from "../archive/member/report.ts";
-import { SETTINGS_PATH } from "../config/shared-settings.ts";
-import { HISTORY_PATH } from "../peer/history-claim.ts";
+import { ARCHIVE_REPORT, ARCHIVED_INDEX, type Report } from "../archive/member/report.ts";
+import { SETTINGS } from "../config/settings-question.ts";
+import { MEMBER_HEADER, type Question } from "../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
-import { withAnnounced } from "../replica/lost-disk-check.ts";
-import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../replica/snapshots/snapshot-format.ts";
+import { MEMBERS, withAnnounced } from "../replica/lost-disk-check.ts";
+import { formatAnswer, SNAPSHOT_FORMAT } from "../replica/snapshots/snapshot-format.ts";
 import type { Cluster } from "../state/machine.ts";
-import { promotionFailure } from "./cluster/membership.ts";
-import { STANDING_PATH, type Standing } from "./cluster/priorities/standing.ts";
-import { STALLS_PATH } from "./cluster/resignation.ts";
+import { VERSION } from "./cluster/cluster-version.ts";
+import { PROMOTION, promotionFailure } from "./cluster/membership.ts";
+import { STANDING, type Standing } from "./cluster/priorities/standing.ts";
+import { STALLS } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
+import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
-import { decodeBatch, encodeBatch, RENEWALS_PATH } from "./leases/renewal-batch.ts";
+import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
+import { HISTORY } from "./lifecycle/history/report.ts";
 import type { ServiceCheck } from "./service/service-check.ts";
-import { ECHO_PATH, LINKS_PATH, SERVICE_PATH } from "./service/service-questions.ts";
+import { ECHO, LINKS, SERVICE } from "./service/service-questions.ts";
+import { HASH } from "./upkeep/corruption-check.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
 
 export interface PeerRouteDeps {
+  readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly cluster: Cluster;
   /** The unapplied entries in which members announce their client URLs. Undefined while a snapshot is being installed. */
@@ -59,7 +64,6 @@ export interface PeerRouteDeps {
 
 const PROTOBUF = "application/protobuf";
 const TEXT = "text/plain; charset=utf-8";
-const PROMOTE = "/members/promote/";
 
 interface RouteRequest {
   readonly path: string;
@@ -75,17 +79,28 @@ interface Route {
   readonly answer: (request: RouteRequest) => PeerHttpAnswer | Promise<PeerHttpAnswer>;
 }
 
+/** For requests that come from a process that is not a running member. */
 const get = (path: string, answer: Route["answer"]): Route => ({ method: "GET", path, answer });
-const post = (path: string, answer: Route["answer"]): Route => ({ method: "POST", path, answer });
+const serve = ({ method, path }: Question<unknown>, answer: Route["answer"]): Route => ({ method, path, answer });
+
+function serveJson<Answer>(question: Question<Answer>, answer: () => NoInfer<Answer | Promise<Answer>>): Route {
+  return serve(question, async () => json(JSON.stringify(await answer())));
+}
 
 /** Serves all requests of peers to a running member, except for Raft messages and --join. Invalid input gets an error response. */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
   const routes = [...etcdRoutes(deps), ...quorateRoutes(deps), ...archiveRoutes(deps), ...settingsRoutes(deps)];
-  return async (method, path, body, headers, address = "") => {
+  const dispatch: PeerHttpHandler = async (method, path, body, headers, address = "") => {
     const route = routes.find((each) => matches(each, path));
     if (route === undefined) return deps.copies(path);
     if (method !== route.method) return wrongMethod(route.method);
     return route.answer({ path, body, headers, address });
+  };
+  const member = hexId(deps.memberId);
+  return async (...request) => {
+    // An unknown path names the member too. Otherwise the caller would conclude that the peer it meant lacks the route.
+    const answer = (await dispatch(...request)) ?? text(404, "404 page not found");
+    return { ...answer, headers: { ...answer.headers, [MEMBER_HEADER]: member } };
   };
 }
 
@@ -95,26 +110,28 @@ function matches(route: Route, path: string): boolean {
 
 function etcdRoutes(deps: PeerRouteDeps): Route[] {
   return [
-    get("/members", () => membersAnswer(deps)),
-    get("/members/hashkv", ({ body, headers }) => hashAnswer(deps, body, headers)),
-    post(PROMOTE, ({ path, headers, address }) => promoteAnswer(deps, path.slice(PROMOTE.length), headers, address)),
-    get("/version", () => json(JSON.stringify(versionsJson(deps.versions())))),
+    serve(MEMBERS, () => membersAnswer(deps)),
+    serve(HASH, ({ body, headers }) => hashAnswer(deps, body, headers)),
+    serve(PROMOTION, ({ path, headers, address }) =>
+      promoteAnswer(deps, path.slice(PROMOTION.path.length), headers, address),
+    ),
+    serve(VERSION, () => json(JSON.stringify(versionsJson(deps.versions())))),
     get("/downgrade/enabled", () => downgradeAnswer(deps)),
-    post("/leases", ({ body, headers }) => leaseAnswer(keepAliveAnswer(deps, body, headers))),
-    post("/leases/internal", ({ body, headers }) => leaseAnswer(timeToLiveAnswer(deps, body, headers))),
+    serve(RENEWAL, ({ body, headers }) => leaseAnswer(keepAliveAnswer(deps, body, headers))),
+    serve(TIME_TO_LIVE, ({ body, headers }) => leaseAnswer(timeToLiveAnswer(deps, body, headers))),
   ];
 }
 
 function quorateRoutes(deps: PeerRouteDeps): Route[] {
   return [
-    post(RENEWALS_PATH, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
-    get(HISTORY_PATH, ({ body }) => deps.history(body)),
-    post(STANDING_PATH, ({ body }) => standingAnswer(deps.standing(body))),
-    get(STALLS_PATH, () => text(200, deps.stalls())),
-    get(SERVICE_PATH, () => json(JSON.stringify(deps.service.answer()))),
-    get(LINKS_PATH, async () => json(JSON.stringify(await deps.service.testLinks()))),
-    post(ECHO_PATH, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
-    get(SNAPSHOT_FORMAT_PATH, () => formatAnswer(deps.receivedFiles())),
+    serve(RENEWALS, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
+    serve(HISTORY, ({ body }) => deps.history(body)),
+    serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
+    serve(STALLS, () => text(200, deps.stalls())),
+    serveJson(SERVICE, () => deps.service.answer()),
+    serveJson(LINKS, () => deps.service.testLinks()),
+    serve(ECHO, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
+    serve(SNAPSHOT_FORMAT, () => formatAnswer(deps.receivedFiles())),
     get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),
   ];
 }
@@ -122,13 +139,13 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
 function archiveRoutes({ archiver }: PeerRouteDeps): Route[] {
   if (archiver === undefined) return [];
   return [
-    get(ARCHIVE_PATH, () => text(200, String(archiver.report.shipped?.index ?? 0))),
-    get(ARCHIVE_REPORT_PATH, () => json(JSON.stringify(archiver.report))),
+    serve(ARCHIVED_INDEX, () => text(200, String(archiver.report.shipped?.index ?? 0))),
+    serveJson(ARCHIVE_REPORT, () => archiver.report),
   ];
 }
 
 function settingsRoutes({ settings }: PeerRouteDeps): Route[] {
-  return settings === undefined ? [] : [get(SETTINGS_PATH, () => json(settings.answer()))];
+  return settings === undefined ? [] : [serveJson(SETTINGS, () => settings.answer())];
 }
 
 function text(status: number, message: string): PeerHttpAnswer {

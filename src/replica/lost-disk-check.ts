@@ -1,8 +1,9 @@
 import { ENTRY_NORMAL, type Entry, type NodeId } from "../../raft/types.ts";
-import { hasRun, type MemberRecord, StoredJsonError } from "../../storage/stored-json.ts";
+import { hasRun, type MemberRecord } from "../../storage/stored-json.ts";
 import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/start/join.ts";
-import { PeerCallError, type PeerTransport } from "../peer/transport.ts";
+import { ask, type Question, whyUnanswered } from "../peer/question.ts";
+import type { PeerTransport } from "../peer/transport.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { forDistance } from "../platform/network/distance.ts";
@@ -54,6 +55,12 @@ function announcementIn(entry: Entry) {
   const command = decodeCommand(entry.data);
   return command.kind === "command" ? command.request.clusterMemberAttrSet : undefined;
 }
+
+export const MEMBERS: Question<readonly MemberRecord[]> = {
+  method: "GET",
+  path: "/members",
+  read: (response) => parseMembersResponse(response).members,
+};
 
 const ASK_AGAIN_MS = 250;
 /** After a failure, a second series of requests may take this long each, because a call to a distant peer takes several round trips. */
@@ -120,20 +127,18 @@ export class LostDiskCheck {
     if (this.admits(id)) return;
     const { transport, log, onRefused, electionMs } = this.#deps;
     const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : electionMs;
-    let known: readonly MemberRecord[];
-    try {
-      known = parseMembersResponse(await transport.request(id, { method: "GET", path: "/members", timeoutMs })).members;
-    } catch (error) {
-      // The peer is down or still starting.
-      if (!(error instanceof PeerCallError) && !(error instanceof StoredJsonError)) return onRefused(error);
-      log.debug({ "peer-id": hexId(id), error: error.message }, "could not ask a peer for its members");
+    const outcome = await ask(transport, id, MEMBERS, { timeoutMs }).catch(onRefused);
+    if (outcome === undefined) return;
+    if (outcome.kind !== "answered") {
+      // For example, the peer is down or still starting.
+      log.debug({ "peer-id": hexId(id), error: whyUnanswered(outcome) }, "could not ask a peer for its members");
       this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, isPatient));
       if (!this.#askedPatiently.has(id)) this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, true));
       this.#askedPatiently.add(id);
       return;
     }
     if (this.#timers.isStopped || this.admits(id)) return;
-    if (this.#isNew(known)) this.#unanswered.delete(id);
+    if (this.#isNew(outcome.answer)) this.#unanswered.delete(id);
     else this.stop();
   }
 }

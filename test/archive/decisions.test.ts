@@ -205,7 +205,7 @@ test.each([
   [{ archive: "file:///a" }, undefined],
   [null, undefined],
 ])("the retention in the settings %j", (settings, ms) => {
-  expect(retentionInSettings(Buffer.from(JSON.stringify({ settings })))).toBe(ms);
+  expect(retentionInSettings(settings)).toBe(ms);
 });
 
 const DAMAGE = { isReplayed: false, failure: "damage", neededBase: "after damage" } as const;

@@ -17,7 +17,7 @@ test.each([
     memberId: 1n,
     config: { electionMs: 1_000 },
     machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { isReplica }), memberOf(3n, { isReplica })]) },
-    transport: { request: async () => ({ status: 200, body: Buffer.from(JSON.stringify(report)) }) },
+    transport: { request: async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) }) },
   };
   const clock = new ClusterClock({ replica, problems: new Map() } as unknown as Context);
   await clock.compare(true, () => undefined);

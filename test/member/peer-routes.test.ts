@@ -9,7 +9,7 @@ const SILENT: MemberRecord = { id: 1n, name: "", peerURLs: ["http://m1"], client
 
 /** Returns the status and the body of the response. */
 async function serve(deps: object, method: string, path: string, headers = {}, body = "") {
-  const routes = createPeerRoutes({ clusterId: 0xcdf818194e3a8c32n, ...deps } as PeerRouteDeps);
+  const routes = createPeerRoutes({ memberId: 1n, clusterId: 0xcdf818194e3a8c32n, ...deps } as PeerRouteDeps);
   const answer = await routes(method, path, Buffer.from(body), headers);
   return [answer?.status, Buffer.from(answer?.body ?? "").toString()];
 }

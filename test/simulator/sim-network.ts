@@ -22,7 +22,7 @@ import {
   type PeerTransport,
 } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
-import { SNAPSHOT_FORMAT_PATH } from "../../src/replica/snapshots/snapshot-format.ts";
+import { SNAPSHOT_FORMAT } from "../../src/replica/snapshots/snapshot-format.ts";
 import { append, type Counter } from "./collections.ts";
 import { type LinkLimits, type Load, NarrowLink } from "./narrow-link.ts";
 import type { Random } from "./random.ts";
@@ -599,7 +599,7 @@ export class Network {
         if (station.isClosed) return;
         wasSent = true;
         // Every third machine takes only bbolt files, like a member of etcd.
-        const path = request.path === SNAPSHOT_FORMAT_PATH && to % 3 === 0 ? "/unknown" : request.path;
+        const path = request.path === SNAPSHOT_FORMAT.path && to % 3 === 0 ? "/unknown" : request.path;
         const headers = inLowerCase(request.headers ?? {});
         const claim = claimHeaders(station.identity);
         if (refusesRequest(station.identity, path, headers)) {

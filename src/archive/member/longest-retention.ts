@@ -1,9 +1,9 @@
 import { hexId } from "../../api/ids.ts";
-import { SETTINGS_PATH } from "../../config/shared-settings.ts";
-import { optional, parseAs, shape, text } from "../../platform/json-shape.ts";
+import { SETTINGS } from "../../config/settings-question.ts";
+import { optional, shape, text } from "../../platform/json-shape.ts";
 import type { Context } from "./context.ts";
 import type { Notes } from "./notes.ts";
-import { ask, reportOf } from "./report.ts";
+import { askPeer, reportOf } from "./report.ts";
 
 /** A peer that is connected but has not told its retention is asked again after this long. */
 const RETRY_MS = 10_000;
@@ -75,8 +75,8 @@ export class Retentions {
   async #ask(peer: bigint): Promise<boolean> {
     let ms = (await reportOf(this.#context, peer))?.retentionMs;
     if (ms === undefined) {
-      const response = await ask(this.#context, peer, SETTINGS_PATH);
-      if (response?.status === 200) ms = retentionInSettings(response.body);
+      const outcome = await askPeer(this.#context, peer, SETTINGS);
+      if (outcome.kind === "answered") ms = retentionInSettings(outcome.answer.settings);
     }
     if (ms !== undefined) this.#notes.setRetention(peer, ms);
     return ms !== undefined;
@@ -84,21 +84,19 @@ export class Retentions {
 }
 
 type Settings = Partial<Record<"archive" | "archive-read-only" | "archive-retention", string>>;
-const isAnswer = shape<{ settings: Settings }>({
-  settings: shape<Settings>({
-    archive: text,
-    "archive-read-only": optional(text),
-    "archive-retention": optional(text),
-  }),
+const isSettings = shape<Settings>({
+  archive: text,
+  "archive-read-only": optional(text),
+  "archive-retention": optional(text),
 });
 
 /**
  * Reads the shared settings of a peer whose report has no retention: it runs 0.4.0, or does not write to an archive. Returns 0 in
  * the second case, and undefined if the answer does not say.
  */
-export function retentionInSettings(body: Buffer): number | undefined {
-  const { settings } = parseAs(isAnswer, body) ?? {};
-  if (settings?.archive === "none" || settings?.["archive-read-only"] === "true") return 0;
-  const seconds = /^(\d{1,12}(?:\.\d+)?)s$/.exec(settings?.["archive-retention"] ?? "")?.[1];
+export function retentionInSettings(settings: unknown): number | undefined {
+  if (!isSettings(settings)) return undefined;
+  if (settings.archive === "none" || settings["archive-read-only"] === "true") return 0;
+  const seconds = /^(\d{1,12}(?:\.\d+)?)s$/.exec(settings["archive-retention"] ?? "")?.[1];
   return seconds === undefined ? undefined : Math.ceil(1_000 * Number(seconds));
 }

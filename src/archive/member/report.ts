@@ -1,15 +1,11 @@
 /** What members tell each other about the archive. Followers ask the leader in each round. */
 import type { HistoryPoint } from "../../datadir/history/descent.ts";
-import type { PeerResponse } from "../../peer/transport.ts";
+import { answerIn, ask, type Question } from "../../peer/question.ts";
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ClusterMember } from "../../state/machine.ts";
 import { isHistoryPoint } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
-
-/** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
-export const ARCHIVE_PATH = "/quorate/archive";
-export const ARCHIVE_REPORT_PATH = "/quorate/archive/report";
 
 /** Identifies a committed entry, with `Point.fingerprint` and `Seal.digest`. */
 export type EntryId = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
@@ -129,21 +125,30 @@ const isReport = shape<Report>({
   ),
 });
 
+export const ARCHIVE_REPORT: Question<Report> = {
+  method: "GET",
+  path: "/quorate/archive/report",
+  read: ({ body }) => parseAs(isReport, body),
+};
+
+/** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
+export const ARCHIVED_INDEX: Question<number> = {
+  method: "GET",
+  path: "/quorate/archive",
+  read: ({ body }) => parseAs((value): value is number => count(value), body),
+};
+
 interface Asker {
   readonly replica: Replica;
   readonly signal: AbortSignal;
 }
 
-/** Resolves with undefined if the peer does not answer. The lag and the age of the verification show a lasting silence. */
-export function ask({ replica, signal }: Asker, peer: bigint, path: string) {
-  const request = { method: "GET", path, timeoutMs: replica.config.electionMs, signal };
-  return replica.transport.request(peer, request).catch(() => undefined);
+/** A missing answer is not logged. The lag and the age of the verification show a lasting silence. */
+export function askPeer<Answer>({ replica, signal }: Asker, peer: bigint, question: Question<Answer>) {
+  return ask(replica.transport, peer, question, { timeoutMs: replica.config.electionMs, signal });
 }
 
-export const reportIn = (response: PeerResponse | undefined): Report | undefined =>
-  response?.status === 200 ? parseAs(isReport, response.body) : undefined;
-
-export const reportOf = (context: Asker, peer: bigint) => ask(context, peer, ARCHIVE_REPORT_PATH).then(reportIn);
+export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer, ARCHIVE_REPORT).then(answerIn);
 
 /** Returns the reports of all peers that answer. `aheadMs` compares their clock with this one, give or take `errorMs`. */
 export async function reportsOfPeers(context: Asker) {

@@ -2,6 +2,7 @@ import { unapplied } from "../../../raft/raft.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
+import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import type { Timer } from "../../platform/env.ts";
 import { forDistance } from "../../platform/network/distance.ts";
@@ -20,6 +21,16 @@ export interface ClusterVersionDeps extends Pick<Replica, "env" | "log" | "membe
   readonly electionMs: number;
   readonly propose: (command: Command) => Promise<unknown>;
 }
+
+/** The answer is the version that the member reports. */
+export const VERSION: Question<string> = {
+  method: "GET",
+  path: "/version",
+  read({ body }) {
+    const version: unknown = JSON.parse(body.toString())?.etcdserver;
+    return typeof version === "string" && /^\d+\.\d+\.\d+/.test(version) ? version : undefined;
+  },
+};
 
 /** The version of a new cluster if a member does not answer. */
 const UNDECIDED = "3.0.0";
@@ -126,19 +137,11 @@ export class ClusterVersion {
 
   async #versionOf(id: bigint, timeoutMs: number): Promise<string | undefined> {
     if (id === this.#deps.memberId) return this.#deps.versions().server;
-    try {
-      const request = {
-        method: "GET",
-        path: "/version",
-        timeoutMs: forDistance(timeoutMs, this.#deps.electionMs),
-      } as const;
-      const answer = await this.#deps.transport.request(id, request);
-      const { etcdserver } = JSON.parse(answer.body.toString("utf8")) as { etcdserver?: unknown };
-      return typeof etcdserver === "string" && /^\d+\.\d+\.\d+/.test(etcdserver) ? etcdserver : undefined;
-    } catch (error) {
-      this.#deps.log.debug({ "remote-peer-id": hexId(id), error: String(error) }, "failed to get a member's version");
-      return undefined;
-    }
+    const { log, transport, electionMs } = this.#deps;
+    const outcome = await ask(transport, id, VERSION, { timeoutMs: forDistance(timeoutMs, electionMs) });
+    if (outcome.kind === "answered") return outcome.answer;
+    log.debug({ "remote-peer-id": hexId(id), error: whyUnanswered(outcome) }, "failed to get a member's version");
+    return undefined;
   }
 }
 

@@ -2,19 +2,14 @@ import { type Member, type MemberAddResponse, Member as memberCodec } from "../.
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
 import { commitIndex, status } from "../../../raft/raft.ts";
 import type { SoftState } from "../../../raft/types.ts";
-import {
-  learnerJson,
-  memberJson,
-  parseMembersJson,
-  promotionJson,
-  StoredJsonError,
-} from "../../../storage/stored-json.ts";
+import { learnerJson, memberJson, parseMembersJson, promotionJson } from "../../../storage/stored-json.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { addedMemberIdOf } from "../../api/ids.ts";
 import { MAX_REPLICAS } from "../../config/join.ts";
-import { PeerCallError, type PeerTransport } from "../../peer/transport.ts";
+import { ask, type Question } from "../../peer/question.ts";
+import type { PeerTransport } from "../../peer/transport.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leadership } from "../../replica/leadership.ts";
@@ -57,7 +52,15 @@ const NO_CONTEXT = new Uint8Array(0);
 /** Returns why --strict-reconfig-check refuses a change. */
 type Refusal = (view: View) => ApiError | undefined;
 
-/** The errors that a leader may return for POST /members/promote. */
+/** The argument is the decimal id of the learner. The answer has the members after the promotion. */
+export const PROMOTION: Question<readonly Member[]> = {
+  method: "POST",
+  path: "/members/promote/",
+  read: ({ body }) =>
+    parseMembersJson(body.toString()).map(({ id: ID, ...rest }) => memberCodec.create({ ID, ...rest })),
+};
+
+/** The errors that a leader may return for PROMOTION. */
 const promotionErrors: readonly ApiError[] = [
   errors.memberNotFound,
   errors.learnerNotReady,
@@ -274,27 +277,24 @@ export class Membership {
     token: string | undefined,
     timeoutMs: number,
   ): Promise<readonly Member[] | undefined> {
-    try {
-      const path = `/members/promote/${id}`;
-      const headers = token === undefined ? {} : { Authorization: token };
-      const answer = await this.#deps.transport.request(leader, { method: "POST", path, headers, timeoutMs });
-      const text = answer.body.toString("utf8");
-      if (answer.status === 200)
-        return parseMembersJson(text).map(({ id: ID, ...rest }) => memberCodec.create({ ID, ...rest }));
-      if (answer.status === 404) throw errors.memberNotFound;
-      if (answer.status === 408) throw errors.timeout;
-      const error = promotionErrors.find(({ message }) => text.includes(reasonOf(message)));
-      if (error !== undefined) throw error;
-      if (answer.status === 503 || untried.some(({ message }) => text.includes(reasonOf(message)))) return undefined;
-      if (text.includes(reasonOf(errors.stopped.message))) throw errors.timeoutLeaderFailure;
-      // A leader of etcd has no other answer for a token that it does not know.
-      throw new ApiError(Code.Unknown, `member promote: unknown error(${text.trim()})`);
-    } catch (error) {
-      if (error instanceof StoredJsonError) throw errors.timeout;
-      if (!(error instanceof PeerCallError)) throw error;
-      if (error.connected) throw errors.timeoutConnectionLost;
+    const headers = token === undefined ? {} : { Authorization: token };
+    const outcome = await ask(this.#deps.transport, leader, PROMOTION, { argument: String(id), headers, timeoutMs });
+    if (outcome.kind === "answered") return outcome.answer;
+    if (outcome.kind === "silent") {
+      if (outcome.error.connected) throw errors.timeoutConnectionLost;
       return undefined;
     }
+    // An error tells what has become of the request, whichever member has received it.
+    const { status, body } = outcome.response;
+    const text = body.toString("utf8");
+    if (status === 404) throw errors.memberNotFound;
+    if (status === 200 || status === 408) throw errors.timeout;
+    const error = promotionErrors.find(({ message }) => text.includes(reasonOf(message)));
+    if (error !== undefined) throw error;
+    if (status === 503 || untried.some(({ message }) => text.includes(reasonOf(message)))) return undefined;
+    if (text.includes(reasonOf(errors.stopped.message))) throw errors.timeoutLeaderFailure;
+    // A leader of etcd has no other answer for a token that it does not know.
+    throw new ApiError(Code.Unknown, `member promote: unknown error(${text.trim()})`);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { majority } from "../../../raft/quorum.ts";
 import { hexId } from "../../api/ids.ts";
-import { PeerCallError } from "../../peer/transport.ts";
+import { answerIn, ask, type Question } from "../../peer/question.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -18,7 +18,14 @@ export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
 }
 
 /** The route at which a member answers with `stallsText`. Members of etcd and of Quorate 0.1 do not have it. */
-export const STALLS_PATH = "/quorate/strain";
+export const STALLS: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
+  method: "GET",
+  path: "/quorate/strain",
+  read({ body }) {
+    const [ms = "", ...reached] = body.toString().trim().split(" ");
+    return /^\d+$/.test(ms) ? { ms: Number(ms), reached } : undefined;
+  },
+};
 
 /** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
 export function stallsText({ stalls, machine, transport }: Replica): string {
@@ -157,7 +164,7 @@ export class Resignation {
     const { waitedMs, awaitedBytes } = service.replication;
     const losesEcho = async (): Promise<boolean> => !(await echoes(replica, id, ECHO_TIMEOUT));
     // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
-    if (answer === "no route") {
+    if (answer === "unsupported") {
       if (!this.#isOverdue(id)) return false;
       return (await this.#stallsOf(id, voters)) <= BETTER_SHARE * waitedMs || (await losesEcho());
     }
@@ -203,17 +210,11 @@ export class Resignation {
   /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
   async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
     const { replica, electionMs } = this.#deps;
-    try {
-      // A blocked leader needs long to read the answer.
-      const request = { method: "GET", path: STALLS_PATH, timeoutMs: 5 * electionMs };
-      const { status, body } = await replica.transport.request(id, request);
-      const [ms = "", ...reached] = body.toString().trim().split(" ");
-      const others = voters.filter((other) => other !== replica.memberId && reached.includes(hexId(other)));
-      const canWin = others.length + 1 >= majority(voters.length);
-      return status === 200 && /^\d+$/.test(ms) && canWin ? Number(ms) : Number.POSITIVE_INFINITY;
-    } catch (error) {
-      if (error instanceof PeerCallError) return Number.POSITIVE_INFINITY;
-      throw error;
-    }
+    // A blocked leader needs long to read the answer.
+    const stalls = answerIn(await ask(replica.transport, id, STALLS, { timeoutMs: 5 * electionMs }));
+    if (stalls === undefined) return Number.POSITIVE_INFINITY;
+    const others = voters.filter((other) => other !== replica.memberId && stalls.reached.includes(hexId(other)));
+    const canWin = others.length + 1 >= majority(voters.length);
+    return canWin ? stalls.ms : Number.POSITIVE_INFINITY;
   }
 }

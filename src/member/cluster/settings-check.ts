@@ -1,5 +1,7 @@
 import { hexId } from "../../api/ids.ts";
-import { MAX_SETTING_LENGTH, SETTINGS_PATH, type SharedSettings } from "../../config/shared-settings.ts";
+import { SETTINGS, type SettingsAnswer } from "../../config/settings-question.ts";
+import { MAX_SETTING_LENGTH, type SharedSettings } from "../../config/shared-settings.ts";
+import { ask, whyUnanswered } from "../../peer/question.ts";
 import type { Part } from "../../replica/part.ts";
 import type { Replica } from "../../replica/replica.ts";
 
@@ -8,7 +10,6 @@ const CHECK_MS = 1_000;
 const POLL_MS = 60_000;
 /** The pause after a difference or a failure, and the timeout of a request. */
 const RETRY_MS = 10_000;
-const MAX_ANSWER_BYTES = 64 << 10;
 const MAX_CLOCK_OFFSET_MS = 1_000;
 
 export interface PeerSettings {
@@ -52,10 +53,10 @@ export class SettingsCheck implements Part {
     return [...this.#peers.values()].flatMap(({ told }) => told ?? []);
   }
 
-  /** The body of the response at SETTINGS_PATH. */
-  answer(): string {
+  /** Serves SETTINGS. */
+  answer(): SettingsAnswer {
     const { env, memberId } = this.#replica;
-    return JSON.stringify({ member: hexId(memberId), settings: Object.fromEntries(this.own()), now: env.wallClock() });
+    return { member: hexId(memberId), settings: Object.fromEntries(this.own()), now: env.wallClock() };
   }
 
   ticked(): void {
@@ -84,15 +85,11 @@ export class SettingsCheck implements Part {
   async #compare(id: bigint, peer: Peer): Promise<void> {
     const { env, log, machine, transport } = this.#replica;
     const sentAt = env.now();
-    const request = { method: "GET", path: SETTINGS_PATH, timeoutMs: RETRY_MS, maxResponseBytes: MAX_ANSWER_BYTES };
-    const { status, body } = await transport.request(id, request);
+    const outcome = await ask(transport, id, SETTINGS, { timeoutMs: RETRY_MS });
     peer.told = undefined;
-    // etcd and earlier releases do not have the path.
-    if (status === 404) return;
-    if (status !== 200) throw new Error(`the answer has the status ${status}`);
-    const answer = JSON.parse(body.toString()) as { member: unknown; settings: Record<string, unknown>; now: number };
-    if (answer.member !== hexId(id)) throw new Error("the answer is not from this member");
-    if (!Number.isFinite(answer.now)) throw new Error("the answer has no time");
+    if (outcome.kind === "unsupported") return;
+    if (outcome.kind !== "answered") throw new Error(whyUnanswered(outcome));
+    const { answer } = outcome;
     // The peer has read its clock at some time during the request, so a slow answer is no offset.
     const ahead = answer.now - env.wallClock();
     const clockOffsetMs = Math.round(ahead > 0 ? ahead : Math.min(0, ahead + env.now() - sentAt));

@@ -3,13 +3,8 @@ import type { SoftState } from "../../../raft/types.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import {
-  type HttpHeaders,
-  PeerCallError,
-  type PeerRequest,
-  type PeerResponse,
-  type PeerTransport,
-} from "../../peer/transport.ts";
+import { ask, type Outcome, type Question } from "../../peer/question.ts";
+import { type HttpHeaders, PeerCallError, type PeerTransport } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 
 export interface LeaderCallsDeps {
@@ -43,12 +38,7 @@ export class LeaderCalls {
   }
 
   /** The request confirms the leader only for the requests of clients that this member has received before this call. */
-  post(
-    path: string,
-    body: Buffer,
-    end: number,
-    options: Pick<PeerRequest, "isFrequent" | "maxResponseBytes"> = {},
-  ): Promise<PeerResponse> {
+  ask<Answer>(question: Question<Answer>, body: Buffer, end: number): Promise<Outcome<Answer>> {
     const { env, transport, memberId, softState } = this.#deps;
     const { leader, term } = softState();
     const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
@@ -56,8 +46,7 @@ export class LeaderCalls {
     const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
     return new Promise((resolve, reject) => {
       this.#waits.add(reject);
-      void transport
-        .request(leader, { method: "POST", path, headers, body, timeoutMs, ...options })
+      void ask(transport, leader, question, { headers, body, timeoutMs })
         .then(resolve, reject)
         .finally(() => this.#waits.delete(reject));
     });
@@ -89,9 +78,10 @@ export class LeaderCalls {
   }
 }
 
-/** A server that does not know the path also answers with 404, but with another text. */
-export function isLeaseUnknown({ status, body }: PeerResponse): boolean {
-  return status === 404 && body.includes("lease not found");
+/** Without an answer, throws an error after which the request is repeated. */
+export function leadersAnswer<Answer>(outcome: Outcome<Answer>): Answer {
+  if (outcome.kind === "answered") return outcome.answer;
+  throw outcome.kind === "silent" ? outcome.error : errors.notLeader;
 }
 
 /**

@@ -1,6 +1,6 @@
-import { decode, encode } from "../../../proto/codec.ts";
+import { encode } from "../../../proto/codec.ts";
 import { LeaseTimeToLiveRequest } from "../../../proto/generated/etcdserverpb.ts";
-import { LeaseInternalRequest, LeaseInternalResponse } from "../../../proto/generated/leasepb.ts";
+import { LeaseInternalRequest } from "../../../proto/generated/leasepb.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
 import { promised, type Waiter } from "../../api/waiter.ts";
@@ -9,14 +9,8 @@ import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import { Timers } from "../../replica/timers.ts";
 import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
-import {
-  FIRST_RETRY_MS,
-  isFinal,
-  isLeaseUnknown,
-  LeaderCalls,
-  type LeaderCallsDeps,
-  RETRY_MS,
-} from "./leader-calls.ts";
+import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
+import { TIME_TO_LIVE } from "./lease-questions.ts";
 import { ASK_AGAIN } from "./renewal-batch.ts";
 
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
@@ -64,11 +58,8 @@ export class LeaseRequests {
       async () => {
         const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID: id, keys: withKeys });
         const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
-        const answer = await this.#calls.post("/leases/internal", body, end);
-        if (isLeaseUnknown(answer)) return undefined;
-        if (answer.status !== 200) throw errors.notLeader;
-        const found = decode(LeaseInternalResponse, answer.body).leaseTimeToLiveResponse;
-        if (found === undefined) throw errors.notLeader;
+        const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, body, end));
+        if (found === "unknown lease") return undefined;
         // A leader of etcd sends the keys in any order.
         return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
       },

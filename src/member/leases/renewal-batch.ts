@@ -4,8 +4,6 @@
  */
 import { DecodeError } from "../../../proto/codec.ts";
 
-/** etcd, and Quorate before 0.5.0, answer with 404. */
-export const RENEWALS_PATH = "/quorate/renewals";
 /** Half of what fits into `handlerBodyBytes` (src/peer/limits.ts). */
 export const RENEWALS_PER_BATCH = 4_096;
 /** The leader must apply an entry about this lease first. The other renewals of the batch do not wait for that. */
@@ -27,9 +25,8 @@ export function decodeBatch(body: Buffer): bigint[] {
   return numbers;
 }
 
-/** Decodes the response to a batch of `count` renewals. */
-export function decodeOutcomes(body: Buffer, count: number): number[] {
-  if (body.length !== NUMBER_BYTES * count) throw new DecodeError("a batch of renewals has a response of another size");
+/** Decodes the response to a batch. */
+export function decodeOutcomes(body: Buffer): number[] {
   const outcomes = decodeBatch(body).map(Number);
   if (outcomes.every((outcome) => Number.isSafeInteger(outcome) && outcome >= ASK_AGAIN)) return outcomes;
   throw new DecodeError("a renewal has an invalid time-to-live");

@@ -1,12 +1,13 @@
-import { decode, encode } from "../../../proto/codec.ts";
-import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { DecodeError, encode } from "../../../proto/codec.ts";
+import { LeaseKeepAliveRequest } from "../../../proto/generated/etcdserverpb.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Timer } from "../../platform/env.ts";
 import { type FairItem, FairQueue } from "../../platform/fair-queue.ts";
-import { isLeaseUnknown, type LeaderCalls, type LeaderCallsDeps } from "./leader-calls.ts";
-import { ASK_AGAIN, decodeOutcomes, encodeBatch, RENEWALS_PATH, RENEWALS_PER_BATCH } from "./renewal-batch.ts";
+import { type LeaderCalls, type LeaderCallsDeps, leadersAnswer } from "./leader-calls.ts";
+import { RENEWAL, RENEWALS } from "./lease-questions.ts";
+import { ASK_AGAIN, encodeBatch, RENEWALS_PER_BATCH } from "./renewal-batch.ts";
 
 /** One attempt to renew a lease. The caller repeats it if it fails. */
 export interface Forwarded extends Waiter<number>, FairItem<Forwarded> {
@@ -24,8 +25,6 @@ const MAX_REQUESTS = 120;
  * A distant leader or a lost request delays the next batch only a little.
  */
 const PAUSE_MS = 15;
-/** The response to a full batch has half of this size. */
-const BATCH_CALL = { isFrequent: true, maxResponseBytes: 64 << 10 };
 
 /**
  * Forwards the waiting renewals of a follower in one request. A leader that does not know such batches gets a request for each
@@ -114,14 +113,15 @@ export class RenewalForwarder {
     const { term } = this.#deps.softState();
     const lastEnd = renewals.reduce((last, { end }) => Math.max(last, end), Number.NEGATIVE_INFINITY);
     const body = encodeBatch(renewals.map(({ id }) => id));
-    const answer = await this.#calls.post(RENEWALS_PATH, body, lastEnd, BATCH_CALL);
-    if (answer.status === 404) {
+    const asked = await this.#calls.ask(RENEWALS, body, lastEnd);
+    if (asked.kind === "unsupported") {
       this.#termWithoutBatches = term;
       for (const renewal of renewals) this.add(renewal);
       return;
     }
-    if (answer.status !== 200) throw errors.notLeader;
-    const outcomes = decodeOutcomes(answer.body, renewals.length);
+    const outcomes = leadersAnswer(asked);
+    if (outcomes.length !== renewals.length)
+      throw new DecodeError("a batch of renewals has a response of another size");
     renewals.forEach((renewal, i) => {
       if (outcomes[i] === ASK_AGAIN) renewal.fail(errors.timeout);
       else renewal.succeed(outcomes[i] as number);
@@ -130,9 +130,6 @@ export class RenewalForwarder {
 
   async #sendOne(renewal: Forwarded): Promise<void> {
     const body = encode(LeaseKeepAliveRequest, LeaseKeepAliveRequest.create({ ID: renewal.id }));
-    const answer = await this.#calls.post("/leases", body, renewal.end);
-    if (isLeaseUnknown(answer)) renewal.succeed(0);
-    else if (answer.status === 200) renewal.succeed(decode(LeaseKeepAliveResponse, answer.body).TTL);
-    else throw errors.notLeader;
+    renewal.succeed(leadersAnswer(await this.#calls.ask(RENEWAL, body, renewal.end)));
   }
 }

@@ -6,8 +6,9 @@ import { hexId } from "../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { askMembers, assignedId, type Found, resolvedUrls } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
-import { HISTORY_PATH, mayExchange, UNNAMED } from "../../peer/history-claim.ts";
-import { type Report, reportIn } from "./history/report.ts";
+import { mayExchange, UNNAMED } from "../../peer/history-claim.ts";
+import { answerIn, outcomeOf } from "../../peer/question.ts";
+import { HISTORY, type Report } from "./history/report.ts";
 import type { LoopDeps } from "./host.ts";
 import type { Finding, Identity, Inspection } from "./inspect.ts";
 
@@ -148,7 +149,7 @@ export class Surveyor {
 }
 
 export function reportAt(url: string, { askPeer }: LoopDeps, question?: Buffer): Promise<Report | undefined> {
-  return reportIn(askPeer(url, HISTORY_PATH, ASK_MS.other, question));
+  return outcomeOf(HISTORY, askPeer(url, HISTORY.path, ASK_MS.other, question)).then(answerIn);
 }
 
 /** False also if one of the logs no longer has that entry. */

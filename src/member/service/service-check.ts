@@ -122,7 +122,7 @@ export class ServiceCheck implements Part {
     if (this.#isReady && !isStopping) this.#decide();
   }
 
-  /** Serves SERVICE_PATH. */
+  /** Serves SERVICE. */
   answer(): ServiceAnswer {
     const { env, config, memberId } = this.#replica;
     const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
@@ -130,7 +130,7 @@ export class ServiceCheck implements Part {
     return { member: hexId(memberId), serves: this.#isReady && isSettled && commits && this.refusal === undefined };
   }
 
-  /** Serves LINKS_PATH. Questions that overlap share one test. */
+  /** Serves LINKS. Questions that overlap share one test. */
   async testLinks(): Promise<LinksAnswer> {
     const { memberId, stalls } = this.#replica;
     this.#majorityEcho ??= majorityEchoMs(this.#replica).finally(() => {

@@ -1,18 +1,12 @@
 /** What a member without progress asks its peers. Members of etcd and of Quorate before 0.6 do not have these routes. */
 import { majority } from "../../../raft/quorum.ts";
-import { hexId } from "../../api/ids.ts";
-import { PeerCallError, type PeerRequest, type PeerResponse } from "../../peer/transport.ts";
+import { ask, type Call, type Outcome, type Question } from "../../peer/question.ts";
 import { count, flag, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-export const SERVICE_PATH = "/quorate/service";
-export const LINKS_PATH = "/quorate/links";
-/** Answers with the body of the request. */
-export const ECHO_PATH = "/quorate/echo";
-
 /** More than a jumbo frame, and less than TCP sends in its first round trip. */
 export const ECHO_BYTES = 12_000;
-const ECHO = Buffer.alloc(ECHO_BYTES, ".");
+const ECHO_BODY = Buffer.alloc(ECHO_BYTES, ".");
 
 /** A call with a new TLS connection takes three round trips. */
 const CALL_ROUND_TRIPS = 4;
@@ -35,35 +29,51 @@ export interface LinksAnswer {
 const isServiceAnswer = shape<ServiceAnswer>({ member: text, serves: flag });
 const isLinksAnswer = shape<LinksAnswer>({ member: text, delayMs: count, echoMs: optional(count) });
 
+const limits = { maxResponseBytes: ECHO_BYTES };
+
+export const SERVICE: Question<ServiceAnswer> = {
+  method: "GET",
+  path: "/quorate/service",
+  limits,
+  read: ({ body }) => parseAs(isServiceAnswer, body),
+  authorOf: ({ member }) => member,
+};
+
+export const LINKS: Question<LinksAnswer> = {
+  method: "GET",
+  path: "/quorate/links",
+  limits,
+  read: ({ body }) => parseAs(isLinksAnswer, body),
+  authorOf: ({ member }) => member,
+};
+
+/** The answer is the body of the request. */
+export const ECHO: Question<Buffer> = { method: "POST", path: "/quorate/echo", limits, read: ({ body }) => body };
+
 /** A peer is "down" if its port is closed, or if it says that it is starting. */
 export type NoAnswer = "down" | "unknown";
 
 export async function askService(replica: Replica, id: bigint): Promise<ServiceAnswer | NoAnswer> {
-  const answer = await ask(replica, id, SERVICE_PATH, isServiceAnswer);
-  return answer === "no route" ? "unknown" : answer;
+  // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
+  return answerOrState(await askAndAbort(replica, id, SERVICE, { timeoutMs: replica.config.electionMs }));
 }
 
-export const askLinks = (replica: Replica, id: bigint) => ask(replica, id, LINKS_PATH, isLinksAnswer);
+export async function askLinks(replica: Replica, id: bigint): Promise<LinksAnswer | NoAnswer | "unsupported"> {
+  const outcome = await askAndAbort(replica, id, LINKS, { timeoutMs: patienceMs(replica, id, 1) });
+  return outcome.kind === "unsupported" ? outcome.kind : answerOrState(outcome);
+}
 
-async function ask<Answer extends { readonly member: string }>(
-  replica: Replica,
-  id: bigint,
-  path: string,
-  isValid: (value: unknown) => value is Answer,
-): Promise<Answer | NoAnswer | "no route"> {
-  const response = await call(replica, id, { method: "GET", path }, 1);
-  if (typeof response === "string") return response;
-  if (response.status === 503) return "down";
-  if (response.status === 404) return "no route";
-  const answer = parseAs(isValid, response.body);
-  return answer?.member === hexId(id) ? answer : "unknown";
+function answerOrState<Answer>(outcome: Outcome<Answer>): Answer | NoAnswer {
+  if (outcome.kind === "answered") return outcome.answer;
+  const isDown = outcome.kind === "silent" ? outcome.error.isPortClosed : outcome.response.status === 503;
+  return isDown ? "down" : "unknown";
 }
 
 /** Whether full packets cross the link to this peer. A peer without the route passes if it answers at all. */
 export async function echoes(replica: Replica, id: bigint, electionTimeouts: number): Promise<boolean> {
-  return (
-    typeof (await call(replica, id, { method: "POST", path: ECHO_PATH, body: ECHO }, electionTimeouts)) !== "string"
-  );
+  const timeoutMs = patienceMs(replica, id, electionTimeouts);
+  const { kind } = await askAndAbort(replica, id, ECHO, { body: ECHO_BODY, timeoutMs });
+  return kind !== "silent" && kind !== "another member";
 }
 
 /** See `LinksAnswer.echoMs`. */
@@ -82,24 +92,23 @@ export function majorityEchoMs(replica: Replica): Promise<number | undefined> {
   });
 }
 
-/** Aborts the call before its timeout. After a timeout, the connection would stay, and a long fault would use up all connections. */
-async function call(
+function patienceMs({ config, transport }: Replica, id: bigint, electionTimeouts: number): number {
+  const roundTripMs = Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
+  return Math.max(electionTimeouts * config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
+}
+
+/** Aborts the call before the transport times out. After a timeout, the connection would stay, and a long fault would use up all connections. */
+async function askAndAbort<Answer>(
   { env, config, transport }: Replica,
   id: bigint,
-  request: Pick<PeerRequest, "method" | "path" | "body">,
-  electionTimeouts: number,
-): Promise<PeerResponse | NoAnswer> {
-  // Clients wait for the answer about the service, and a round trip that was measured across an outage is far too long.
-  const roundTripMs = request.path === SERVICE_PATH ? 0 : Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
-  const patienceMs = Math.max(electionTimeouts * config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
+  question: Question<Answer>,
+  call: Pick<Call, "body" | "timeoutMs">,
+): Promise<Outcome<Answer>> {
   const late = new AbortController();
-  const timer = env.setTimer(() => late.abort(), patienceMs);
+  const timer = env.setTimer(() => late.abort(), call.timeoutMs);
+  const timeoutMs = call.timeoutMs + config.heartbeatMs;
   try {
-    const limits = { signal: late.signal, timeoutMs: patienceMs + config.heartbeatMs, maxResponseBytes: ECHO_BYTES };
-    return await transport.request(id, { ...request, ...limits });
-  } catch (error) {
-    if (!(error instanceof PeerCallError)) throw error;
-    return error.isPortClosed ? "down" : "unknown";
+    return await ask(transport, id, question, { ...call, signal: late.signal, timeoutMs });
   } finally {
     timer.cancel();
   }

@@ -3,7 +3,9 @@ import { NONE } from "../../../raft/types.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
-import type { PeerTransport } from "../../peer/transport.ts";
+import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
+import type { PeerResponse, PeerTransport } from "../../peer/transport.ts";
+import { count, optional, parseAs, shape } from "../../platform/json-shape.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { sleep, Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
@@ -44,11 +46,18 @@ export interface CorruptionCheckDeps extends Pick<Replica, "env" | "log" | "memb
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 interface Reply {
-  readonly hash: KvHash | undefined;
+  /** etcd before 3.6 does not send the revision of its hash, which is the requested one. */
+  readonly hash: (Omit<KvHash, "hashRevision"> & { readonly hashRevision: number | undefined }) | undefined;
   readonly position: Position | undefined;
   /** Its current revision. etcd sends it only with a hash. */
   readonly revision: number | undefined;
 }
+
+export const HASH: Question<Reply> = {
+  method: "GET",
+  path: "/members/hashkv",
+  read: (response) => (isOfMember(response) ? parseReply(response) : undefined),
+};
 
 interface Comparison {
   /** One for each member. This member's is the first. */
@@ -225,7 +234,8 @@ export class CorruptionCheck {
       this.#peers.map(async ({ id, isReplica }): Promise<Answer> => {
         const reply = await this.#replyOf(id, revision, isFresh, timeoutMs, before);
         const { hash } = reply;
-        const isComparable = hash?.compactRevision === own.compactRevision && hash.hashRevision === revision;
+        const isComparable =
+          hash?.compactRevision === own.compactRevision && (hash.hashRevision ?? revision) === revision;
         const content = contentOf(reply, before, position());
         return { ...reply, id, isReplica, hash: isComparable ? hash.hash : undefined, content };
       }),
@@ -255,29 +265,19 @@ export class CorruptionCheck {
     const { env, log, transport, requestTimeoutMs, limits } = this.#deps;
     const deadline = env.now() + requestTimeoutMs;
     const body = Buffer.from(JSON.stringify({ revision, ...(isFresh ? { fresh: true } : {}) }));
+    const headers = { "Content-Type": "application/json" };
     let why = "";
     let position: Position | undefined;
     do {
-      try {
-        const answer = await transport.request(id, {
-          method: "GET",
-          path: "/members/hashkv",
-          headers: { "Content-Type": "application/json" },
-          body,
-          timeoutMs,
-        });
-        const text = answer.body.toString("utf8");
-        // Every member sends its cluster id, which `transport.request` compares. A response without it is from a proxy,
-        // and must not cause an alarm.
-        const isOfMember = answer.headers["x-etcd-cluster-id"] !== undefined;
-        position = isOfMember ? parsePosition(String(answer.headers[POSITION_HEADER])) : undefined;
-        if (answer.status === 200 && isOfMember) return { ...parseReply(text, revision), position };
-        why = text.trim();
-        if (!why.includes("future revision") || (position !== undefined && hasMoreRevisions(own, position))) break;
-      } catch (error) {
-        why = String(error);
+      const outcome = await ask(transport, id, HASH, { headers, body, timeoutMs });
+      if (outcome.kind === "answered") return outcome.answer;
+      if (outcome.kind !== "invalid") {
+        why = whyUnanswered(outcome);
         break;
       }
+      position = positionIn(outcome.response);
+      why = outcome.response.body.toString("utf8").trim();
+      if (!why.includes("future revision") || (position !== undefined && hasMoreRevisions(own, position))) break;
       await sleep(env, limits.hashRetryMs);
     } while (env.now() < deadline && !this.#timers.isStopped);
     log.debug({ "remote-peer-id": hexId(id), revision, error: why }, "a member's store was not compared");
@@ -339,16 +339,30 @@ function table(answers: readonly Answer[], field: "hash" | "revision" = "hash"):
   );
 }
 
-/** etcd before 3.6 does not send the revision of its hash, which is the requested one. */
-function parseReply(text: string, asked: number): Omit<Reply, "position"> {
-  const fields = JSON.parse(text) as Record<"hash" | "compact_revision" | "hash_revision", unknown> & {
-    header?: { revision?: unknown };
-  };
-  const { hash = 0, compact_revision: compactRevision = 0, hash_revision: hashRevision = asked } = fields;
-  const revision = fields.header?.revision;
-  const isHash = typeof hash === "number" && typeof compactRevision === "number" && typeof hashRevision === "number";
-  return {
-    hash: isHash ? { hash, compactRevision, hashRevision } : undefined,
-    revision: typeof revision === "number" ? revision : undefined,
-  };
+/** Every member sends its cluster id, which the transport compares. A response without it is from a proxy, and must not cause an alarm. */
+function isOfMember({ headers }: PeerResponse): boolean {
+  return headers["x-etcd-cluster-id"] !== undefined;
+}
+
+function positionIn(response: PeerResponse): Position | undefined {
+  return isOfMember(response) ? parsePosition(String(response.headers[POSITION_HEADER])) : undefined;
+}
+
+/** etcd omits the fields that are 0. */
+type HashJson = Partial<Record<"hash" | "compact_revision" | "hash_revision", number>> & {
+  header?: { revision?: number };
+};
+
+const isHashJson = shape<HashJson>({
+  header: optional(shape({ revision: optional(count) })),
+  hash: optional(count),
+  compact_revision: optional(count),
+  hash_revision: optional(count),
+});
+
+function parseReply(response: PeerResponse): Reply | undefined {
+  const fields = parseAs(isHashJson, response.body);
+  if (fields === undefined) return undefined;
+  const { header, hash = 0, compact_revision: compactRevision = 0, hash_revision: hashRevision } = fields;
+  return { hash: { hash, compactRevision, hashRevision }, position: positionIn(response), revision: header?.revision };
 }

@@ -2,10 +2,15 @@
 import type { ReceivedFile } from "../../../storage/backend.ts";
 import { MAX_FILES } from "../../../storage/store/transfer.ts";
 import { SEGMENTS_FORMAT } from "../../datadir/files/store-file.ts";
+import type { Question } from "../../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 
 /** Members of etcd and of Quorate 0.1 do not have it. */
-export const SNAPSHOT_FORMAT_PATH = "/quorate/snapshot-format";
+export const SNAPSHOT_FORMAT: Question<ReceivedFile[]> = {
+  method: "GET",
+  path: "/quorate/snapshot-format",
+  read: ({ headers, body }) => (body.toString("latin1") === SEGMENTS_FORMAT ? receivedIn(headers) : undefined),
+};
 
 const RECEIVED_HEADER = "x-quorate-received";
 

@@ -3,14 +3,15 @@ import type { Backend, ReceivedFile } from "../../../storage/backend.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import { v2StoreJson } from "../../datadir/etcd/v2-store.ts";
-import { OutgoingStore, SEGMENTS_FORMAT } from "../../datadir/files/store-file.ts";
-import { PeerCallError, type PeerTransport, type SnapshotMessage } from "../../peer/transport.ts";
+import { OutgoingStore } from "../../datadir/files/store-file.ts";
+import { answerIn, ask } from "../../peer/question.ts";
+import type { PeerTransport, SnapshotMessage } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { Timers } from "../timers.ts";
-import { receivedIn, SNAPSHOT_FORMAT_PATH } from "./snapshot-format.ts";
+import { SNAPSHOT_FORMAT } from "./snapshot-format.ts";
 
 export interface SnapshotSenderDeps {
   readonly env: Env;
@@ -151,14 +152,9 @@ export class SnapshotSender {
    */
   async #segmentsAt(to: NodeId): Promise<ReceivedFile[] | undefined> {
     const { transport, electionMs } = this.#deps;
-    const request = { method: "GET", path: SNAPSHOT_FORMAT_PATH, timeoutMs: electionMs, signal: this.#stopping.signal };
-    try {
-      const { status, headers, body } = await transport.request(to, request);
-      return status === 200 && body.toString("latin1") === SEGMENTS_FORMAT ? receivedIn(headers) : undefined;
-    } catch (error) {
-      if (error instanceof PeerCallError) return undefined;
-      throw error;
-    }
+    return answerIn(
+      await ask(transport, to, SNAPSHOT_FORMAT, { timeoutMs: electionMs, signal: this.#stopping.signal }),
+    );
   }
 
   #failed(to: NodeId): void {

@@ -4,6 +4,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { ClusterVersion } from "../../../src/member/cluster/cluster-version.ts";
 import { downgrade } from "../../../src/member/cluster/downgrade.ts";
 import { versionsOf } from "../../../src/member/cluster/versions.ts";
+import { PeerCallError } from "../../../src/peer/transport.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -121,7 +122,7 @@ describe("the leader", () => {
       versions: () => ({ server: own, cluster: version, storage: version }),
       transport: {
         request: async () => {
-          if (other === undefined) throw new Error("unreachable");
+          if (other === undefined) throw new PeerCallError("unreachable", false);
           return { status: 200, headers: {}, body: Buffer.from(JSON.stringify({ etcdserver: other })) };
         },
       },

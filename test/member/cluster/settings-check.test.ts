@@ -22,7 +22,7 @@ function setUp() {
       now: env.wallClock() + peer.aheadMs,
     };
     await sleep(env, peer.delayMs);
-    return { status: peer.status, body: Buffer.from(peer.body || JSON.stringify(answer)) };
+    return { status: peer.status, headers: {}, body: Buffer.from(peer.body || JSON.stringify(answer)) };
   };
   const replica = {
     env,

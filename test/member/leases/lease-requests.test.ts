@@ -5,8 +5,9 @@ import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
 import { RETRY_MS } from "../../../src/member/leases/leader-calls.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
+import { RENEWALS } from "../../../src/member/leases/lease-questions.ts";
 import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
-import { encodeBatch, RENEWALS_PATH } from "../../../src/member/leases/renewal-batch.ts";
+import { encodeBatch } from "../../../src/member/leases/renewal-batch.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -60,7 +61,7 @@ beforeEach(() => {
   clock.promote(2);
   leader = requestsOf(clock, () => leads);
   follower = requestsOf(leaseClock({ env, leases }), () => seen);
-  const routes = createPeerRoutes({ leases: leader } as PeerRouteDeps);
+  const routes = createPeerRoutes({ memberId: 1n, leases: leader } as PeerRouteDeps);
   answer = async ({ method, path, body, headers = {} }) => {
     const served = await routes(method, path, Buffer.from(body ?? []), headers);
     return { status: served?.status ?? 404, headers: {}, body: Buffer.from(served?.body ?? "") };
@@ -378,7 +379,7 @@ describe("a follower forwards its waiting renewals together", () => {
 
   test("the leader refuses a malformed batch, and too many unconfirmed renewals", async () => {
     const statusOf = async (body: Buffer) =>
-      (await answer({ method: "POST", path: RENEWALS_PATH, body, timeoutMs: 1_000 })).status;
+      (await answer({ method: "POST", path: RENEWALS.path, body, timeoutMs: 1_000 })).status;
     expect(await statusOf(Buffer.alloc(9))).toBe(400);
     const round = gate();
     confirm = () => round.opened;
@@ -396,7 +397,7 @@ describe("a leader that does not know batches", () => {
   beforeEach(() => {
     grant(7n, 60);
     serve = answer;
-    answer = async (request) => (request.path === RENEWALS_PATH ? UNKNOWN_PATH : serve(request));
+    answer = async (request) => (request.path === RENEWALS.path ? UNKNOWN_PATH : serve(request));
   });
 
   test("gets a request for each renewal, and a batch again in its next term", async () => {
@@ -404,7 +405,7 @@ describe("a leader that does not know batches", () => {
     answer = serve;
     seen = { ...seen, term: 3 };
     expect(await renewed(follower)).toBe(60);
-    expect(asked.map((line) => line.split(" ")[1])).toEqual([RENEWALS_PATH, "/leases", "/leases", RENEWALS_PATH]);
+    expect(asked.map((line) => line.split(" ")[1])).toEqual([RENEWALS.path, "/leases", "/leases", RENEWALS.path]);
   });
 
   test("the streams take turns, and a long queue causes no timeout", async () => {

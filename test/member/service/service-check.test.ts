@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ServiceCheck } from "../../../src/member/service/service-check.ts";
-import { ECHO_PATH } from "../../../src/member/service/service-questions.ts";
+import { ECHO } from "../../../src/member/service/service-questions.ts";
 import { PeerCallError, type PeerRequest } from "../../../src/peer/transport.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -16,7 +16,7 @@ function follower(peers: Peers) {
   const request = async (id: bigint, { path, signal }: PeerRequest) => {
     if (world.peers === "silent") await new Promise((resolve) => signal?.addEventListener("abort", resolve));
     if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
-    if (world.peers === "silent" || (path === ECHO_PATH && world.dropsLarge)) throw new PeerCallError("late", true);
+    if (world.peers === "silent" || (path === ECHO.path && world.dropsLarge)) throw new PeerCallError("late", true);
     const answer = world.peers === "talking nonsense" ? [] : { member: String(id), serves: world.peers === "serving" };
     return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
   };

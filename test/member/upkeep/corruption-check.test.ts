@@ -6,6 +6,7 @@ import { CorruptionAlarm } from "../../../src/member/upkeep/corruption-alarm.ts"
 import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts";
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
 import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
+import { PeerCallError } from "../../../src/peer/transport.ts";
 import { sleep } from "../../../src/replica/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -153,7 +154,7 @@ describe("N-13: the leader compares all stores", () => {
   test.each<[string, Reply]>([
     ["has compacted the revision", "mvcc: required revision has been compacted"],
     ["does not reach the revision", "mvcc: required revision is a future revision"],
-    ["is down", new Error("connect ECONNREFUSED")],
+    ["is down", new PeerCallError("connect ECONNREFUSED", false)],
     ["has another compact revision", { hash: 78, compactRevision: 5, hashRevision: 10 }],
     ["returns another revision", { hash: 78, compactRevision: -1, hashRevision: 9 }],
     ["sends an invalid response", "<html>"],
@@ -302,7 +303,7 @@ describe("before a member serves clients, it compares its own store", () => {
     expect(await outcome()).toBe("equal");
     hashes.set(3n, () => hash(78));
     expect(await outcome()).toBe("equal");
-    for (const id of [2n, 3n]) hashes.set(id, () => new Error("connect ECONNREFUSED"));
+    for (const id of [2n, 3n]) hashes.set(id, () => new PeerCallError("connect ECONNREFUSED", false));
     expect(await outcome()).toBe("equal");
   });
 
@@ -410,7 +411,7 @@ test("N-13: a member knows when the alarm CORRUPT applies to it", () => {
 });
 
 test("a replica that is down does not prevent the comparison after a compaction", async () => {
-  hashes.set(REPLICA, () => new Error("down")).set(3n, () => hash(78));
+  hashes.set(REPLICA, () => new PeerCallError("down", false)).set(3n, () => hash(78));
   finishedCompaction = 5;
   await checkCompactions(70_000);
   expect(named()).toEqual([3n]);

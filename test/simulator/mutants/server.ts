@@ -225,8 +225,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "trouble-answered-as-lease-gone",
     file: "src/member/leases/renewal-forwarder.ts",
-    from: `if (answer.status !== 200) throw errors.notLeader;`,
-    to: `if (answer.status !== 200) return renewals.forEach((renewal) => renewal.succeed(0));`,
+    from: `const outcomes = leadersAnswer(asked);`,
+    to: `const outcomes = asked.kind === "invalid" ? renewals.map(() => 0) : leadersAnswer(asked);`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
     scenario: ["member/leases/lease-requests", "repeats the request while there is no leader or the member no longer"],

@@ -2,8 +2,8 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STALLS_PATH } from "../../../src/member/cluster/resignation.ts";
-import { ECHO_PATH, LINKS_PATH } from "../../../src/member/service/service-questions.ts";
+import { STALLS } from "../../../src/member/cluster/resignation.ts";
+import { ECHO, LINKS } from "../../../src/member/service/service-questions.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
@@ -69,8 +69,8 @@ test("a leader that drops large messages resigns as soon for a huge write, and f
   }));
 
 test.each([
-  ["Quorate 0.5", [LINKS_PATH, ECHO_PATH]],
-  ["etcd", [LINKS_PATH, ECHO_PATH, STALLS_PATH]],
+  ["Quorate 0.5", [LINKS.path, ECHO.path]],
+  ["etcd", [LINKS.path, ECHO.path, STALLS.path]],
 ])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
   inCluster(async ([leader, ...others], stage) => {
     const term = termOf(others);

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STANDING_PATH } from "../../../src/member/cluster/priorities/standing.ts";
+import { STANDING } from "../../../src/member/cluster/priorities/standing.ts";
 import { Channel } from "../../../src/member/lifecycle/joining/channel.ts";
 import { setVoters } from "../../../src/member/lifecycle/sites/set-voters.ts";
 import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
@@ -42,7 +42,7 @@ function withFollowers(priorities: readonly number[], script: (hosts: Hosts, sta
 test("members exchange nothing until one has a priority", () =>
   play([FOUNDERS], async (hosts, stage) => {
     const onRequest = vi.fn(() => undefined);
-    intercept(stage, STANDING_PATH, onRequest);
+    intercept(stage, STANDING.path, onRequest);
     const [first, second] = await startAll(hosts);
     await move(first, second);
     await stage.sleep(10_000);
@@ -69,7 +69,7 @@ test.each([
   ["stays if the other member answers nonsense", { status: 200, body: Buffer.from("null") }, false],
 ])("priority 0 wins the election that only it can win, and %s", (_, answer, handsOver) =>
   withFollowers([0], async ([leader, small, other], stage) => {
-    intercept(stage, STANDING_PATH, () => answer && { ...answer, contentType: "text/plain" });
+    intercept(stage, STANDING.path, () => answer && { ...answer, contentType: "text/plain" });
     other.kill();
     await leader.put("key", 1);
     leader.kill();

@@ -1,6 +1,8 @@
 /** The steps in which a member learns from the other members. */
+
+import { answerIn } from "../../../peer/question.ts";
 import { NO_RECIPIENT } from "../problems.ts";
-import { ARCHIVE_PATH, ARCHIVE_REPORT_PATH, ask, type Report, reportIn, reportsOfPeers } from "../report.ts";
+import { ARCHIVE_REPORT, ARCHIVED_INDEX, askPeer, type Report, reportsOfPeers } from "../report.ts";
 import { acceptShipped, type Tools } from "./tools.ts";
 
 /** A new leader compares the clocks at once, because its times are about to enter the archive. */
@@ -17,10 +19,10 @@ export async function askPeers(tools: Tools): Promise<void> {
 export async function askLeader(tools: Tools): Promise<void> {
   const { replica, state } = tools;
   const { leader } = replica.role;
-  const response = leader === 0n ? undefined : await ask(tools, leader, ARCHIVE_REPORT_PATH);
-  state.leaderReport = reportIn(response);
+  const outcome = leader === 0n ? undefined : await askPeer(tools, leader, ARCHIVE_REPORT);
+  state.leaderReport = outcome && answerIn(outcome);
   if (state.leaderReport !== undefined) await follow(tools, state.leaderReport);
-  else if (response?.status === 404) await followEarlierRelease(tools, leader);
+  else if (outcome?.kind === "unsupported") await followEarlierRelease(tools, leader);
 }
 
 /** A follower shows operators the same state of the archive as the leader, and can continue from there. */
@@ -47,11 +49,11 @@ async function follow(tools: Tools, report: Report): Promise<void> {
 
 /** A leader of 0.3.0 tells only the index up to which it has shipped. */
 async function followEarlierRelease(tools: Tools, leader: bigint): Promise<void> {
-  const response = await ask(tools, leader, ARCHIVE_PATH);
-  if (response?.status === 404) throw new Error("the leader does not archive: give --archive to all members");
-  const index = response?.status === 200 ? Number(response.body.toString()) : 0;
+  const outcome = await askPeer(tools, leader, ARCHIVED_INDEX);
+  if (outcome.kind === "unsupported") throw new Error("the leader does not archive: give --archive to all members");
+  const index = answerIn(outcome) ?? 0;
   const history = tools.history()?.id;
-  if (history !== undefined && Number.isSafeInteger(index) && index > 0) await acceptShipped(tools, { history, index });
+  if (history !== undefined && index > 0) await acceptShipped(tools, { history, index });
 }
 
 /** Before the probe has passed, an empty list would not show that the leader uses another archive. */

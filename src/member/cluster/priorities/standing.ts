@@ -1,8 +1,7 @@
 /** What voters tell each other about their priorities. The request and the response have the same form. */
+import type { Question } from "../../../peer/question.ts";
 
-/** Members of etcd and of Quorate before 0.5 do not have this route. */
-export const STANDING_PATH = "/quorate/priority";
-export const MAX_STANDING_BYTES = 4_096;
+const MAX_STANDING_BYTES = 4_096;
 export const DEFAULT_PRIORITY = 1;
 
 /** Ids are hexadecimal. */
@@ -16,6 +15,15 @@ export interface Standing {
   /** The term in which the receiver leads because an operator has asked the sender for that. */
   readonly chosenTerm?: number | undefined;
 }
+
+/** Members of etcd and of Quorate before 0.5 do not have this route. */
+export const STANDING: Question<Standing> = {
+  method: "POST",
+  path: "/quorate/priority",
+  limits: { maxResponseBytes: MAX_STANDING_BYTES },
+  read: ({ body }) => parseStanding(body),
+  authorOf: ({ member }) => member,
+};
 
 /** Only the leader's own observations speak against a member that does not have the route. */
 export function assumedStanding(member: string): Standing {

@@ -1,14 +1,7 @@
 import { hexId } from "../../../api/ids.ts";
-import { PeerCallError } from "../../../peer/transport.ts";
+import { answerIn, ask, whyUnanswered } from "../../../peer/question.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import {
-  assumedStanding,
-  DEFAULT_PRIORITY,
-  MAX_STANDING_BYTES,
-  parseStanding,
-  STANDING_PATH,
-  type Standing,
-} from "./standing.ts";
+import { assumedStanding, DEFAULT_PRIORITY, parseStanding, STANDING, type Standing } from "./standing.ts";
 
 /** Both are in election timeouts. A member that restarts with the default priority says nothing, so its standing must expire. */
 const VALID_FOR = 3;
@@ -53,26 +46,17 @@ export class Standings {
   /** Resolves with whether the voter has given a valid answer. */
   async exchange(id: bigint): Promise<boolean> {
     const { config, log, transport } = this.#replica;
-    try {
-      const { status, body } = await transport.request(id, {
-        method: "POST",
-        path: STANDING_PATH,
-        body: Buffer.from(JSON.stringify(this.#deps.ownFor(id))),
-        timeoutMs: TIMEOUT * config.electionMs,
-        maxResponseBytes: MAX_STANDING_BYTES,
-      });
-      const standing = status === 404 ? assumedStanding(hexId(id)) : parseStanding(body);
-      if (standing?.member !== hexId(id)) throw new PeerCallError(`invalid answer with the status ${status}`, true);
-      this.#accept(id, standing);
+    const body = Buffer.from(JSON.stringify(this.#deps.ownFor(id)));
+    const outcome = await ask(transport, id, STANDING, { body, timeoutMs: TIMEOUT * config.electionMs });
+    if (outcome.kind === "answered" || outcome.kind === "unsupported") {
+      this.#accept(id, answerIn(outcome) ?? assumedStanding(hexId(id)));
       return true;
-    } catch (error) {
-      if (!(error instanceof PeerCallError)) throw error;
-      log.debug({ "remote-peer-id": hexId(id), error: error.message }, "could not get the priority of a member");
-      return false;
     }
+    log.debug({ "remote-peer-id": hexId(id), error: whyUnanswered(outcome) }, "could not get the priority of a member");
+    return false;
   }
 
-  /** Serves STANDING_PATH. Returns undefined unless the request is the standing of another voter. */
+  /** Serves STANDING. Returns undefined unless the request is the standing of another voter. */
   answer(request: Buffer): Standing | undefined {
     const { raft, memberId } = this.#replica;
     const standing = parseStanding(request);

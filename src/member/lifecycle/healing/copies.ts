@@ -9,7 +9,7 @@
  *
  * So only a process at the address of a member gets data, and it needs no user.
  */
-import { DecodeError, decode, encode } from "../../../../proto/codec.ts";
+import { decode, encode } from "../../../../proto/codec.ts";
 import * as raftpb from "../../../../proto/generated/raftpb.ts";
 import type { Entry } from "../../../../raft/types.ts";
 import type { Integrity } from "../../../../storage/backend.ts";
@@ -19,18 +19,23 @@ import { hexId } from "../../../api/ids.ts";
 import { type Config, requestTimeoutMs } from "../../../config/config.ts";
 import type { FetchRows } from "../../../datadir/repair/lost-rows.ts";
 import type { FetchEntries } from "../../../datadir/repair/repair.ts";
-import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
+import { answerIn, type Outcome, type Question } from "../../../peer/question.ts";
+import type { PeerHttpAnswer, PeerResponse } from "../../../peer/transport.ts";
 import type { Env } from "../../../platform/env.ts";
 
-const PATH = /^\/quorate\/(copies|wanted)\/([0-9a-f]{1,16})\/([0-9a-f]{28})$/;
+const PATH = /^(.+\/)([0-9a-f]{1,16})\/([0-9a-f]{28})$/;
 /** Limits of one answer, and the number of answers at a time. */
 const MAX_KEYS = 8_192;
 const MAX_ROW_BYTES = 16 << 20;
 const MAX_ENTRY_BYTES = 4 << 20;
 const MAX_ANSWERING = 8;
 
-/** Sends a GET request to one peer. Rejects with PeerCallError, also if the peer has another history. */
-export type AskPeer = (path: string, timeoutMs: number) => Promise<PeerResponse>;
+/** Asks one peer. A peer of another history is silent. */
+export type AskPeer = <Answer>(
+  question: Question<Answer>,
+  argument: string,
+  timeoutMs: number,
+) => Promise<Outcome<Answer>>;
 
 export interface CopiesDeps {
   readonly env: Pick<Env, "random">;
@@ -45,6 +50,14 @@ export interface CopiesDeps {
 }
 
 type Wanted = { readonly keys: readonly string[] } | { readonly from: number; readonly to: number };
+
+export const COPIES: Question<readonly Entry[]> = {
+  method: "GET",
+  path: "/quorate/copies/",
+  read: ({ body }) => decode(raftpb.Message, body).entries as readonly Entry[],
+};
+
+export const WANTED: Question<Wanted> = { method: "GET", path: "/quorate/wanted/", read: parseWanted };
 
 export class Copies {
   readonly #deps: CopiesDeps;
@@ -74,11 +87,7 @@ export class Copies {
     const ticket = draws.map((draw) => draw.toString(16).padStart(7, "0")).join("");
     this.#tickets.set(ticket, wanted);
     try {
-      const { status, body } = await peer(`/quorate/copies/${hexId(clusterId)}/${ticket}`, requestTimeoutMs(config));
-      return status === 200 ? (decode(raftpb.Message, body).entries as readonly Entry[]) : undefined;
-    } catch (error) {
-      if (error instanceof PeerCallError || error instanceof DecodeError) return undefined;
-      throw error;
+      return answerIn(await peer(COPIES, `${hexId(clusterId)}/${ticket}`, requestTimeoutMs(config)));
     } finally {
       this.#tickets.delete(ticket);
     }
@@ -87,24 +96,28 @@ export class Copies {
   /** Answers a request of a peer. Returns undefined for other paths. */
   async handle(path: string): Promise<PeerHttpAnswer | undefined> {
     const [, route, cluster, ticket] = PATH.exec(path) ?? [];
-    if (ticket === undefined) return undefined;
+    if (ticket === undefined || (route !== COPIES.path && route !== WANTED.path)) return undefined;
     if (cluster !== hexId(this.#deps.clusterId)) return { status: 412, body: "cluster ID mismatch\n" };
-    if (route === "wanted") {
+    if (route === WANTED.path) {
       const wanted = this.#tickets.get(ticket);
       return wanted === undefined ? NO_TICKET : { status: 200, body: JSON.stringify(wanted) };
     }
     if (this.#answering >= MAX_ANSWERING) return { status: 429, body: "too many requests for copies\n" };
     this.#answering++;
     try {
-      return await this.#answer(`/quorate/wanted/${cluster}/${ticket}`);
+      return await this.#answer(`${cluster}/${ticket}`);
     } finally {
       this.#answering--;
     }
   }
 
-  async #answer(wantedPath: string): Promise<PeerHttpAnswer> {
+  async #answer(argument: string): Promise<PeerHttpAnswer> {
     const { disk, config, peers, members = peers } = this.#deps;
-    const asked = members().map(async (peer) => parseWanted(await peer(wantedPath, requestTimeoutMs(config))));
+    const asked = members().map(async (peer) => {
+      const outcome = await peer(WANTED, argument, requestTimeoutMs(config));
+      if (outcome.kind !== "answered") throw new Error("the member wants nothing");
+      return outcome.answer;
+    });
     // All members but the owner of the ticket refuse.
     const wanted = await Promise.any(asked).catch(() => undefined);
     if (wanted === undefined) return NO_TICKET;
@@ -130,9 +143,10 @@ export class Copies {
 
 const NO_TICKET: PeerHttpAnswer = { status: 404, body: "no member has this ticket\n" };
 
-function parseWanted({ status, body }: PeerResponse): Wanted {
-  const { keys, from, to } = JSON.parse(status === 200 && body.length <= 128 * MAX_KEYS ? body.toString() : "{}");
+function parseWanted({ body }: PeerResponse): Wanted | undefined {
+  if (body.length > 128 * MAX_KEYS) return undefined;
+  const { keys, from, to } = JSON.parse(body.toString()) ?? {};
   if (Array.isArray(keys)) return { keys: keys.slice(0, MAX_KEYS).map(String) };
   if (Number.isSafeInteger(from) && Number.isSafeInteger(to)) return { from, to };
-  throw new Error("the member wants nothing");
+  return undefined;
 }

@@ -14,6 +14,7 @@ import type { History } from "../../../datadir/history/history-file.ts";
 import { asideNumbers, incomingDirOf } from "../../../datadir/repair/damaged-data.ts";
 import { Repair } from "../../../datadir/repair/repair.ts";
 import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
+import { outcomeOf } from "../../../peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";
 import { nextTurn } from "../../../replica/timers.ts";
@@ -213,13 +214,16 @@ export class Healing {
 
   readonly #peerAt =
     (url: string): AskPeer =>
-    async (path, timeoutMs) => {
-      const response = await this.#deps.askPeer(url, path, timeoutMs);
-      const isKnownThere = !!this.#witnessed?.witnesses.some((witness) => witness.url === url && hasRun(witness.own));
-      const conflict = historyConflict(this.finding, response.headers[HISTORY_HEADER]?.toString(), isKnownThere);
-      if (conflict !== undefined) throw new PeerCallError(`${url}: ${conflict}`, true);
-      return response;
-    };
+    (question, argument, timeoutMs) =>
+      outcomeOf(question, this.#get(url, question.path + argument, timeoutMs));
+
+  async #get(url: string, path: string, timeoutMs: number) {
+    const response = await this.#deps.askPeer(url, path, timeoutMs);
+    const isKnownThere = !!this.#witnessed?.witnesses.some((witness) => witness.url === url && hasRun(witness.own));
+    const conflict = historyConflict(this.finding, response.headers[HISTORY_HEADER]?.toString(), isKnownThere);
+    if (conflict !== undefined) throw new PeerCallError(`${url}: ${conflict}`, true);
+    return response;
+  }
 
   /** Asks for copies of the damaged parts, and for a whole state if they are not enough. */
   async #request(session: Session, { witnesses, reasons, hasMetOtherHistory }: Fetch): Promise<Outcome | undefined> {

@@ -3,7 +3,7 @@ import type { LogPoint } from "../../../../storage/wal/wal.ts";
 import type { Repair } from "../../../datadir/repair/repair.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
 import { type MemberState, stateText } from "../../../platform/member-state.ts";
-import { formatAnswer, SNAPSHOT_FORMAT_PATH } from "../../../replica/snapshots/snapshot-format.ts";
+import { formatAnswer, SNAPSHOT_FORMAT } from "../../../replica/snapshots/snapshot-format.ts";
 import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../../replica/snapshots/snapshot-receiver.ts";
 import type { Copies } from "./copies.ts";
 
@@ -98,7 +98,7 @@ export class Intake implements PeerCallbacks {
   }
 
   readonly handle: PeerCallbacks["handle"] = async (_method, path) => {
-    if (path === SNAPSHOT_FORMAT_PATH) return formatAnswer(this.#receiver.receivedFiles);
+    if (path === SNAPSHOT_FORMAT.path) return formatAnswer(this.#receiver.receivedFiles);
     return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
   };
   readonly isRemoved = (): boolean => false;

@@ -3,12 +3,11 @@ import type { LogPoint } from "../../../../storage/wal/wal.ts";
 import { hexId } from "../../../api/ids.ts";
 import { stateInResponse } from "../../../datadir/start/join.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
-import { HISTORY_PATH } from "../../../peer/history-claim.ts";
-import { PeerCallError } from "../../../peer/transport.ts";
+import { ask } from "../../../peer/question.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { Timers } from "../../../replica/timers.ts";
-import { endOfLog, reportOfPeer } from "./report.ts";
+import { endOfLog, HISTORY } from "./report.ts";
 
 /** The preferred peer may be unable to win, or its disk may hang. So an election is held up for at most this many election timeouts. */
 const PATIENT_ELECTIONS = 10;
@@ -147,22 +146,20 @@ export class NewestLogLeads implements Part {
   async #ask(id: NodeId): Promise<PeerLog> {
     const { transport, config, env } = this.#replica;
     const askedAt = env.now();
-    try {
-      const response = transport.request(id, { method: "GET", path: HISTORY_PATH, timeoutMs: config.electionMs });
-      if (stateInResponse(await response) === "opening") return "pending";
-      const report = await reportOfPeer(id, response);
-      if (report?.end === undefined || report.claim !== this.#historyId) return "absent";
-      if (report.hasSeenLeader === true) this.#hasClusterRun = true;
-      return report.end;
-    } catch (error) {
-      if (!(error instanceof PeerCallError)) throw error;
-      const former = this.#logs.get(id) ?? "absent";
-      // A peer whose Raft streams are open is only slow, so its former answer still counts.
-      if (transport.activeSince(id) !== undefined) return former;
-      // A peer that opens its data has no streams. If it is busy, its machine takes the connection, and the call does not fail at once.
-      const isBusy = error.connected && env.now() - askedAt >= config.electionMs / 2;
-      if (!isBusy) return "absent";
-      return former === "absent" ? "pending" : former;
+    const outcome = await ask(transport, id, HISTORY, { timeoutMs: config.electionMs });
+    if (outcome.kind === "answered") {
+      const { end, claim, hasSeenLeader } = outcome.answer;
+      if (end === undefined || claim !== this.#historyId) return "absent";
+      if (hasSeenLeader === true) this.#hasClusterRun = true;
+      return end;
     }
+    if (outcome.kind !== "silent") return stateInResponse(outcome.response) === "opening" ? "pending" : "absent";
+    const former = this.#logs.get(id) ?? "absent";
+    // A peer whose Raft streams are open is only slow, so its former answer still counts.
+    if (transport.activeSince(id) !== undefined) return former;
+    // A peer that opens its data has no streams. If it is busy, its machine takes the connection, and the call does not fail at once.
+    const isBusy = outcome.error.connected && env.now() - askedAt >= config.electionMs / 2;
+    if (!isBusy) return "absent";
+    return former === "absent" ? "pending" : former;
   }
 }

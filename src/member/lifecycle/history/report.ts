@@ -6,10 +6,9 @@ import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
-import { hexId } from "../../../api/ids.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
-import { PeerCallError, type PeerResponse } from "../../../peer/transport.ts";
+import { answerIn, ask, type Question } from "../../../peer/question.ts";
 import { withAnnounced } from "../../../replica/lost-disk-check.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Position } from "../../upkeep/store-comparison.ts";
@@ -79,26 +78,16 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
 
-export async function askForReport(replica: Replica, peer: bigint, index: number, timeoutMs: number) {
-  const request = { method: "GET", path: HISTORY_PATH, body: Buffer.from(`${replica.memberId} ${index}`), timeoutMs };
-  return await reportOfPeer(peer, replica.transport.request(peer, request));
-}
-
-/** The name of a peer may resolve to another member. Its report is ignored, or that member would count twice towards a majority. */
-export async function reportOfPeer(peer: bigint, response: Promise<PeerResponse>): Promise<Report | undefined> {
-  const report = await reportIn(response);
-  return report?.voter === undefined || report.voter === hexId(peer) ? report : undefined;
-}
+export const HISTORY: Question<Report> = {
+  method: "GET",
+  path: HISTORY_PATH,
+  read: ({ body }) => asReport(JSON.parse(body.toString()) ?? {}),
+  authorOf: ({ voter }) => voter,
+};
 
 /** Returns undefined if the peer does not answer, or knows no histories. */
-export async function reportIn(response: Promise<PeerResponse>): Promise<Report | undefined> {
-  try {
-    const { status, body } = await response;
-    return status === 200 ? asReport(JSON.parse(body.toString()) ?? {}) : undefined;
-  } catch (error) {
-    if (error instanceof PeerCallError || error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+export async function askForReport({ transport, memberId }: Replica, peer: bigint, index: number, timeoutMs: number) {
+  return answerIn(await ask(transport, peer, HISTORY, { body: Buffer.from(`${memberId} ${index}`), timeoutMs }));
 }
 
 function asReport(answer: Report): Report | undefined {

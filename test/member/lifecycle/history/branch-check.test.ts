@@ -13,7 +13,11 @@ async function withdraws(digests: Record<number, (number | undefined)[]>, voter?
   const request = async (peer: bigint) => {
     const digest = digests[Number(peer)]?.shift();
     const report = { claim: history.id, history, standing: "has run", entries: [], index: 5, revision: 1, keys: 0 };
-    return { status: digest ? 200 : 503, body: JSON.stringify({ ...report, voter, point: { ...point, digest } }) };
+    return {
+      status: digest ? 200 : 503,
+      headers: {},
+      body: JSON.stringify({ ...report, voter, point: { ...point, digest } }),
+    };
   };
   const replica = {
     memberId: 1n,
