@@ -17,7 +17,8 @@ const ROWS: readonly [Row["fault"], Row["role"]][] = [
   ["one-peer", "leader"],
   ["large-packets", "leader"],
   ["large-packets", "follower"],
-  ["link-100kbit", "leader"],
+  // With a leader behind this link, the election can take so long that watches rightly end with "no leader".
+  ["link-100kbit", "follower"],
   ["disk-hangs", "follower"],
   ["disk-slow", "leader"],
   ["disk-full", "leader"],

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { SUPERSEDED } from "../../src/api/data-lost.ts";
+import { READS_REFUSALS } from "../../src/api/errors.ts";
 import { block, runRecorded, testThatBlocksRan } from "../manual/blocks.ts";
 import { expectSameKeys, reconnecting } from "../support/agreement.ts";
 import { loadsAt, progressOf, type SiteLoad, stopAll } from "../support/sites/site-load.ts";
@@ -36,9 +37,11 @@ async function expectRoles(voters: readonly string[], replicas: readonly string[
 
 async function expectRetired(name: string): Promise<void> {
   const client = sites.client(name);
-  const read = () => client.text("stranded", { serializable: true }).catch(String);
+  // Other gRPC clients get a refused stream, which has no text.
+  const options = { metadata: { [READS_REFUSALS]: "true" } };
+  const read = () => client.unary(rpcs.KVRange, { key: "stranded", serializable: true }, options).catch(String);
   await expect.poll(read, { interval: 250 }).toEqual(expect.stringContaining(SUPERSEDED.message));
-  await expect(client.put("late", "write")).rejects.toThrow(SUPERSEDED.message);
+  await expect(client.unary(rpcs.KVPut, { key: "late" }, options)).rejects.toThrow(SUPERSEDED.message);
 }
 
 beforeAll(async () => {
