@@ -77,21 +77,37 @@ function stepsOfSuites(names: readonly string[], machine: number, minutes = SOAK
   return [atHand, shipped].filter((steps) => steps.length > 1).flat();
 }
 
+const testsIn = (folder: string): string[] => TEST_FILES.filter((file) => file.startsWith(`${relative(".", folder)}/`));
+const isFolder = (word: string): boolean => testsIn(word).length > 0;
+
+/** A folder stands for its unit tests. Any other word is a part of a path, in any suite. */
+function filesNamedBy(word: string): string[] {
+  const part = relative(".", word);
+  if (isFolder(word)) {
+    const units = Object.entries(SUITES).flatMap(([name, { isUnit }]) => (isUnit ? filesOf(name) : []));
+    const found = testsIn(word).filter((file) => units.includes(file));
+    if (found.length === 0) throw new UsageError(`${part} has no unit tests: name a file, such as ${testsIn(word)[0]}`);
+    return found;
+  }
+  const found = TEST_FILES.filter((file) => file.includes(part) || part.includes(file));
+  if (found.length === 0) throw new UsageError(`no test file has "${word}" in its path`);
+  return found;
+}
+
 /** `npm test -- WORD...`. Without the name of a file, the words are flags for the unit tests. */
 async function chosenTests(words: readonly string[], machine: number): Promise<Step[]> {
   const { parseCLI } = await import("vitest/node");
   const parts = parseCLI(["vitest", "run", ...words]).filter;
   if (parts.length === 0) return withWords(stepsOfSuites(["unit"], machine), words);
-  const files = parts.flatMap((word) => {
-    const part = relative(".", word);
-    const found = TEST_FILES.filter((file) => file.includes(part) || part.includes(file));
-    if (found.length === 0) throw new UsageError(`no test file has "${word}" in its path`);
-    return found;
-  });
+  const files = parts.flatMap(filesNamedBy);
+  // Vitest would take a folder for a part of a path, and find test/client for test/cli.
+  const folders = parts.filter(isFolder);
+  const others = folders.reduce((rest, folder) => rest.toSpliced(rest.indexOf(folder), 1), words);
+  const command = [...VITEST, ...folders.flatMap(filesNamedBy), ...others] as const;
   const suites = Object.entries(SUITES).filter(([name]) => filesOf(name).some((file) => files.includes(file)));
   const tools = suites.flatMap(([, suite]) => suite.tools ?? []);
   const env = workers(machine, Math.max(...suites.map(([, { cores }]) => cores)));
-  return [BUILD, { name: "tests", tools, cores: ALL_CORES, command: [...VITEST, ...words], env }];
+  return [BUILD, { name: "tests", tools, cores: ALL_CORES, command, env }];
 }
 
 function withWords(steps: readonly Step[], words: readonly string[]): Step[] {

@@ -48,9 +48,20 @@ test("real clusters run on the Node that ships, and npm test needs no tool", asy
 
 test("chosen files get the tools of their suite, and flags alone choose the unit tests", async () => {
   expect((await last("quick", "test/raft", "-t", "console"))?.tools).toEqual([]);
-  expect((await last("quick", "test/console"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+  expect((await last("quick", "test/console/keys"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
   expect((await last("quick", "--maxWorkers", "1"))?.name).toBe("unit");
   await expect(steps("quick", "./test/raft", "test/nope")).rejects.toThrow('no test file has "test/nope"');
+});
+
+test("a folder stands for its own unit tests, which need no tool", async () => {
+  for (const folder of ["storage", "cli", "console"]) {
+    for (const word of [`test/${folder}`, `./test/${folder}/`]) {
+      const step = await last("quick", word, "-t", "name");
+      expect(step?.command.slice(3)).toEqual([...matching([`${folder}/*`]), "-t", "name"]);
+      expect(step?.tools).toEqual([]);
+    }
+  }
+  await expect(steps("quick", "test/release")).rejects.toThrow("test/release has no unit tests");
 });
 
 test("a single file runs as it does in its suite", async () => {
