@@ -51,15 +51,13 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
 
 async function loadStores(): Promise<Stores> {
   if (isSea()) await (await import("./executable/prepare.ts")).prepareCommand(process.argv.slice(2));
-  const [{ nodeDisk: disk, readOnlyNodeDisk: readOnlyDisk }, { openLevelBackend }, { grpcStateSource: openSource }] =
-    await Promise.all([
-      import("../storage/disk/node-disk.ts"),
-      import("../storage/store/level-backend.ts"),
-      import("./client-port/rpc/grpc-state-source.ts"),
-    ]);
+  const [{ nodeDisk: disk, readOnlyNodeDisk: readOnlyDisk }, { openLevelBackend }] = await Promise.all([
+    import("../storage/disk/node-disk.ts"),
+    import("../storage/store/level-backend.ts"),
+  ]);
   (await import("./platform/memory/dead-buffers.ts")).freeDeadBuffers();
   (await import("./platform/process/tune-engine.ts")).tuneEngine();
-  return { disk, readOnlyDisk, openSource, openBackend: (path) => openLevelBackend(path) };
+  return { disk, readOnlyDisk, openBackend: (path) => openLevelBackend(path) };
 }
 
 /**

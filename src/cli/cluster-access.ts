@@ -5,6 +5,11 @@ import { TEXT } from "./command-line.ts";
 
 export const ACCESS_FLAGS = { endpoints: TEXT, user: TEXT, cacert: TEXT, cert: TEXT, key: TEXT };
 
+export function checkAccessFlags({ user, cert, key }: Record<"user" | "cert" | "key", string | undefined>): void {
+  if ((cert === undefined) !== (key === undefined)) throw new Error("--cert and --key are only useful together");
+  if (user !== undefined && user.indexOf(":") < 1) throw new Error("--user needs NAME:PASSWORD");
+}
+
 export function accessOf({
   endpoints,
   user,
@@ -12,7 +17,7 @@ export function accessOf({
   cert,
   key,
 }: Record<keyof typeof ACCESS_FLAGS, string | undefined>) {
-  if ((cert === undefined) !== (key === undefined)) throw new Error("--cert and --key are only useful together");
+  checkAccessFlags({ user, cert, key });
   const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
   return {
     endpoints: endpoints?.split(",").map((endpoint) => endpoint.trim()) ?? [],
@@ -23,7 +28,6 @@ export function accessOf({
 
 function userOf(text: string): User {
   const end = text.indexOf(":");
-  if (end < 1) throw new Error("--user needs NAME:PASSWORD");
   return { name: text.slice(0, end), password: text.slice(end + 1) };
 }
 

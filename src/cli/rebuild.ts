@@ -3,14 +3,18 @@ import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { changeAsOwner } from "../datadir/files/run-by-root.ts";
-import { type Rebuilt, rebuildState, type StateSource } from "../datadir/repair/rebuild.ts";
+import { type Rebuilt, rebuildState } from "../datadir/repair/rebuild.ts";
 import { createProgress } from "../platform/logging/progress.ts";
-import { TlsFiles } from "../platform/tls/tls-files.ts";
-import { ACCESS_FLAGS, accessOf, loginAdvice } from "./cluster-access.ts";
+import { ACCESS_FLAGS, checkAccessFlags, loginAdvice } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
+import { Flags, readEnvironment } from "./etcdctl/flags.ts";
+import { globalFlags } from "./etcdctl/global-flags.ts";
+import { Input } from "./etcdctl/input.ts";
+import { accessOf, Session } from "./etcdctl/session.ts";
 import { whyUntimely } from "./own-certificate.ts";
+import { openSource } from "./rebuild-source.ts";
 
 const USAGE = `Usage: quorate rebuild --data-dir DIR --endpoints URL[,URL]
 
@@ -30,16 +34,24 @@ ${examplesOf(["rebuild"])}
   --wal-segment-bytes the value with which the member is started
   --discard-own-data  replace the store even if it has data that the other lacks
   --help              print this and exit
+
+  ETCDCTL_USER, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY stand in for flags
+  that are not given.
 `;
 
-export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, discardsOwnData, flags }, deps) => {
-  const sources: StateSource[] = [];
+/** A cluster that needs a repair may be slow, so these are longer than for other commands. */
+const TIME_LIMITS = { "command-timeout": "10s", "keepalive-timeout": "10s" };
+
+export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, clientFlags, discardsOwnData, flags }, deps) => {
+  const sessionDeps = { input: new Input(() => process.stdin, deps.out), log: createProgress(deps.err, deps.now).log };
+  const session = new Session(clientFlags, sessionDeps);
   try {
-    const { client } = new TlsFiles(tls, createProgress(deps.err, deps.now).log).current();
-    const untimely = await whyUntimely(client);
+    // Only the scheme of an endpoint turns on TLS.
+    const access = { ...(await accessOf(clientFlags, sessionDeps, "")), isSecure: false };
+    const untimely = await whyUntimely(await access.secureContext());
     const warn = (text: string): void => deps.err(`warning: ${text}\n`);
     if (untimely !== undefined) warn(untimely);
-    sources.push(...endpoints.map((endpoint) => deps.openSource(endpoint, client, user)));
+    const sources = await Promise.all(endpoints.map((endpoint) => openSource(session, endpoint, access, warn)));
     const config = configOf(flags);
     await refuseEtcdData(deps.readOnlyDisk, config);
     const rebuilt = await changeAsOwner(config, warn, () =>
@@ -60,7 +72,7 @@ export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, tls, user, d
     deps.err(`Not rebuilt: ${message}${loginAdvice(message)}\n`);
     return 1;
   } finally {
-    for (const source of sources) source.close();
+    session.close();
   }
 });
 
@@ -73,7 +85,22 @@ function parse(args: string[]) {
   if (flags["data-dir"] === undefined || endpoints === undefined) {
     throw new Error("--data-dir and --endpoints are required");
   }
-  return { ...accessOf({ endpoints, user, cacert, cert, key }), discardsOwnData, flags };
+  checkAccessFlags({ user, cert, key });
+  const clientFlags = clientFlagsOf({ user, cacert, cert, key, ...TIME_LIMITS });
+  return { endpoints: endpoints.split(",").map((endpoint) => endpoint.trim()), clientFlags, discardsOwnData, flags };
+}
+
+/** Credentials that the command line lacks come from the environment. */
+function clientFlagsOf(given: Readonly<Record<string, string | undefined>>): Flags {
+  const flags = new Flags(globalFlags);
+  for (const flag of globalFlags) {
+    const value = given[flag.name];
+    if (value !== undefined) flags.set(flag, value);
+  }
+  const login = flags.isGiven("user") ? [] : ["user", "password", "auth-jwt-token"];
+  const credentials = globalFlags.filter(({ name }) => ["cacert", "cert", "key", ...login].includes(name));
+  readEnvironment(flags, credentials);
+  return flags;
 }
 
 function resultOf({ memberId, from, point, startsAnew, aside }: Rebuilt): string {

@@ -1,8 +1,5 @@
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import type { User } from "../client/login.ts";
-import type { StateSource } from "../datadir/repair/rebuild.ts";
-import type { TlsContext } from "../platform/tls/tls-context.ts";
 import type { Past, PastRequest } from "./key-space/past.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
@@ -26,8 +23,6 @@ export interface Stores {
   readonly disk: Disk;
   readonly readOnlyDisk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
-  /** Connects to a running member at its client URL. `secureContext` is for URLs that use TLS. */
-  readonly openSource: (endpoint: string, secureContext: TlsContext, user: User | undefined) => StateSource;
 }
 
 export interface SubcommandDeps extends Terminal, Stores {}

@@ -67,7 +67,7 @@ export function callUnary<Request, Response>(
   });
 }
 
-export function metadataOf(token: string | undefined): Metadata {
+function metadataOf(token: string | undefined): Metadata {
   const metadata = new Metadata();
   metadata.set(READS_REFUSALS, "true");
   if (token !== undefined) metadata.set("token", token);

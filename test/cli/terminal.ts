@@ -9,7 +9,7 @@ export interface Typed {
   readonly err: string;
 }
 
-export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk" | "openSource">>;
+export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk">>;
 
 /** The result of a subcommand that prints only this error. */
 export const failed = (message: string, code = 1): Typed => ({ code, out: "", err: `Error: ${message}\n` });
@@ -19,14 +19,11 @@ export async function typed(words: readonly string[], changed: Changed = {}, pro
   const run = await subcommandOf(program, words);
   if (run === undefined) throw new Error(`no subcommand in ${words.join(" ")}`);
   const { disk = nodeDisk, openBackend = (path) => openLevelBackend(path), ...terminal } = changed;
-  const openSource = (endpoint: string): never => {
-    throw new Error(`asked ${endpoint}`);
-  };
   let out = "";
   let err = "";
   const code = await run({
     loadBundled: async (program) => (await import("../../src/console/program.ts")).consoleProgram(program),
-    loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend, openSource }),
+    loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend }),
     openPast: async (request, deps, signal) =>
       (await import("../../src/cli/archive/open-past.ts")).openPast(
         request,

@@ -3,7 +3,12 @@ import { open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { hexId } from "../../src/api/ids.ts";
-import { grpcStateSource } from "../../src/client-port/rpc/grpc-state-source.ts";
+import { Flags } from "../../src/cli/etcdctl/flags.ts";
+import { globalFlags } from "../../src/cli/etcdctl/global-flags.ts";
+import { Input } from "../../src/cli/etcdctl/input.ts";
+import { accessOf, Session } from "../../src/cli/etcdctl/session.ts";
+import { openSource } from "../../src/cli/rebuild-source.ts";
+import { createProgress } from "../../src/platform/logging/progress.ts";
 import { noise } from "../storage/store-fixtures.ts";
 import { expectSameKeys, reconnecting } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate } from "../support/cluster.ts";
@@ -161,11 +166,13 @@ test("rebuild gets the data compressed, so it needs no room for the uncompressed
   const cluster = await startForTest(1, FLAGS);
   for (let i = 0; i < 10; i++) await cluster.client().put(`key${i}`, "text ".repeat(200_000));
   await compactAll(cluster.client());
-  // The endpoint has no TLS.
-  const source = grpcStateSource(cluster.member(0).endpoint, undefined as never);
+  const flags = new Flags(globalFlags);
+  const deps = { input: new Input(() => process.stdin, expect.fail), log: createProgress(expect.fail, () => 0).log };
+  const session = new Session(flags, deps);
+  const source = await openSource(session, cluster.member(0).endpoint, await accessOf(flags, deps, ""), expect.fail);
   let bytes = 0;
   for await (const { length } of source.fetch(undefined)) bytes += length;
-  source.close();
+  session.close();
   expect(bytes / (await cluster.client().status()).dbSize).toBeCloseTo(1, 0);
   expect(bytes).toBeLessThan(1e6);
 });
@@ -197,7 +204,9 @@ test.each(["heal", "rebuild"])(
     await behind.logged("joined the cluster's peers");
     const flags =
       command === "heal" ? member.flags : [`--data-dir=${member.dataDir}`, `--endpoints=${behind.endpoint}`];
-    expect(await run(quorate, [command, ...flags])).toMatchObject({ code: 0 });
+    // Nobody can log in without a leader, and this cluster needs no login.
+    const env = { ETCDCTL_USER: "root:secret" };
+    expect(await run(quorate, [command, ...flags], { env })).toMatchObject({ code: 0 });
     await cluster.start([member]);
     expect(await cluster.client(member).text("last")).toBe("acknowledged");
   },

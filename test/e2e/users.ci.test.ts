@@ -18,7 +18,10 @@ test("root can rebuild the state store of a member", async () => {
   rmSync(join(member.dataDir, "member", "state"), { recursive: true });
   const words = ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${other.endpoint}`];
   expect((await run(quorate, words)).stderr).toContain("add --user NAME:PASSWORD");
-  expect(await run(quorate, [...words, "--user=root:se:cret"])).toMatchObject({ code: 0 });
+  expect(await run(quorate, words, { env: { ETCDCTL_USER: "root:se:cret" } })).toMatchObject({ code: 0 });
+  rmSync(join(member.dataDir, "member", "state"), { recursive: true, force: true });
+  const env = { ETCDCTL_USER: "ann", ETCDCTL_PASSWORD: "wrong" };
+  expect(await run(quorate, [...words, "--user=root:se:cret"], { env })).toMatchObject({ code: 0 });
   await cluster.start([member]);
 });
 

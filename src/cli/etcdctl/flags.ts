@@ -140,8 +140,20 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
   }
 }
 
+export const variableOf = ({ name }: Flag): string => `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
+
+/** The command line has precedence. */
+export function readEnvironment(flags: Flags, inherited: readonly Flag[]): void {
+  for (const flag of inherited) {
+    const value = process.env[variableOf(flag)];
+    if (value === undefined || value === "" || flags.isGiven(flag.name)) continue;
+    checkValue(flag, value);
+    flags.set(flag, value);
+  }
+}
+
 /** Throws CommandFailure if the flag cannot have this value. */
-export function checkValue(flag: Flag, value: string): void {
+function checkValue(flag: Flag, value: string): void {
   const why = wrongValue(flag, value);
   if (why === undefined) return;
   const shown = flag.short === undefined ? `--${flag.name}` : `-${flag.short}, --${flag.name}`;

@@ -5,7 +5,15 @@ import type { ClientDeps, Run } from "../subcommand.ts";
 import type { Call, Command, LocalCommand } from "./command.ts";
 import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
 import { FLAGS_OF_GROUPS, type Found, findCommand } from "./find-command.ts";
-import { checkValue, type Flag, type Flags, type ParsedWords, parseFlags, UsageFailure } from "./flags.ts";
+import {
+  type Flag,
+  type Flags,
+  type ParsedWords,
+  parseFlags,
+  readEnvironment,
+  UsageFailure,
+  variableOf,
+} from "./flags.ts";
 import { flagsOf, globalFlags, groupFlagsOf } from "./global-flags.ts";
 import { quotedText } from "./go-text.ts";
 import { Input } from "./input.ts";
@@ -97,18 +105,6 @@ async function runLocal(
 ): Promise<number> {
   const words = parsed === undefined ? ["--help"] : [...flagWords(parsed.flags), "--", ...parsed.args];
   return await (await loadLocal())(words, deps);
-}
-
-const variableOf = ({ name }: Flag): string => `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
-
-/** The command line has precedence. */
-function readEnvironment(flags: Flags, inherited: readonly Flag[]): void {
-  for (const flag of inherited) {
-    const value = process.env[variableOf(flag)];
-    if (value === undefined || value === "" || flags.isGiven(flag.name)) continue;
-    checkValue(flag, value);
-    flags.set(flag, value);
-  }
 }
 
 /** Returns the line of --debug for a flag. */

@@ -108,8 +108,11 @@ export class Session {
   }
 
   /** Opens a connection to one member, without waiting for it. */
-  async openMember(address: string): Promise<{ readonly connection: Connection; readonly endpoint: Endpoint }> {
-    const { connection, endpoints } = await this.#open([address]);
+  async openMember(
+    address: string,
+    given?: Access,
+  ): Promise<{ readonly connection: Connection; readonly endpoint: Endpoint }> {
+    const { connection, endpoints } = await this.#open([address], given);
     return { connection, endpoint: endpoints.all[0] as Endpoint };
   }
 

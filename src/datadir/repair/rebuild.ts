@@ -27,7 +27,6 @@ export interface StateSource {
   commit(): Promise<number>;
   /** Returns the member's state (store-file.ts), followed by its SHA-256. A member of another history refuses. */
   fetch(history: string | undefined): AsyncIterable<Uint8Array>;
-  close(): void;
 }
 
 /** `signal` cancels the rebuild, which then rejects with its reason. It is ignored while the new state is put in place. */

@@ -90,7 +90,6 @@ async function sourceAt(
     async *fetch() {
       for (let at = 0; at < sent.length; at += 3_000) yield sent.subarray(at, at + 3_000);
     },
-    close: () => undefined,
   };
 }
 
