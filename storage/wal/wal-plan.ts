@@ -32,6 +32,8 @@ export interface Patch {
   readonly keepFrom: number;
 }
 
+type Loss = NonNullable<Stretch["loss"]>;
+
 const LEFT_OUT: Patch = { entries: [], keepFrom: Number.POSITIVE_INFINITY };
 
 /** Returns a patch for each loss, by its step. `firstIndex` is from the name of the oldest segment. Throws Refusal. */
@@ -48,45 +50,64 @@ export async function planPatches(
   /** The stretch that the entries after it continue. */
   let continued: Stretch | undefined;
   for (let at = stretches.length - 1; at > 0; ) {
-    const { step, loss, log, firstStep, commit } = stretches[at--] as Stretch;
+    const stretch = stretches[at--] as Stretch;
+    const { step, loss, log } = stretch;
     if (loss === undefined) {
       isLive = false;
-    } else if (!isLive && step !== continued?.step && (log === undefined || log.first > commit)) {
+    } else if (!isLive && step !== continued?.step && !hasCommittedEntry(stretch)) {
       patches.set(step, LEFT_OUT);
     } else if (log === undefined) {
-      if (!loss.isOneEntry) throw new Refusal("hopeless", `the last entries may have been at ${loss.where}`);
-      if (applied === undefined || stretches[at]?.log?.last !== applied.index - 1) {
-        throw new Refusal("lacks", `no member has sent the last entry, which was in ${loss.where}`);
-      }
-      patches.set(step, { snapshot: applied, entries: [], keepFrom: step });
+      patches.set(step, { snapshot: lostLastEntry(loss, stretches[at], applied), entries: [], keepFrom: step });
       isLive = false;
     } else {
       const first = { index: log.first, term: must(log.termAt(log.first), "a stretch has its first entry") };
       const chain = await chainBefore(first, stretches.slice(0, at + 2), firstIndex, applied, peers);
-      const { entries } = chain;
-      let keepFrom = firstStep;
-      let snapshot: LogPoint | undefined;
-      if (!chain.isComplete) {
-        const lowest = entries[0] ?? first;
-        if (isLive && lowest.index - 1 > (applied?.index ?? 0)) {
-          throw new Refusal(
-            "lacks",
-            `no member has sent entry ${lowest.index - 1}, which the damage at ${loss.where} affects`,
-          );
-        }
-        isLive = false;
-        // A snapshot record needs a term. If the missing entry's is unknown, the next entry becomes the snapshot.
-        snapshot = { index: lowest.index - (chain.term === undefined ? 0 : 1), term: chain.term ?? lowest.term };
-        if (chain.term === undefined && entries.shift() === undefined) keepFrom++;
-      }
-      // The entries go to the earliest of these losses, because the commit indexes after it refer to them.
-      for (const later of stretches.slice(chain.after + 1, at + 2)) patches.set(later.step, { entries: [], keepFrom });
+      if (isLive) refuseUnappliedHole(chain, first, loss, applied);
+      placePatch(patches, patchOf(chain, first, stretch.firstStep), stretches.slice(chain.after + 1, at + 2));
       at = chain.after;
       if (chain.isComplete) continued = stretches[at];
-      patches.set((stretches[at + 1] as Stretch).step, { snapshot, entries, keepFrom });
+      else isLive = false;
     }
   }
   return patches;
+}
+
+function hasCommittedEntry({ log, commit }: Stretch): boolean {
+  return log !== undefined && log.first <= commit;
+}
+
+/** Identifies a loss that no entry follows. Throws Refusal unless it is exactly the last applied entry. */
+function lostLastEntry(loss: Loss, before: Stretch | undefined, applied: LogPoint | undefined): LogPoint {
+  if (!loss.isOneEntry) throw new Refusal("hopeless", `the last entries may have been at ${loss.where}`);
+  if (applied === undefined || before?.log?.last !== applied.index - 1) {
+    throw new Refusal("lacks", `no member has sent the last entry, which was in ${loss.where}`);
+  }
+  return applied;
+}
+
+/** Throws Refusal if the chain lacks an entry that the member has not applied. */
+function refuseUnappliedHole(chain: Chain, first: LogPoint, loss: Loss, applied: LogPoint | undefined): void {
+  const missing = (chain.entries[0] ?? first).index - 1;
+  if (!chain.isComplete && missing > (applied?.index ?? 0)) {
+    throw new Refusal("lacks", `no member has sent entry ${missing}, which the damage at ${loss.where} affects`);
+  }
+}
+
+/** An incomplete chain restarts the log with a snapshot record. `first` follows the chain, and is at `firstStep`. */
+function patchOf({ entries, isComplete, term }: Chain, first: LogPoint, firstStep: number): Patch {
+  if (isComplete) return { entries, keepFrom: firstStep };
+  const lowest = entries[0] ?? first;
+  if (term !== undefined) return { snapshot: { index: lowest.index - 1, term }, entries, keepFrom: firstStep };
+  // A snapshot record needs a term. The missing entry's is unknown, so the next entry becomes the snapshot.
+  const snapshot = { index: lowest.index, term: lowest.term };
+  return { snapshot, entries: entries.slice(1), keepFrom: entries.length > 0 ? firstStep : firstStep + 1 };
+}
+
+/** The entries go to the earliest loss that the patch covers, because the commit indexes after it refer to them. */
+function placePatch(patches: Map<number, Patch>, patch: Patch, covered: readonly Stretch[]): void {
+  for (const [position, { step }] of covered.entries()) {
+    patches.set(step, position === 0 ? patch : { entries: [], keepFrom: patch.keepFrom });
+  }
 }
 
 interface Chain {

@@ -20,7 +20,7 @@ import { type Patch, planPatches } from "./wal-plan.ts";
 import { CRC, CRC_FRAME_BYTES, HARD_STATE, METADATA, RecordWriter } from "./wal-record.ts";
 import { Replay } from "./wal-replay.ts";
 import { repairedAmong } from "./wal-salvage.ts";
-import { Scan } from "./wal-scan.ts";
+import { type FoundRecord, Scan } from "./wal-scan.ts";
 import { REPAIRED_SUFFIX, REPAIRING_NAME, type SegmentName, segmentsIn, WHAT_TO_DO } from "./wal-segment.ts";
 import { digestAfter, type FetchEntries, Refusal, type Survey, surveyLog } from "./wal-survey.ts";
 
@@ -90,7 +90,7 @@ async function prepare(disk: Disk, directory: string, options: WalRepairOptions)
     throw new Refusal("hopeless", `the last term and vote may have been at ${survey.voteLostAt}`);
   }
   const patches = await planPatches(survey.stretches, segments[0].index, applied, fetch);
-  const index = await check(disk, await rewrite(disk, scan, survey, patches, metadata), applied);
+  const index = await check(disk, await new Rewrite(disk, { scan, survey, patches, metadata }).run(), applied);
   const end = survey.stretches.at(-1)?.log;
   if (end !== undefined && (index.last !== end.last || index.termAt(end.last) !== end.termAt(end.last))) {
     throw new Refusal("hopeless", `the intact records in ${directory} do not lead to the last entry, ${end.last}`);
@@ -99,66 +99,98 @@ async function prepare(disk: Disk, directory: string, options: WalRepairOptions)
   return `repaired ${[...scan.damaged].join(", ")}; entries from other members: ${copied}; the log begins at entry ${index.first}`;
 }
 
-/** Step 2. Returns the files of the new log. */
-async function rewrite(
-  disk: Disk,
-  scan: Scan,
-  survey: Survey,
-  patches: ReadonlyMap<number, Patch>,
-  metadata: Uint8Array,
-): Promise<SegmentName[]> {
-  const segments: SegmentName[] = [];
-  const starts = new Set(survey.stretches.map(({ step }) => step));
-  let output: Output | undefined;
-  let crc = survey.seed;
-  let commit = 0;
-  let keepFrom = 0;
-  let digest = 0;
-  let step = 0;
-  try {
-    for await (const found of scan.read()) {
-      digest = digestAfter(digest, found);
-      const patch = patches.get(++step);
-      if (starts.has(step)) keepFrom = patch?.keepFrom ?? 0;
-      if (found.kind === "segment") {
-        const { segment, size } = found;
-        crc = (await output?.finish()) ?? crc;
-        const isNew = scan.damaged.has(segment.path) || segment.sequence >= survey.changedFrom;
-        const path = isNew ? segment.path + REPAIRED_SUFFIX : segment.path;
-        output = isNew ? new Output(await disk.create(path), size, crc, metadata) : undefined;
-        segments.push({ ...segment, path });
-        continue;
-      }
-      if (patch !== undefined) await output?.patch(patch);
-      if (found.kind === "gap") continue;
-      crc = found.crc;
-      const writer = output?.writer;
-      if (found.kind === "spoiled") {
-        const copy = survey.copies.get(step);
-        if (copy !== undefined && step >= keepFrom) writer?.entry(copy);
-      } else if (found.type === CRC) {
-        if (found.end > CRC_FRAME_BYTES) writer?.seed();
-      } else if (found.type === HARD_STATE) {
-        const state = decode(raftpb.HardState, found.data);
-        // The commit index must not refer to entries that are left out.
-        if (Number.isFinite(keepFrom)) commit = state.commit;
-        if (commit === state.commit) writer?.record(HARD_STATE, found.data);
-        else writer?.hardState({ ...state, commit });
-      } else if (found.type === METADATA) {
-        if (!found.data.equals(metadata))
-          throw new Refusal("hopeless", "the files of the log are of different members");
-      } else if (step >= keepFrom) {
-        writer?.record(found.type, found.data);
-      }
-      await output?.flush(WRITE_BYTES);
-    }
-    await output?.finish();
-  } catch (error) {
-    await Promise.allSettled([output?.file.close()]);
-    throw error;
+/** The results of step 1. */
+interface Findings {
+  readonly scan: Scan;
+  readonly survey: Survey;
+  readonly patches: ReadonlyMap<number, Patch>;
+  readonly metadata: Uint8Array;
+}
+
+/** Step 2. */
+class Rewrite {
+  readonly #disk: Disk;
+  readonly #findings: Findings;
+  /** Undefined in a segment that stays as it is. */
+  #output: Output | undefined;
+  #crc: number;
+  #commit = 0;
+  /** `Patch.keepFrom` for the current stretch. */
+  #keepFrom = 0;
+
+  constructor(disk: Disk, findings: Findings) {
+    this.#disk = disk;
+    this.#findings = findings;
+    this.#crc = findings.survey.seed;
   }
-  if (digest !== survey.digest) throw new Refusal("lacks", "the damage of the log has changed during the repair");
-  return segments;
+
+  /** Returns the files of the new log. */
+  async run(): Promise<SegmentName[]> {
+    const { scan, survey, patches } = this.#findings;
+    const segments: SegmentName[] = [];
+    const starts = new Set(survey.stretches.map(({ step }) => step));
+    let digest = 0;
+    let step = 0;
+    try {
+      for await (const found of scan.read()) {
+        digest = digestAfter(digest, found);
+        const patch = patches.get(++step);
+        if (starts.has(step)) this.#keepFrom = patch?.keepFrom ?? 0;
+        if (found.kind === "segment") {
+          segments.push(await this.#beginSegment(found.segment, found.size));
+          continue;
+        }
+        if (patch !== undefined) await this.#output?.patch(patch);
+        if (found.kind === "gap") continue;
+        this.#copyRecord(found, step);
+        await this.#output?.flush(WRITE_BYTES);
+      }
+      await this.#output?.finish();
+    } catch (error) {
+      await Promise.allSettled([this.#output?.file.close()]);
+      throw error;
+    }
+    if (digest !== survey.digest) throw new Refusal("lacks", "the damage of the log has changed during the repair");
+    return segments;
+  }
+
+  /** Finishes the segment before it. Returns its file in the new log. */
+  async #beginSegment(segment: SegmentName, size: number): Promise<SegmentName> {
+    const { scan, survey, metadata } = this.#findings;
+    this.#crc = (await this.#output?.finish()) ?? this.#crc;
+    const isNew = scan.damaged.has(segment.path) || segment.sequence >= survey.changedFrom;
+    const path = isNew ? segment.path + REPAIRED_SUFFIX : segment.path;
+    this.#output = isNew ? new Output(await this.#disk.create(path), size, this.#crc, metadata) : undefined;
+    return { ...segment, path };
+  }
+
+  #copyRecord(found: FoundRecord, step: number): void {
+    const { survey, metadata } = this.#findings;
+    const writer = this.#output?.writer;
+    const isKept = step >= this.#keepFrom;
+    this.#crc = found.crc;
+    if (found.kind === "spoiled") {
+      const copy = survey.copies.get(step);
+      if (copy !== undefined && isKept) writer?.entry(copy);
+    } else if (found.type === CRC) {
+      if (found.end > CRC_FRAME_BYTES) writer?.seed();
+    } else if (found.type === HARD_STATE) {
+      this.#copyHardState(found.data);
+    } else if (found.type === METADATA) {
+      if (!found.data.equals(metadata)) throw new Refusal("hopeless", "the files of the log are of different members");
+    } else if (isKept) {
+      writer?.record(found.type, found.data);
+    }
+  }
+
+  /** The commit index must not refer to entries that are left out. */
+  #copyHardState(data: Buffer): void {
+    const writer = this.#output?.writer;
+    const state = decode(raftpb.HardState, data);
+    if (Number.isFinite(this.#keepFrom)) this.#commit = state.commit;
+    if (this.#commit === state.commit) writer?.record(HARD_STATE, data);
+    else writer?.hardState({ ...state, commit: this.#commit });
+  }
 }
 
 /** A new segment. */

@@ -55,6 +55,20 @@ export type Found =
 /** What follows the last intact record: one that could be completed, no synced data, or damage (undefined). */
 type Ending = FoundRecord | "torn" | "stray bit" | undefined;
 
+/** What a scan carries from one segment to the next. */
+interface Progress {
+  /** The rolling checksum after the last record, if it is known. */
+  crc: number | undefined;
+  /** The start of a gap that is not reported yet. */
+  gap: string | undefined;
+}
+
+interface OpenSegment {
+  readonly path: string;
+  readonly isLast: boolean;
+  readonly frames: Frames;
+}
+
 export class Scan {
   /** The paths of the files with damage, including corrected damage. */
   readonly damaged = new Set<string>();
@@ -70,8 +84,7 @@ export class Scan {
   }
 
   async *read(): AsyncGenerator<Found, void> {
-    let crc = this.#segments[0]?.sequence === 0 ? 0 : undefined;
-    let gap: string | undefined;
+    const progress: Progress = { crc: this.#segments[0]?.sequence === 0 ? 0 : undefined, gap: undefined };
     for (const segment of this.#segments) {
       const { path } = segment;
       const isLast = segment === this.#segments.at(-1);
@@ -82,39 +95,52 @@ export class Scan {
         const size = (await file?.size()) ?? 0;
         yield { kind: "segment", segment, size };
         const frames = new Frames(file, size, unreadable);
-        let marked = false;
-        for (let offset = 0; ; ) {
-          let record = await frames.intact(offset, crc);
-          if (record === undefined) {
-            const isAfterHead = offset > CRC_FRAME_BYTES;
-            if (isAfterHead && (await frames.endsAt(offset))) break;
-            const tail: Ending =
-              isLast && isAfterHead && this.mayBeTorn ? await frames.tail(offset, crc ?? 0, marked) : undefined;
-            if (tail === "torn") break;
-            if (typeof tail === "object") record = tail;
-            else this.damaged.add(path);
-            if (tail === "stray bit") break;
-            if (crc !== undefined)
-              record ??= (await frames.corrected(offset, crc)) ?? (await frames.spoiled(offset, crc, isLast));
-          }
-          if (record === undefined) {
-            gap ??= `offset ${offset} of ${path}`;
-            record = await frames.search(offset, crc);
-            if (record === undefined) break;
-          }
-          if (gap !== undefined && record.before !== crc) yield { kind: "gap", where: gap };
-          gap = undefined;
-          yield record;
-          marked ||= record.type === CRC && record.end > CRC_FRAME_BYTES;
-          crc = record.crc;
-          offset = record.end;
-        }
+        yield* this.#recordsOf({ path, isLast, frames }, progress);
         if (unreadable.size > 0 || frames.hasWrongType) this.damaged.add(path);
       } finally {
         await file?.close();
       }
     }
-    if (gap !== undefined) yield { kind: "gap", where: gap };
+    if (progress.gap !== undefined) yield { kind: "gap", where: progress.gap };
+  }
+
+  async *#recordsOf(segment: OpenSegment, progress: Progress): AsyncGenerator<Found, void> {
+    const { path, frames } = segment;
+    let marked = false;
+    for (let offset = 0; ; ) {
+      const { crc } = progress;
+      let record: FoundRecord | "end" | undefined =
+        (await frames.intact(offset, crc)) ?? (await this.#recoverRecord(segment, offset, crc, marked));
+      if (record === undefined) {
+        progress.gap ??= `offset ${offset} of ${path}`;
+        record = (await frames.search(offset, crc)) ?? "end";
+      }
+      if (record === "end") return;
+      if (progress.gap !== undefined && record.before !== crc) yield { kind: "gap", where: progress.gap };
+      progress.gap = undefined;
+      yield record;
+      marked ||= record.type === CRC && record.end > CRC_FRAME_BYTES;
+      progress.crc = record.crc;
+      offset = record.end;
+    }
+  }
+
+  /** Judges an offset without an intact record, and notes any damage. Returns undefined if a gap begins there. */
+  async #recoverRecord(
+    { path, isLast, frames }: OpenSegment,
+    offset: number,
+    crc: number | undefined,
+    marked: boolean,
+  ): Promise<FoundRecord | "end" | undefined> {
+    const isAfterHead = offset > CRC_FRAME_BYTES;
+    if (isAfterHead && (await frames.endsAt(offset))) return "end";
+    const tail = isLast && isAfterHead && this.mayBeTorn ? await frames.tail(offset, crc ?? 0, marked) : undefined;
+    if (tail === "torn") return "end";
+    if (typeof tail === "object") return tail;
+    this.damaged.add(path);
+    if (tail === "stray bit") return "end";
+    if (crc === undefined) return undefined;
+    return (await frames.corrected(offset, crc)) ?? (await frames.spoiled(offset, crc, isLast));
   }
 }
 
