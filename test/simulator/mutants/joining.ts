@@ -253,7 +253,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "the-archive-forgets-its-encryption",
-    file: "src/archive/member/steps/which-history-to-continue.ts",
+    file: "src/archive/member/decisions/which-history-to-continue.ts",
     from: `isEncrypted && !archive.encrypts`,
     to: `isEncrypted && false`,
     why: "A member without --archive-recipient uploads plain text.",

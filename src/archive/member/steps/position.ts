@@ -4,9 +4,9 @@ import { listAll } from "../../archive.ts";
 import { addRecord, countChangedRecords, REGISTER, withId } from "../../lineage.ts";
 import { NO_RECIPIENT } from "../problems.ts";
 import { contentOf, newPosition, newUpkeep } from "../state.ts";
+import { findPlace, noteEarlierRestores } from "./find-place.ts";
 import { judgeSeals } from "./sealing.ts";
 import { acceptShipped, leadershipOf, positionOf, type Tools } from "./tools.ts";
-import { findPlace, noteEarlierRestores } from "./which-history-to-continue.ts";
 
 /** Reads the ends of all histories, and replaces the position. Writes nothing, so it also works in a full store. */
 export async function survey(tools: Tools): Promise<void> {

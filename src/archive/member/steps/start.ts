@@ -2,8 +2,8 @@
 import { probe } from "../../probe.ts";
 import { contentOf } from "../state.ts";
 import { replayDirOf } from "../verify.ts";
+import { findPlace } from "./find-place.ts";
 import { acceptShipped, type Tools } from "./tools.ts";
-import { findPlace } from "./which-history-to-continue.ts";
 
 /** Also removes the files of a verification that a crash has interrupted. */
 export async function readNotes({ disk, notes, replica }: Tools): Promise<void> {

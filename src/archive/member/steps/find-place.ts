@@ -1,0 +1,96 @@
+/** Collects what decisions/which-history-to-continue.ts needs, and reports other writers. Changes nothing in the archive. */
+import type { HistoryPoint } from "../../../datadir/history/descent.ts";
+import type { History } from "../../../datadir/history/history-file.ts";
+import { pointText } from "../../catalog.ts";
+import { type Records, restoredHistories } from "../../lineage.ts";
+import { logsOf, newBranch } from "../../objects.ts";
+import { type Overview, readOverview, type Tip } from "../../overview.ts";
+import { checkArchiveId } from "../confirmation.ts";
+import { type Decision, whichHistoryToContinue } from "../decisions/which-history-to-continue.ts";
+import type { Ownership } from "../own-log.ts";
+import { NO_RECIPIENT } from "../problems.ts";
+import type { Place } from "../state.ts";
+import { askPeers } from "./peers.ts";
+import type { Tools } from "./tools.ts";
+
+export async function findPlace(tools: Tools): Promise<Place> {
+  const { archive, problems, replica, state } = tools;
+  const own = tools.history();
+  if (own === undefined) {
+    throw new Error("the cluster has no history id yet: it gets one when all members run, and none is etcd or older");
+  }
+  const unsureMs = state.unsureSince === undefined ? 0 : replica.env.now() - state.unsureSince;
+  const overview = await readOverview(archive);
+  checkArchiveId(tools, overview.ids);
+  tools.stopIfOutdated?.(overview, own.id);
+  noteEarlierRestores(tools, overview.records);
+  const { place, abandoned, waitsForPeers, rivalWarning } = await decide(tools, overview, own, unsureMs);
+  if (abandoned !== undefined) {
+    const advice = `\`quorate recover ${archive.url} --history ${abandoned.history}\` brings their keys back`;
+    replica.log.warn(
+      { "up-to": pointText(abandoned.last), advice },
+      "the archive has writes that the forced cluster lacks",
+    );
+  }
+  problems.set("recipient", place.obstacle === "no recipient" ? NO_RECIPIENT : undefined);
+  if (!waitsForPeers) problems.set("rival", rivalWarning);
+  return place;
+}
+
+/** Remembers the restored histories in the first complete register. A store that lists nothing, or only a part, does not count. */
+export function noteEarlierRestores({ state }: Tools, records: Records): void {
+  if (records.length > 0 && !records.includes(undefined)) state.restoredAtStart ??= restoredHistories(records);
+}
+
+/** Answers the questions of the decision until it has none left. */
+async function decide(tools: Tools, overview: Overview, own: History, unsureMs: number): Promise<Decision> {
+  const { archive, replica, state, writer } = tools;
+  const ownerships = new Map<string, Ownership>();
+  let fork: HistoryPoint | undefined;
+  for (;;) {
+    const next = whichHistoryToContinue({
+      overview,
+      own,
+      archive,
+      config: replica.config,
+      isLeader: replica.isLeader,
+      signature: { writer, revision: replica.machine.mvcc.currentRevision },
+      restoredAtStart: state.restoredAtStart,
+      unsureMs,
+      ownerships,
+      branchName: state.branchName,
+      fork,
+    });
+    if (!("needs" in next)) return next;
+    if (next.needs === "ownership") ownerships.set(next.tip.history, await ownershipOf(tools, next.tip));
+    else if (next.needs === "branch name") state.branchName = newBranch(own.id, replica.env);
+    else fork = await forkIn(tools, next.family);
+  }
+}
+
+async function ownershipOf(tools: Tools, { history, last, lastSealed }: Tip): Promise<Ownership> {
+  const { ownLog } = tools;
+  const alone = await ownLog.ownership(history, last);
+  if (alone !== "unknown") return alone;
+  await askPeers(tools);
+  const withPeers = await ownLog.ownership(history, last);
+  // An outage may have begun between an upload and its seal. The seal before that upload then names the writer.
+  const isUnfinished = lastSealed !== undefined && "first" in last && last.first <= lastSealed.index + 1;
+  return withPeers === "unknown" && isUnfinished ? await ownLog.ownership(history, lastSealed) : withPeers;
+}
+
+/** Returns the last archived entry that this cluster shares with the others of its history id. The index is 0 if it is unknown. */
+async function forkIn({ archive, ownLog, replica, wal }: Tools, family: readonly Tip[]): Promise<HistoryPoint> {
+  let fork = { history: (family[0] as Tip).history, index: 0 };
+  // Comparing an object reads the log, so only the recent ones are compared.
+  for (const { history, bases } of family) {
+    const base = bases.findLast(({ index }) => index <= replica.machine.appliedIndex);
+    if (base && base.index > fork.index && (await ownLog.ownership(history, base)) === "own")
+      fork = { history, index: base.index };
+    for await (const log of logsOf(archive, history, Math.max(fork.index, wal.firstIndex))) {
+      if ((await ownLog.ownership(history, log)) !== "own") break;
+      fork = { history, index: log.index };
+    }
+  }
+  return fork;
+}
