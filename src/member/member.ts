@@ -23,7 +23,6 @@ import { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Part } from "../replica/part.ts";
 import { PeerInbox } from "../replica/peer-inbox.ts";
 import { Replica, type ReplicaDeps } from "../replica/replica.ts";
-import { sleep } from "../replica/timers.ts";
 import { AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { AuditTrail } from "./audit/audit-trail.ts";
@@ -149,6 +148,7 @@ function createParts(
   const rootSetup = deps.rootPassword && new RootSetup(replica, deps.passwords, deps.rootPassword);
   const access = new AccessControl({
     ...deps,
+    scope: replica.scope,
     machine,
     rootSetup,
     tokenTtlMs: config.authTokenTtlMs,
@@ -156,7 +156,7 @@ function createParts(
     caughtUp: () => replica.reads.sharedBarrier(),
     requestTimeoutMs: requestTimeoutMs(config),
   });
-  const watches = new Watches({ env, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
+  const watches = new Watches({ env, scope: replica.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const leases = new LeaseKeeper(replica, clock);
   const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
@@ -264,7 +264,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       cluster.priorities.stop();
       if (!replica.isLeader) return;
       await cluster.leadership.handOver("before stopping");
-      if (!replica.isLeader) await sleep(replica.env, AFTER_HANDOVER_MS);
+      if (!replica.isLeader) await replica.scope.sleep(AFTER_HANDOVER_MS);
     },
     withdraw: (reason, refusal) => replica.withdraw(reason, refusal),
     stop: () => replica.stop(),

@@ -5,7 +5,6 @@ import { hexId } from "../api/ids.ts";
 import { ConfigError } from "../config/flag-values.ts";
 import type { LostDiskCheck } from "../replica/lost-disk-check.ts";
 import type { Replica } from "../replica/replica.ts";
-import { sleep } from "../replica/timers.ts";
 import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
 import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
@@ -21,13 +20,13 @@ export async function publish(
   history: HistoryKeeper,
   rootSetup: RootSetup | undefined,
 ): Promise<void> {
-  const { env, log, memberId } = replica;
+  const { scope, log, memberId } = replica;
   const { name, heartbeatMs } = replica.config;
   const { cluster } = replica.machine;
   const until = async (condition: () => boolean): Promise<void> => {
     while (!condition()) {
       if (replica.isStopping) throw errors.stopped;
-      await sleep(env, heartbeatMs / 4);
+      await scope.sleep(heartbeatMs / 4);
     }
   };
   // A joining member must first apply the entry that added it.
@@ -51,7 +50,7 @@ export async function publish(
       if (error instanceof ConfigError) throw error;
       if (!isWithdrawal((error as Error).message))
         log.warn({ error: String(error) }, "failed to publish local member to cluster through raft; trying again");
-      await sleep(env, heartbeatMs);
+      await scope.sleep(heartbeatMs);
     }
   }
   if (!mayAnnounce) throw errors.stopped;

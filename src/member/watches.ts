@@ -1,8 +1,9 @@
 import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
-import type { Env, Timer } from "../platform/env.ts";
+import type { Env } from "../platform/env.ts";
 import { Job } from "../platform/scheduling/job.ts";
 import type { Sliced } from "../platform/scheduling/meter.ts";
 import type { Part } from "../replica/part.ts";
+import type { Scope } from "../replica/scope.ts";
 import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
@@ -19,6 +20,7 @@ const TOO_SLOW = `quorate: this stream has not read a large revision within ${CO
 
 export interface WatchesDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly mvcc: Mvcc;
   readonly limits: WatchLimits;
   readonly onFatal: (error: unknown) => void;
@@ -28,9 +30,7 @@ export interface WatchesDeps {
 export class Watches implements Part {
   readonly hub: WatchHub;
   readonly #deps: WatchesDeps;
-  #isStopped = false;
   #restUntil = Number.NEGATIVE_INFINITY;
-  #rest: Timer | undefined;
   #heldUp: { readonly compaction: number; readonly since: number } | undefined;
 
   constructor(deps: WatchesDeps) {
@@ -69,17 +69,12 @@ export class Watches implements Part {
     return this.hub.hasSeenPrevKv;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#rest?.cancel();
-  }
-
   #catchUp(): void {
-    const { env } = this.#deps;
+    const { env, scope } = this.#deps;
     env.scheduler.lanes.history.later(() => {
-      if (this.#isStopped) return;
+      if (scope.hasEnded) return;
       const restMs = this.#restUntil - env.now();
-      if (restMs > 0) this.#rest = env.setTimer(() => this.#catchUp(), restMs);
+      if (restMs > 0) scope.after(restMs, () => this.#catchUp());
       else this.#serve();
     });
   }

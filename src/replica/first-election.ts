@@ -13,7 +13,7 @@ export function advanceFirstElection(replica: Replica): void {
     const voters = machine.cluster.members().filter((member) => !member.isLearner);
     const up = voters.filter((member) => member.id === memberId || transport.activeSince(member.id) !== undefined);
     if (voters.length === 0 || up.length < majority(voters.length)) {
-      env.setTimer(check, config.heartbeatMs / 2);
+      replica.scope.after(config.heartbeatMs / 2, check);
     } else if (voters.length === 1) {
       enqueue({ kind: "campaign" });
     } else {

@@ -4,9 +4,8 @@ import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { Replica } from "./replica.ts";
-import { sleep } from "./timers.ts";
 
-export interface LeadershipDeps extends Pick<Replica, "env" | "log" | "memberId" | "raft" | "enqueue"> {
+export interface LeadershipDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId" | "raft" | "enqueue"> {
   readonly transport: Pick<PeerTransport, "activeSince" | "roundTripMs">;
   readonly softState: () => SoftState;
   /** A voter with a higher rank is a better successor. */
@@ -73,7 +72,7 @@ export class Leadership {
 
   /** Resolves when another member than `from` leads. If the transfer fails, logs a warning and resolves, too. */
   async #transfer(from: bigint, to: bigint): Promise<void> {
-    const { env, log, memberId, transport, softState, enqueue, electionMs } = this.#deps;
+    const { env, scope, log, memberId, transport, softState, enqueue, electionMs } = this.#deps;
     const { term } = softState();
     enqueue({ kind: "transferLeader", to });
     const roundTripMs = transport.roundTripMs(to === memberId ? from : to) ?? 0;
@@ -82,7 +81,8 @@ export class Leadership {
       const now = softState();
       if (now.term > term && now.leader !== 0n && now.leader !== from) return;
       if (to !== memberId && transport.activeSince(to) === undefined) break;
-      await sleep(env, POLL_MS);
+      await scope.sleep(POLL_MS);
+      if (scope.hasEnded) return;
     }
     log.warn({ to: hexId(to) }, "leadership was not taken over in time");
   }

@@ -6,7 +6,7 @@ import { ANONYMOUS, type Caller } from "../api/caller.ts";
 import { type ApiError, errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Limits } from "../config/limits.ts";
-import type { Env } from "../platform/env.ts";
+import type { Env, Timer } from "../platform/env.ts";
 import { IntegerTable } from "../platform/integer-table.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
 import { BYTES_PER_WORK } from "../platform/scheduling/meter.ts";
@@ -82,7 +82,7 @@ export class Proposals {
   /** The term of all these proposals. */
   #submittedTerm = 0;
   #nextId: bigint;
-  #sweeping = false;
+  #sweepTimer: Timer | undefined;
   #stopped = false;
 
   constructor(env: Env, options: ProposalOptions, wake: () => void) {
@@ -315,6 +315,7 @@ export class Proposals {
   /** Fails all requests with errors.stopped. */
   stop(): void {
     this.#stopped = true;
+    this.#sweepTimer?.cancel();
     for (const pending of this.#pending.values()) this.#finish(pending, errors.stopped);
     this.#held = [];
   }
@@ -351,12 +352,11 @@ export class Proposals {
 
   /** One coarse timer serves all requests: timeouts last seconds, and there can be tens of thousands of requests. */
   #sweep(): void {
-    if (this.#sweeping) return;
-    this.#sweeping = true;
+    if (this.#sweepTimer !== undefined) return;
     const idleMs = (): number => this.#env.idleMs?.() ?? 0;
     const [since, idleBefore] = [this.#env.now(), idleMs()];
-    this.#env.setTimer(() => {
-      this.#sweeping = false;
+    this.#sweepTimer = this.#env.setTimer(() => {
+      this.#sweepTimer = undefined;
       const now = this.#env.now();
       for (const pending of this.#pending.values()) {
         if (pending.limits.aborted) {

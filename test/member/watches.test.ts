@@ -5,6 +5,7 @@ import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
 import { Watches } from "../../src/member/watches.ts";
+import { Scope } from "../../src/replica/scope.ts";
 import type { Applied, AuthFact } from "../../src/state/machine.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
@@ -47,7 +48,13 @@ async function setUp(cacheBytes: number) {
   const onFatal = (error: unknown): never => {
     throw error;
   };
-  const watches = new Watches({ env, mvcc, limits: watchLimits(DEFAULT_LIMITS, 1_572_864), onFatal });
+  const watches = new Watches({
+    scope: new Scope(env),
+    env,
+    mvcc,
+    limits: watchLimits(DEFAULT_LIMITS, 1_572_864),
+    onFatal,
+  });
   const turns: (() => void)[] = [];
   env.nextTurn = (turn) => void turns.push(turn);
   return { env, turns, watches, stream: watches.hub.openStream(() => undefined) };

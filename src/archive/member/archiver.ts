@@ -111,8 +111,8 @@ export class Archiver implements Part {
   }
 
   #startDriver(): void {
-    const { env } = this.#tools.replica;
-    const patience = env.setTimer(this.#onChecked, FIRST_CHECK_MS);
+    const { env, scope } = this.#tools.replica;
+    const patience = scope.after(FIRST_CHECK_MS, this.#onChecked);
     const started = this.#driver.runStart().then(() => {
       patience.cancel();
       this.#onChecked();
@@ -153,7 +153,6 @@ export class Archiver implements Part {
   async stop(): Promise<void> {
     const tools = this.#tools;
     const abort = (): void => this.#stopping.abort(errors.stopped);
-    this.#driver.stop();
     if (tools.state.leadership?.position === undefined || isShippingStuck(tools.state)) abort();
     const limit = tools.replica.env.setTimer(abort, LAST_UPLOAD_MS);
     await this.#run?.shipping;

@@ -1,5 +1,5 @@
 import { assert } from "../../../raft/assert.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Facts } from "./decisions/facts.ts";
 import {
   type NextStep,
@@ -20,14 +20,14 @@ const OF_LEADERS: readonly Activity[] = ["claim", "own log", "log", "base", "ver
 /** Runs the steps that decisions/next-step.ts chooses. Shipping and upkeep have a loop each, so neither waits for the other. */
 export class Driver {
   readonly #tools: Tools;
-  readonly #shippingTimers: Timers;
-  readonly #upkeepTimers: Timers;
+  readonly #shipping: Scope;
+  readonly #upkeep: Scope;
   readonly #roundMs: number;
 
   constructor(tools: Tools) {
     this.#tools = tools;
-    this.#shippingTimers = new Timers(tools.replica.env);
-    this.#upkeepTimers = new Timers(tools.replica.env);
+    this.#shipping = tools.replica.scope.child();
+    this.#upkeep = tools.replica.scope.child();
     this.#roundMs = roundMsOf(tools.settings.intervalMs);
   }
 
@@ -37,7 +37,7 @@ export class Driver {
 
   async runShipping(): Promise<void> {
     const { replica, state } = this.#tools;
-    while (!this.#shippingTimers.isStopped) {
+    while (!this.#shipping.hasEnded) {
       const endsAt = replica.env.now() + this.#roundMs;
       const wasStuck = isShippingStuck(state);
       this.#enterRole();
@@ -45,28 +45,22 @@ export class Driver {
       await this.#round(nextShippingStep);
       if (wasStuck && !isShippingStuck(state) && replica.isLeader) replica.log.info({}, "the archive works again");
       const isNewlyElected = replica.isLeader && state.leadership?.term !== replica.role.term;
-      if (!isNewlyElected) await this.#shippingTimers.sleep(Math.max(0, endsAt - replica.env.now()));
+      if (!isNewlyElected) await this.#shipping.sleep(Math.max(0, endsAt - replica.env.now()));
     }
   }
 
   async runUpkeep(): Promise<void> {
     // The first round of shipping finds the position, which the upkeep needs.
-    await this.#upkeepTimers.sleep(this.#roundMs / 2);
-    while (!this.#upkeepTimers.isStopped) {
+    await this.#upkeep.sleep(this.#roundMs / 2);
+    while (!this.#upkeep.hasEnded) {
       await this.#round(nextUpkeepStep);
-      await this.#upkeepTimers.sleep(this.#roundMs);
+      await this.#upkeep.sleep(this.#roundMs);
     }
   }
 
   /** Begins the next round of shipping at once. */
   wake(): void {
-    this.#shippingTimers.cancel();
-  }
-
-  /** Both loops end after their current round. */
-  stop(): void {
-    this.#shippingTimers.stop();
-    this.#upkeepTimers.stop();
+    this.#shipping.wake();
   }
 
   async #round(nextStep: NextStep): Promise<void> {

@@ -1,11 +1,12 @@
 /** One verification of the archive, within a running member. */
+
 import { closing } from "../../../storage/disk/files.ts";
 import { codeOf, messageOf } from "../../../storage/is-error.ts";
 import { onAbort } from "../../client/abortable.ts";
 import type { Config } from "../../config/config.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
-import { Timers } from "../../replica/timers.ts";
+import { Scope } from "../../replica/scope.ts";
 import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";
 import { holeText, NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
 import {
@@ -198,7 +199,7 @@ async function tryReplay(context: Context, history: string, route: Route): Promi
 async function replayWithin(room: ReplayRoom, context: Context, route: Route): Promise<void> {
   const { archive, disk, replica, freeHeapBytes } = context;
   const { env, config, machine, backend: own } = replica;
-  const [directory, timers, ending] = [replayDirOf(config), new Timers(env), new AbortController()];
+  const [directory, scope, ending] = [replayDirOf(config), new Scope(env), new AbortController()];
   const { signal } = ending;
   const checkHeap = (bytes: number): void => {
     signal.throwIfAborted();
@@ -210,7 +211,7 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
   };
   // The archived state may be much larger than the member's own, and that may grow meanwhile.
   const watch = async (): Promise<void> => {
-    for (; !timers.isStopped; await timers.sleep(ROOM_CHECK_MS)) await checkDisk(0).then(() => checkHeap(0));
+    for (; !scope.hasEnded; await scope.sleep(ROOM_CHECK_MS)) await checkDisk(0).then(() => checkHeap(0));
   };
   let pauseAt = 0;
   const resume = (): void => {
@@ -218,7 +219,7 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
     pauseAt = env.now() + WORK_MS;
   };
   const pause = () =>
-    env.now() < pauseAt ? undefined : timers.sleep(PAUSE_MS).then(env.scheduler.lanes.walks.next).then(resume);
+    env.now() < pauseAt ? undefined : scope.sleep(PAUSE_MS).then(env.scheduler.lanes.walks.next).then(resume);
   checkHeap(machine.mvcc.heapBytes + machine.leases.heapBytes);
   await checkDisk(COPIES);
   await disk.removeTree(directory);
@@ -235,7 +236,7 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
       replay(route, NEWEST, { backend, part: `${directory}/base` }, deps),
     );
   } finally {
-    timers.stop();
+    scope.end();
     removeListener();
   }
 }

@@ -6,6 +6,7 @@ import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { TokenSigner } from "../../platform/token-signer.ts";
 import type { Part } from "../../replica/part.ts";
+import type { Scope } from "../../replica/scope.ts";
 import { type Access, AS_ROOT } from "../../state/auth/access.ts";
 import type { Command } from "../../state/command.ts";
 import type { Applied, StateMachine } from "../../state/machine.ts";
@@ -15,6 +16,7 @@ import { needsLogin, refusalOf, responseWithoutKeys } from "./without-login.ts";
 
 export interface AccessControlOptions {
   readonly env: Env;
+  readonly scope: Scope;
   /** Simple tokens expire by this clock. The default is `env`. */
   readonly clock?: Env;
   readonly log: Logger;
@@ -61,8 +63,8 @@ export class AccessControl implements Part {
 
   constructor(options: AccessControlOptions) {
     this.#options = options;
-    this.#localTokens = new SimpleTokens(options.env, options.tokenTtlMs, options.heapBytes);
-    this.#tokens = new SimpleTokens(options.clock ?? options.env, options.tokenTtlMs, options.heapBytes);
+    this.#localTokens = new SimpleTokens(options.scope, options.tokenTtlMs, options.heapBytes);
+    this.#tokens = new SimpleTokens(options.scope.child(options.clock), options.tokenTtlMs, options.heapBytes);
   }
 
   applied({ index, auth }: Applied): void {

@@ -1,4 +1,5 @@
-import type { Env, Timer } from "../../platform/env.ts";
+import type { Timer } from "../../platform/env.ts";
+import type { Scope } from "../../replica/scope.ts";
 
 interface Login {
   readonly user: string;
@@ -21,7 +22,7 @@ const bytesOf = (token: string, user: string): number => LOGIN_BYTES + 2 * (toke
 
 /** The tokens of `--auth-token=simple`: random text that every member remembers when it applies the login. */
 export class SimpleTokens {
-  readonly #env: Env;
+  readonly #scope: Scope;
   readonly #ttlTicks: number;
   /** In the order of their last use. */
   readonly #logins = new Map<string, Login>();
@@ -30,9 +31,9 @@ export class SimpleTokens {
   #now = 0;
   #timer: Timer | undefined;
 
-  constructor(env: Env, ttlMs: number, heapBytes = Number.POSITIVE_INFINITY) {
+  constructor(scope: Scope, ttlMs: number, heapBytes = Number.POSITIVE_INFINITY) {
     this.#maxBytes = Math.min(MAX_BYTES, heapBytes * HEAP_SHARE);
-    this.#env = env;
+    this.#scope = scope;
     this.#ttlTicks = Math.ceil(ttlMs / TICK_MS);
   }
 
@@ -41,7 +42,7 @@ export class SimpleTokens {
     this.#bytes += bytesOf(token, user);
     if (this.#bytes > this.#maxBytes) this.#removeOldest();
     this.#logins.set(token, { user, usedAt: this.#now });
-    this.#timer ??= this.#env.setTimer(() => this.#tick(), TICK_MS);
+    this.#timer ??= this.#scope.after(TICK_MS, () => this.#tick());
   }
 
   has(token: string): boolean {
@@ -87,6 +88,6 @@ export class SimpleTokens {
       if (this.#now - usedAt <= this.#ttlTicks) break;
       this.#remove(token);
     }
-    this.#timer = this.#logins.size === 0 ? undefined : this.#env.setTimer(() => this.#tick(), TICK_MS);
+    this.#timer = this.#logins.size === 0 ? undefined : this.#scope.after(TICK_MS, () => this.#tick());
   }
 }

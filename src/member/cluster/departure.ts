@@ -23,7 +23,7 @@ export class Departure {
   /** The member has applied its own removal, or another member refused it as removed. The refusal can come first. */
   leave(because: "applied" | "refused"): void {
     const replica = this.#replica;
-    const { env, config } = replica;
+    const { env, scope, config } = replica;
     if (replica.isStopping) return;
     // The proposals of a removed member would only time out.
     const turnCallersAway = (): void => replica.turnCallersAway();
@@ -32,9 +32,7 @@ export class Departure {
     if (this.#isLeaving) return;
     this.#isLeaving = true;
     // The removal may still be applied within this time.
-    if (because === "refused") env.setTimer(turnCallersAway, config.electionMs);
-    env.setTimer(() => {
-      if (!replica.isStopping) this.#onGone();
-    }, LINGER_ELECTIONS * config.electionMs);
+    if (because === "refused") scope.after(config.electionMs, turnCallersAway);
+    scope.after(LINGER_ELECTIONS * config.electionMs, () => this.#onGone());
   }
 }

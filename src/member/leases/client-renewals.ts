@@ -3,12 +3,13 @@ import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Flow } from "../../platform/fair-queue.ts";
 import { APPLY_POLL_MS, APPLY_WAIT_MS } from "../../replica/applied-wait.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import { FIRST_RETRY_MS, isFinal, type LeaderCalls, type LeaderCallsDeps, RETRY_MS } from "./leader-calls.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import { type Forwarded, RenewalForwarder } from "./renewal-forwarder.ts";
 
 export interface ClientRenewalsDeps extends Pick<LeaderCallsDeps, "env" | "softState"> {
+  readonly scope: Scope;
   readonly clock: LeaseClock;
   /** See unapplied-changes.ts. */
   readonly changeIndex: (id: bigint) => number;
@@ -23,7 +24,7 @@ export class ClientRenewals {
   readonly #deps: ClientRenewalsDeps;
   readonly #calls: LeaderCalls;
   readonly #forwarder: RenewalForwarder;
-  readonly #pauses: Timers;
+  readonly #pauses: Scope;
   /** The renewals that wait for their next attempt, by the length of their pause. */
   readonly #paused = new Map<number, Renewal[]>();
 
@@ -31,7 +32,7 @@ export class ClientRenewals {
     this.#deps = deps;
     this.#calls = calls;
     this.#forwarder = new RenewalForwarder(deps, calls);
-    this.#pauses = new Timers(deps.env);
+    this.#pauses = deps.scope.child();
   }
 
   add(id: bigint, limits: CallLimits, waiter: Waiter<number>): void {
@@ -39,7 +40,7 @@ export class ClientRenewals {
   }
 
   leaderChanged(): void {
-    this.#pauses.cancel();
+    this.#pauses.wake();
   }
 
   attemptFailed(renewal: Renewal, error: unknown): void {
@@ -87,6 +88,7 @@ export class ClientRenewals {
       this.#paused.delete(ms);
       for (const next of renewals) {
         if (next.limits.aborted) next.waiter.fail(errors.canceled);
+        else if (this.#pauses.hasEnded) next.waiter.fail(errors.stopped);
         else this.#attempt(next);
       }
     });

@@ -2,7 +2,7 @@ import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { Job } from "../../platform/scheduling/job.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 
@@ -14,18 +14,18 @@ export class LeaseCheckpoints {
   readonly #replica: Replica;
   readonly #clock: LeaseClock;
   readonly #env: Env;
-  readonly #timers: Timers;
+  readonly #scope: Scope;
 
   constructor(replica: Replica, clock: LeaseClock, env: Env) {
     this.#replica = replica;
     this.#clock = clock;
     this.#env = env;
-    this.#timers = new Timers(env);
+    this.#scope = replica.scope.child(env);
   }
 
   start(): void {
     const { config, log } = this.#replica;
-    this.#timers.after(config.limits.leaseCheckpointScanMs, () => {
+    this.#scope.after(config.limits.leaseCheckpointScanMs, () => {
       this.#store()
         .catch((error: unknown) => {
           if (error === errors.notLeader || error === errors.stopped) return;
@@ -33,10 +33,6 @@ export class LeaseCheckpoints {
         })
         .finally(() => this.start());
     });
-  }
-
-  stop(): void {
-    this.#timers.stop();
   }
 
   async #store(): Promise<void> {
@@ -50,7 +46,7 @@ export class LeaseCheckpoints {
     for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds, job)) {
       if (id === undefined) await job.nextSlice();
       else ids.push(id);
-      if (this.#timers.isStopped) return;
+      if (this.#scope.hasEnded) return;
       if (ids.length >= leaseCheckpointsPerEntry) await this.#propose(ids.splice(0));
     }
     await this.#propose(ids);

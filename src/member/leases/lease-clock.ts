@@ -7,6 +7,7 @@ import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { Job } from "../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { AwaitedRevokes } from "./awaited-revokes.ts";
@@ -14,7 +15,8 @@ import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
-  readonly env: Pick<Env, "now" | "setTimer" | "scheduler">;
+  readonly env: Pick<Env, "now" | "scheduler">;
+  readonly scope: Scope;
   readonly leases: Leases;
   readonly electionMs: number;
   /** The shortest time-to-live on this leader. It is not part of the replicated state, because members may differ. */
@@ -104,7 +106,6 @@ export class LeaseClock {
   /** Callbacks that wait for a free revoke slot. One is called whenever a revoke has ended. */
   readonly #slotWaiters: (() => void)[] = [];
   #scanning = false;
-  #stopped = false;
 
   constructor(deps: LeaseClockDeps) {
     this.#deps = deps;
@@ -173,11 +174,6 @@ export class LeaseClock {
     this.#timer?.cancel();
     this.#timer = undefined;
     for (const id of [...this.#waiters.keys()]) this.#wake(id);
-  }
-
-  stop(): void {
-    this.#stopped = true;
-    this.demote();
   }
 
   applied(facts: readonly LeaseFact[]): void {
@@ -410,13 +406,13 @@ export class LeaseClock {
   }
 
   #scheduleScan(): void {
-    if (this.#timer !== undefined || this.#stopped) return;
-    this.#timer = this.#deps.env.setTimer(() => {
+    if (this.#timer !== undefined) return;
+    this.#timer = this.#deps.scope.after(this.#deps.limits.leaseScanMs, () => {
       this.#timer = undefined;
       if (this.#deadlines === undefined) return;
       this.#scheduleScan();
       void this.#scan();
-    }, this.#deps.limits.leaseScanMs);
+    });
   }
 
   async #scan(): Promise<void> {

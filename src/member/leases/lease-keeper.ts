@@ -27,7 +27,6 @@ const LATE_ELECTIONS = 0.1;
 export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
   readonly requests: LeaseRequests;
-  readonly #checkpoints: LeaseCheckpoints;
   readonly #replica: Replica;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
@@ -36,7 +35,7 @@ export class LeaseKeeper implements Part {
 
   /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
   constructor(replica: Replica, clock: Env) {
-    const { config, env, log, machine, raft, transport } = replica;
+    const { config, env, scope, log, machine, raft, transport } = replica;
     this.#replica = replica;
     this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
     const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
@@ -45,6 +44,7 @@ export class LeaseKeeper implements Part {
     });
     this.clock = new LeaseClock({
       env: this.#workingTime,
+      scope: scope.child(clock),
       leases: machine.leases,
       electionMs: config.electionMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
@@ -59,11 +59,11 @@ export class LeaseKeeper implements Part {
       observer: replica.observer,
       limits: config.limits,
     });
-    this.#checkpoints = new LeaseCheckpoints(replica, this.clock, clock);
-    if (config.leaseCheckpoints) this.#checkpoints.start();
+    if (config.leaseCheckpoints) new LeaseCheckpoints(replica, this.clock, clock).start();
     const changes = new UnappliedChanges(raft, () => machine.appliedIndex);
     this.requests = new LeaseRequests({
       env,
+      scope,
       clock: this.clock,
       leases: machine.leases,
       transport,
@@ -112,7 +112,6 @@ export class LeaseKeeper implements Part {
   }
 
   stop(): void {
-    this.#checkpoints.stop();
-    this.clock.stop();
+    this.clock.demote();
   }
 }

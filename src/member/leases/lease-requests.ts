@@ -6,7 +6,7 @@ import { errors } from "../../api/errors.ts";
 import { promised, type Waiter } from "../../api/waiter.ts";
 import type { HttpHeaders } from "../../peer/transport.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
 import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
@@ -34,14 +34,14 @@ export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
   readonly #calls: LeaderCalls;
   readonly #renewals: ClientRenewals;
-  readonly #pauses: Timers;
+  readonly #pauses: Scope;
   #unconfirmed = 0;
 
   constructor(deps: LeaseRequestsDeps) {
     this.#deps = deps;
     this.#calls = new LeaderCalls(deps);
     this.#renewals = new ClientRenewals(deps, this.#calls);
-    this.#pauses = new Timers(deps.env);
+    this.#pauses = deps.scope.child();
   }
 
   /** `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has expired. */
@@ -70,7 +70,7 @@ export class LeaseRequests {
   leaderChanged(): void {
     this.#calls.leaderChanged();
     this.#renewals.leaderChanged();
-    this.#pauses.cancel();
+    this.#pauses.wake();
   }
 
   /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
@@ -139,7 +139,7 @@ export class LeaseRequests {
       }
       const reason = this.#calls.reasonToGiveUp(limits, end);
       if (reason !== undefined) throw reason;
-      await this.#pauses.sleep(pauseMs);
+      await this.#pauses.sleepOrThrow(pauseMs);
     }
   }
 }

@@ -5,9 +5,14 @@ import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Timer } from "../../platform/env.ts";
 import { type FairItem, FairQueue } from "../../platform/fair-queue.ts";
+import type { Scope } from "../../replica/scope.ts";
 import { type LeaderCalls, type LeaderCallsDeps, leadersAnswer } from "./leader-calls.ts";
 import { RENEWAL, RENEWALS } from "./lease-questions.ts";
 import { ASK_AGAIN, encodeBatch, RENEWALS_PER_BATCH } from "./renewal-batch.ts";
+
+interface ForwarderDeps extends Pick<LeaderCallsDeps, "env" | "softState"> {
+  readonly scope: Scope;
+}
 
 /** One attempt to renew a lease. The caller repeats it if it fails. */
 export interface Forwarded extends Waiter<number>, FairItem<Forwarded> {
@@ -34,7 +39,7 @@ const PAUSE_MS = 15;
  * may have been replaced in between.
  */
 export class RenewalForwarder {
-  readonly #deps: Pick<LeaderCallsDeps, "env" | "softState">;
+  readonly #deps: ForwarderDeps;
   readonly #calls: LeaderCalls;
   readonly #queue = new FairQueue<Forwarded>();
   /** The last term whose leader has refused a batch. A member that restarts with another version leads in a new term. */
@@ -44,7 +49,7 @@ export class RenewalForwarder {
   #isScheduled = false;
   #pause: Timer | undefined;
 
-  constructor(deps: Pick<LeaderCallsDeps, "env" | "softState">, calls: LeaderCalls) {
+  constructor(deps: ForwarderDeps, calls: LeaderCalls) {
     this.#deps = deps;
     this.#calls = calls;
   }
@@ -60,9 +65,9 @@ export class RenewalForwarder {
 
   #schedule(): void {
     if (this.#isScheduled || this.#queue.size === 0 || this.#requests >= MAX_REQUESTS) return;
-    const { env } = this.#deps;
+    const { env, scope } = this.#deps;
     if (this.#requests > 0 && this.#usesBatches) {
-      this.#pause ??= env.setTimer(() => this.#sendWaiting(), this.#requests * PAUSE_MS);
+      this.#pause ??= scope.after(this.#requests * PAUSE_MS, () => this.#sendWaiting());
       return;
     }
     this.#isScheduled = true;

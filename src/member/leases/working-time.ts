@@ -4,7 +4,7 @@ import type { Env } from "../../platform/env.ts";
  * A clock that stands still while the member cannot answer renewals, for example during SIGSTOP or the migration of a virtual
  * machine. Renewals then wait unread. If no other member took over, their leases must not expire when this one goes on.
  */
-export class WorkingTime implements Pick<Env, "now" | "setTimer" | "scheduler"> {
+export class WorkingTime implements Pick<Env, "now" | "scheduler"> {
   readonly #clock: Env;
   readonly #env: Env;
   readonly #allowedMs: number;
@@ -30,8 +30,6 @@ export class WorkingTime implements Pick<Env, "now" | "setTimer" | "scheduler"> 
     const now = this.#env.now();
     return (this.#clock === this.#env ? now : this.#clock.now()) - this.#lostMs - this.#excessAt(now);
   }
-
-  setTimer: Env["setTimer"] = (callback, delayMs) => this.#clock.setTimer(callback, delayMs);
 
   get scheduler(): Env["scheduler"] {
     return this.#env.scheduler;

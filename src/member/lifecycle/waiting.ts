@@ -1,7 +1,7 @@
 import { HISTORY_ADVICE } from "../../datadir/history/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
+import { Scope } from "../../replica/scope.ts";
 import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
-import { Timers } from "../../replica/timers.ts";
 import type { LoopDeps } from "./host.ts";
 
 /** The reason for waiting is logged when it changes, and again after this time. */
@@ -27,14 +27,14 @@ const ADVICE = {
 /** The pauses of a member that cannot heal or join yet, and their log lines. All of them throw if the member stops. */
 export class Waiting {
   readonly #deps: LoopDeps;
-  readonly #timers: Timers;
+  readonly #scope: Scope;
   #logged = { reason: "", at: 0 };
   #failures = 0;
   #joinsSince: number | undefined;
 
   constructor(deps: LoopDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
+    this.#scope = new Scope(deps.env);
   }
 
   /** `attemptMs` is the time of the attempt that has failed. Attempts that read much are repeated less often. */
@@ -90,13 +90,13 @@ export class Waiting {
   }
 
   /** Ends the current pause. */
-  readonly wake = (): void => this.#timers.cancel();
+  readonly wake = (): void => this.#scope.wake();
 
   async sleep(milliseconds: number): Promise<void> {
     const signal = this.#deps.stopSignal;
     signal.throwIfAborted();
     signal.addEventListener("abort", this.wake);
-    await this.#timers.sleep(milliseconds);
+    await this.#scope.sleep(milliseconds);
     signal.removeEventListener("abort", this.wake);
     signal.throwIfAborted();
   }

@@ -3,11 +3,12 @@ import { errors } from "../../api/errors.ts";
 import type { AutoCompactionConfig } from "../../config/flag-values.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Command } from "../../state/command.ts";
 
 export interface AutoCompactionDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly log: Logger;
   readonly config: AutoCompactionConfig;
   readonly isLeader: () => boolean;
@@ -26,21 +27,15 @@ const REVISION_INTERVAL_MS = 300_000;
  */
 export class AutoCompaction {
   readonly #deps: AutoCompactionDeps;
-  readonly #timers: Timers;
 
   constructor(deps: AutoCompactionDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
   }
 
   start(): void {
     const { config } = this.#deps;
     if (config.mode === "periodic") this.#startPeriodic(config.periodMs);
     else if (config.mode === "revision") this.#startRevision(config.revisions);
-  }
-
-  stop(): void {
-    this.#timers.stop();
   }
 
   /**
@@ -61,7 +56,7 @@ export class AutoCompaction {
       if (samples.length > kept) samples.shift();
     };
     sample();
-    this.#every(sampleMs, async () => {
+    this.#deps.scope.every(sampleMs, async () => {
       const [oldest = 0] = samples;
       if (isLeader() && env.now() >= dueAt && (await this.#compact(oldest, "periodic"))) {
         dueAt = env.now() + intervalMs - sampleMs / 10;
@@ -72,13 +67,9 @@ export class AutoCompaction {
 
   #startRevision(revisions: number): void {
     const { isLeader, currentRevision } = this.#deps;
-    this.#every(REVISION_INTERVAL_MS, async () => {
+    this.#deps.scope.every(REVISION_INTERVAL_MS, async () => {
       if (isLeader()) await this.#compact(currentRevision() - revisions, "revision");
     });
-  }
-
-  #every(intervalMs: number, work: () => Promise<void>): void {
-    this.#timers.after(intervalMs, () => work().finally(() => this.#every(intervalMs, work)));
   }
 
   /** Returns false if nothing was compacted. The next sample then tries again. */

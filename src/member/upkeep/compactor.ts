@@ -2,11 +2,12 @@ import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { CHANGE_WORK, SLICE_WORK } from "../../platform/scheduling/meter.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 import { STORED_HASHES } from "./kv-hashes.ts";
 
 export interface CompactorDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly mvcc: Mvcc;
   readonly batchKeys: number;
   readonly pauseMs: number;
@@ -51,11 +52,11 @@ export class Compactor {
   #finishedTarget = -1;
   /** Whether the removal waits for a range, which a slow client may read. */
   #isBlocked = false;
-  readonly #timers: Timers;
+  readonly #scope: Scope;
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
+    this.#scope = deps.scope.child();
   }
 
   /** Called at the start. Continues a removal that was interrupted (C-4). Its hash can no longer be computed. */
@@ -90,19 +91,19 @@ export class Compactor {
 
   /** Resolves when the compactor no longer uses the store. */
   async stop(): Promise<void> {
-    this.#timers.stop();
+    this.#scope.end();
     await this.#job;
   }
 
   #next(): void {
-    if (this.#job !== undefined || this.#timers.isStopped) return;
+    if (this.#job !== undefined || this.#scope.hasEnded) return;
     const task = this.#waiting.shift();
     if (task === undefined) return;
     const isLate = this.#deps.env.now() - task.acceptedAt > LONGEST_WAIT_MS;
     const { target } = (isLate && this.#waiting.splice(0).at(-1)) || task;
     this.#job = this.#work(target, isLate ? undefined : task.previous)
       .catch((error: unknown) => {
-        this.#timers.stop();
+        this.#scope.end();
         if (error !== errors.stopped) this.#deps.onFatal(error);
       })
       .then(() => {
@@ -130,9 +131,9 @@ export class Compactor {
     const { env, mvcc, batchKeys, pauseMs } = this.#deps;
     let keysLeft = batchKeys;
     let { puts } = mvcc.operations;
-    while (!this.#timers.isStopped) {
+    while (!this.#scope.hasEnded) {
       await env.scheduler.lanes.compaction.next();
-      if (this.#timers.isStopped) break;
+      if (this.#scope.hasEnded) break;
       const owed = KEYS_PER_PUT * (mvcc.operations.puts - puts);
       puts = mvcc.operations.puts;
       this.#isBlocked = (mvcc.oldestPin ?? target) < target;
@@ -143,7 +144,7 @@ export class Compactor {
         if (keysLeft > 0) continue;
       }
       keysLeft = batchKeys;
-      await this.#timers.sleep(pauseMs);
+      await this.#scope.sleep(pauseMs);
     }
     return false;
   }

@@ -3,10 +3,11 @@ import { isDiskFull } from "../../../storage/store/errors.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import { Timers } from "../../replica/timers.ts";
+import type { Scope } from "../../replica/scope.ts";
 
 export interface DefragmenterDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly log: Logger;
   readonly quotaBytes: number | undefined;
   readonly size: () => BackendSize;
@@ -45,12 +46,9 @@ export class Defragmenter {
   #reclaimedAt = Number.NEGATIVE_INFINITY;
   /** An attempt on a full disk takes the space that the log needs, so it is not repeated at once. */
   #isResting = false;
-  readonly #timers: Timers;
-  #stopped = false;
 
   constructor(deps: DefragmenterDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
   }
 
   /** Reclaims all space at the request of a client (N-3). */
@@ -63,7 +61,7 @@ export class Defragmenter {
     try {
       await this.#deps.defragment(0);
     } catch (error) {
-      if (this.#stopped) throw errors.stopped;
+      if (this.#deps.scope.hasEnded) throw errors.stopped;
       if (!isDiskFull(error)) throw error;
       const needed = this.#deps.hasSnapshots()
         ? "512 MiB and the size of the store, or try again when no backup, snapshot or hash reads the store"
@@ -71,7 +69,7 @@ export class Defragmenter {
       throw new ApiError(Code.ResourceExhausted, `quorate: the disk is too full to defragment: free ${needed}`);
     }
     // A member that stops leaves out the remaining segments.
-    if (this.#stopped) throw errors.stopped;
+    if (this.#deps.scope.hasEnded) throw errors.stopped;
     log.info(
       {
         "current-db-size-bytes": this.#deps.size().total,
@@ -83,8 +81,8 @@ export class Defragmenter {
   }
 
   async #removedSoon(): Promise<void> {
-    const timers = new Timers(this.#deps.env);
-    await Promise.race([this.#deps.removed(), timers.sleep(REMOVAL_WAIT_MS)]).finally(() => timers.stop());
+    const wait = this.#deps.scope.child();
+    await Promise.race([this.#deps.removed(), wait.sleep(REMOVAL_WAIT_MS)]).finally(() => wait.end());
   }
 
   /**
@@ -94,7 +92,7 @@ export class Defragmenter {
   consider(): void {
     const minShare = this.#minShare();
     const dropped = this.#deps.droppedBytes();
-    if (this.#stopped || dropped === 0 || dropped < minShare * this.#deps.size().inUse) return;
+    if (this.#deps.scope.hasEnded || dropped === 0 || dropped < minShare * this.#deps.size().inUse) return;
     if ((minShare === USUAL_SHARE && dropped < MIN_BYTES) || this.#isResting) return;
     if (this.#reclaiming === undefined) this.#start(minShare);
     else this.#isAskedAgain = true;
@@ -103,7 +101,7 @@ export class Defragmenter {
   /** Resolves when the space of all rows that were deleted before the call is reclaimed, however few they are. */
   async reclaim(): Promise<void> {
     await this.#reclaiming;
-    if (this.#deps.droppedBytes() > 0 && this.#reclaiming === undefined && !this.#stopped) this.#start(0);
+    if (this.#deps.droppedBytes() > 0 && this.#reclaiming === undefined && !this.#deps.scope.hasEnded) this.#start(0);
     await this.#reclaiming;
   }
 
@@ -121,19 +119,14 @@ export class Defragmenter {
     while (this.#reclaiming !== undefined) await this.#reclaiming;
   }
 
-  stop(): void {
-    this.#stopped = true;
-    this.#timers.stop();
-  }
-
   /** Tries again later. A rewrite needs much less room once no snapshot keeps its originals. */
   async #rest(): Promise<void> {
     const { hasSnapshots } = this.#deps;
     this.#isResting = true;
     const pauseMs = hasSnapshots() ? SNAPSHOT_POLL_MS : REST_MS;
     for (let restedMs = 0; restedMs < REST_MS; restedMs += pauseMs) {
-      await this.#timers.sleep(pauseMs);
-      if (this.#stopped) return;
+      await this.#deps.scope.sleep(pauseMs);
+      if (this.#deps.scope.hasEnded) return;
       if (!hasSnapshots()) break;
     }
     this.#isResting = false;
@@ -158,7 +151,8 @@ export class Defragmenter {
     } catch (error) {
       if (!this.#isResting) void this.#rest();
       // The disk is full, or it has failed. The store reports the latter to the member.
-      if (!this.#stopped) log.warn({ error: String(error) }, "the space of deleted rows was not given back");
+      if (!this.#deps.scope.hasEnded)
+        log.warn({ error: String(error) }, "the space of deleted rows was not given back");
       return;
     }
     const { inUse } = this.#deps.size();

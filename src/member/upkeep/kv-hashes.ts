@@ -2,6 +2,7 @@ import { HASH_OF_NOTHING } from "../../../storage/mvcc/hash.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
+import type { Scope } from "../../replica/scope.ts";
 
 export interface KvHash {
   readonly hash: number;
@@ -10,6 +11,8 @@ export interface KvHash {
 }
 
 export interface KvHashesDeps {
+  /** Its end fails all requests with errors.stopped. */
+  readonly scope: Scope;
   readonly mvcc: Mvcc;
   /** Computes HashKV (N-4) of a readable revision. Rejects with the signal's reason if that is aborted. */
   readonly hash: (revision: number, compactRevision: number, signal: AbortSignal) => Promise<number>;
@@ -33,7 +36,6 @@ export const STORED_HASHES = 10;
  */
 export class KvHashes {
   readonly #deps: KvHashesDeps;
-  readonly #stopping = new AbortController();
   readonly #stored: KvHash[] = [];
   /** Requested hashes, by revision. */
   readonly #running = new Map<number, Promise<KvHash>>();
@@ -103,14 +105,13 @@ export class KvHashes {
     if (this.#stored.length > STORED_HASHES) this.#stored.shift();
   }
 
-  /** Fails all waiting requests with errors.stopped. Resolves when no hash is being computed. */
-  async stop(): Promise<void> {
-    this.#stopping.abort(errors.stopped);
+  /** Resolves when no hash is being computed. */
+  async settled(): Promise<void> {
     await this.#last;
   }
 
   #inTurn<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const { signal } = this.#stopping;
+    const { signal } = this.#deps.scope;
     const result = this.#last.then(() => {
       signal.throwIfAborted();
       return work(signal).catch((error: unknown) => Promise.reject(isStoreDamage(error) ? errors.damagedData : error));

@@ -2,10 +2,12 @@ import { AlarmRequest, AlarmRequestAlarmAction, AlarmType } from "../../../proto
 import { hexId } from "../../api/ids.ts";
 import type { NospaceNote } from "../../datadir/files/markers.ts";
 import type { Logger } from "../../platform/logging/log.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";
 
 export interface NospaceAlarmDeps {
+  readonly scope: Scope;
   readonly log: Logger;
   readonly memberId: bigint;
   readonly alarms: Alarms;
@@ -26,7 +28,6 @@ export class NospaceAlarm {
   #raising: Promise<void> | undefined;
   #noting: Promise<void> = Promise.resolve();
   #wasOwnActive: boolean;
-  #stopped = false;
 
   constructor(deps: NospaceAlarmDeps) {
     this.#deps = deps;
@@ -61,22 +62,21 @@ export class NospaceAlarm {
   /** Records whether the alarm of this member is due to its own lack of space. Never rejects. */
   note(isSet: boolean): Promise<void> {
     const { note, log } = this.#deps;
-    if (this.#stopped) return this.#noting;
+    if (this.#deps.scope.hasEnded) return this.#noting;
     this.#noting = note.set(isSet).catch((error: unknown) => {
       log.warn({ error: String(error) }, "could not record who raised the alarm NOSPACE");
     });
     return this.#noting;
   }
 
-  /** Resolves when the data directory is no longer used. */
-  stop(): Promise<void> {
-    this.#stopped = true;
+  /** Resolves when the note is written. After the end of the scope, no further write begins. */
+  settled(): Promise<void> {
     return this.#noting;
   }
 
   /** Raises the alarm once for all callers. `explain` logs the cause. Resolves when the attempt has ended. */
   async raise(explain: () => void): Promise<void> {
-    if (this.isOwnActive || this.#stopped) return;
+    if (this.isOwnActive || this.#deps.scope.hasEnded) return;
     this.#raising ??= this.#raise(explain).finally(() => {
       this.#raising = undefined;
     });

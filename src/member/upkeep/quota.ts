@@ -2,12 +2,12 @@ import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { sleep, Timers, withTimeout } from "../../replica/timers.ts";
+import { withTimeout } from "../../replica/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
-export interface QuotaDeps extends Pick<Replica, "env" | "log" | "memberId"> {
+export interface QuotaDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId"> {
   /** Undefined: no limit. */
   readonly quotaBytes: number | undefined;
   readonly alarm: NospaceAlarm;
@@ -57,7 +57,6 @@ const REMOVAL_CHECK_MS = 20;
 export class Quota {
   readonly #deps: QuotaDeps;
   readonly #quotaBytes: number;
-  readonly #timers: Timers;
   #flushing: Promise<unknown> | undefined;
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
@@ -71,13 +70,7 @@ export class Quota {
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
     this.#quotaBytes = deps.quotaBytes ?? Number.POSITIVE_INFINITY;
-  }
-
-  async stop(): Promise<void> {
-    this.#timers.stop();
-    await this.#deps.alarm.stop();
   }
 
   /** Whether a command of this cost may be proposed without a flush first. */
@@ -135,7 +128,7 @@ export class Quota {
     const { alarm, log, limits } = this.#deps;
     alarm.applied();
     if (this.#behindSince !== undefined && this.isWithin) this.#behindSince = undefined;
-    if (this.#isChecking || this.#timers.isStopped || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote))
+    if (this.#isChecking || this.#deps.scope.hasEnded || (this.isWithin && !alarm.isActive && !alarm.hasUnusedNote))
       return;
     this.#isChecking = true;
     const again = (): void => {
@@ -144,11 +137,11 @@ export class Quota {
     };
     this.#check()
       .catch((error: unknown) => {
-        if (!this.#timers.isStopped && error !== errors.stopped) {
+        if (!this.#deps.scope.hasEnded && error !== errors.stopped) {
           log.warn({ error: String(error) }, "could not check the quota; trying again");
         }
       })
-      .then(() => this.#timers.after(limits.quotaCheckMs, again));
+      .then(() => this.#deps.scope.after(limits.quotaCheckMs, again));
   }
 
   /** The reason for this member's own alarm, if that is a lack of memory that persists. */
@@ -222,7 +215,7 @@ export class Quota {
       if (fits()) return true;
       const { compactRevision } = history;
       if (memory.hasRoom) await defragmenter.reclaim();
-      if (this.#timers.isStopped) throw errors.stopped;
+      if (this.#deps.scope.hasEnded) throw errors.stopped;
       this.#fullUntil = 0;
       if (await this.#fitsFlushed(fits)) return true;
       // Clients have written meanwhile, and their next compaction may be committed already.
@@ -246,10 +239,10 @@ export class Quota {
     const maxBytes = 2 * Math.max(knownBytes(), this.#quotaBytes);
     const maxShare = memory.share + limits.freeGrowthShare;
     while (history.pendingCompaction !== undefined && !fits()) {
-      if (this.#timers.isStopped) throw errors.stopped;
+      if (this.#deps.scope.hasEnded) throw errors.stopped;
       if (env.now() >= callerDeadline) throw errors.timeout;
       if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;
-      this.#pause ??= sleep(env, REMOVAL_CHECK_MS).then(() => {
+      this.#pause ??= this.#deps.scope.sleep(REMOVAL_CHECK_MS).then(() => {
         this.#pause = undefined;
       });
       await this.#pause;

@@ -39,6 +39,7 @@ export class Upkeep implements Part {
   readonly quota: Quota;
   readonly corruptionCheck: CorruptionCheck;
   readonly #replica: Replica;
+  readonly #nospaceAlarm: NospaceAlarm;
   readonly #compactor: Compactor;
   readonly #autoCompaction: AutoCompaction;
   #compactRevision: number;
@@ -58,9 +59,10 @@ export class Upkeep implements Part {
       stateBytes: () => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes,
       pendingBytes: () => proposals.heapBytes,
     });
+    this.#nospaceAlarm = new NospaceAlarm({ ...common, note: nospaceNote, autoDisarm: config.autoDisarmNospace });
     this.quota = new Quota({
       ...common,
-      alarm: new NospaceAlarm({ ...common, note: nospaceNote, autoDisarm: config.autoDisarmNospace }),
+      alarm: this.#nospaceAlarm,
       memory: this.memory,
       knownBytes: () => backend.inUseBytes + backend.stagedBytes,
       pendingBytes: () => proposals.bytes + proposals.copiedBytes,
@@ -72,6 +74,7 @@ export class Upkeep implements Part {
     this.#autoCompaction = new AutoCompaction({
       ...common,
       env: clock,
+      scope: replica.scope.child(clock),
       config: config.autoCompaction,
       currentRevision: () => mvcc.currentRevision,
       compactRevision: () => mvcc.compactRevision,
@@ -89,9 +92,10 @@ export class Upkeep implements Part {
   }
 
   #createCompactor(onFatal: UpkeepDeps["onFatal"]): Compactor {
-    const { config, env, log, observer, machine } = this.#replica;
+    const { config, env, scope, log, observer, machine } = this.#replica;
     return new Compactor({
       env,
+      scope,
       mvcc: machine.mvcc,
       batchKeys: config.compactionBatchKeys,
       pauseMs: config.compactionPauseMs,
@@ -135,13 +139,18 @@ export class Upkeep implements Part {
   }
 
   async stop(): Promise<void> {
-    for (const duty of [this.#autoCompaction, this.corruptionCheck, this.defragmenter]) duty.stop();
-    await Promise.all([this.quota.stop(), this.hashes.stop(), this.databases.stop(), this.#compactor.stop()]);
+    this.corruptionCheck.stop();
+    await Promise.all([
+      this.#nospaceAlarm.settled(),
+      this.hashes.settled(),
+      this.databases.stop(),
+      this.#compactor.stop(),
+    ]);
   }
 
   /** Stops the removal of compacted revisions, which continues after the next start. */
   stopCompacting(): void {
-    // Not awaited, because the compactor may wait for a hash. `stop` ends that.
+    // Not awaited, because the compactor may wait for a hash. The end of the scope aborts that hash.
     void this.#compactor.stop();
   }
 
@@ -171,6 +180,7 @@ function commonDeps(replica: Replica) {
   const { config, env, log, observer, memberId, machine, backend, transport } = replica;
   return {
     env,
+    scope: replica.scope,
     log,
     observer,
     memberId,
@@ -187,7 +197,7 @@ function commonDeps(replica: Replica) {
   };
 }
 
-function createHashes({ config, env, machine, backend, observer }: Replica): KvHashes {
+function createHashes({ config, env, scope, machine, backend, observer }: Replica): KvHashes {
   const { mvcc } = machine;
   const timed = async (times: Distribution, hash: () => Promise<number>): Promise<number> => {
     const startedAt = env.now();
@@ -196,6 +206,7 @@ function createHashes({ config, env, machine, backend, observer }: Replica): KvH
     return result;
   };
   return new KvHashes({
+    scope,
     mvcc,
     hash: (revision, compactRevision, signal) =>
       timed(observer.revisionHashes, () => hashKv(backend, mvcc, revision, compactRevision, signal)),

@@ -5,7 +5,7 @@ import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/files/store-file.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Replica } from "../replica.ts";
-import { sleep } from "../timers.ts";
+import type { Scope } from "../scope.ts";
 import { ThreadedHash } from "./threaded-hash.ts";
 
 /** Size of a piece, as in etcd (N-7). */
@@ -34,7 +34,7 @@ export interface DatabaseFile {
   close(): Promise<void>;
 }
 
-export interface DatabasesDeps extends Pick<Replica, "env" | "log" | "observer" | "backend"> {
+export interface DatabasesDeps extends Pick<Replica, "env" | "scope" | "log" | "observer" | "backend"> {
   readonly limits: Limits;
   readonly machine: { readonly appliedIndex: number };
 }
@@ -42,22 +42,23 @@ export interface DatabasesDeps extends Pick<Replica, "env" | "log" | "observer" 
 /** Opens database files for clients (N-7), a bounded number at a time. `stop` closes them. */
 export class Databases {
   readonly #deps: DatabasesDeps;
-  readonly #stopping = new AbortController();
+  readonly #scope: Scope;
   readonly #open = new Set<DatabaseFile>();
 
   constructor(deps: DatabasesDeps) {
     this.#deps = deps;
+    this.#scope = deps.scope.child();
   }
 
   /** Rejects with an ApiError (too many requests, stopped), with the signal's reason, or with an error of the store. */
   async open(callerSignal: AbortSignal, takesSegments = false): Promise<DatabaseFile> {
     const { env, observer, backend, limits, machine } = this.#deps;
-    this.#stopping.signal.throwIfAborted();
+    this.#scope.signal.throwIfAborted();
     if (this.#open.size >= limits.openDatabases) throw errors.tooManyRequests;
-    const signal = AbortSignal.any([callerSignal, this.#stopping.signal]);
+    const signal = AbortSignal.any([callerSignal, this.#scope.signal]);
     const openedAt = env.now();
     const store = new OutgoingStore(backend);
-    const giveWay = givingWay(env, machine);
+    const giveWay = givingWay(env, this.#scope, machine);
     let pieces: ReturnType<typeof piecesOf> | undefined;
     let thread: Promise<ThreadedHash | undefined> | undefined;
     let closing: Promise<void> | undefined;
@@ -107,7 +108,7 @@ export class Databases {
 
   /** Resolves when no file reads the store any more. */
   async stop(): Promise<void> {
-    this.#stopping.abort(errors.stopped);
+    this.#scope.end();
     await Promise.all([...this.#open].map((file) => file.close()));
   }
 }
@@ -116,7 +117,7 @@ export class Databases {
  * Returns a function to await before each piece. A write takes about four turns of the event loop, and without pauses it would
  * wait for a part of the file in each of them.
  */
-function givingWay(env: Env, machine: DatabasesDeps["machine"]): () => Promise<void> {
+function givingWay(env: Env, scope: Scope, machine: DatabasesDeps["machine"]): () => Promise<void> {
   let applied = machine.appliedIndex;
   let busyUntil = 0;
   let resumedAt = env.now();
@@ -125,7 +126,7 @@ function givingWay(env: Env, machine: DatabasesDeps["machine"]): () => Promise<v
     if (machine.appliedIndex !== applied) busyUntil = now + QUIET_MS;
     applied = machine.appliedIndex;
     if (now >= busyUntil || now - resumedAt < WORK_MS) return;
-    await sleep(env, PAUSE_MS);
+    await scope.sleep(PAUSE_MS);
     resumedAt = env.now();
   };
 }

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { SimpleTokens } from "../../../src/member/auth/simple-tokens.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 
 test("tokens beyond their share of the heap end early, but not one that is in use", async () => {
   const env = new FakeEnv();
-  const tokens = new SimpleTokens(env, 300_000, 128 << 20);
+  const tokens = new SimpleTokens(new Scope(env), 300_000, 128 << 20);
   const idle = Array.from({ length: 50_000 }, (_, i) => `abcdefghijklmnop.${i}`);
   tokens.add("busy.1", "ann");
   for (const [at, token] of idle.entries()) {

@@ -9,6 +9,7 @@ import { Membership, type MembershipDeps } from "../../../src/member/cluster/mem
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { Leadership } from "../../../src/replica/leadership.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import type { Applied, ClusterMember } from "../../../src/state/machine.ts";
 import { newRaft } from "../../raft/setup.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -234,6 +235,7 @@ describe("a leader transfers the leadership before its removal", () => {
 
   const transfer = (softState: () => SoftState, enqueued: unknown[], isActive = () => true, roundTripMs = 0) =>
     new Leadership({
+      scope: new Scope(env),
       env,
       log: silent,
       memberId: SELF,

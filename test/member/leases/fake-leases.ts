@@ -1,6 +1,8 @@
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { LeaseClock, type LeaseClockDeps } from "../../../src/member/leases/lease-clock.ts";
+import type { Env } from "../../../src/platform/env.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import type { Lease, Leases } from "../../../src/state/machine.ts";
 import { SortedKeys } from "../../../src/state/sorted-keys.ts";
 
@@ -31,9 +33,10 @@ export class FakeLeases implements Leases {
   }
 }
 
-export function leaseClock(deps: Pick<LeaseClockDeps, "env" | "leases"> & Partial<LeaseClockDeps>): LeaseClock {
+export function leaseClock(deps: { env: Env } & Pick<LeaseClockDeps, "leases"> & Partial<LeaseClockDeps>): LeaseClock {
   const unexpected = (): Promise<void> => Promise.reject(new Error("the test does not expect this call"));
   return new LeaseClock({
+    scope: new Scope(deps.env),
     electionMs: 1_000,
     minTtlSeconds: 2,
     confirmLeadership: unexpected,

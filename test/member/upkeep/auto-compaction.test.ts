@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import type { AutoCompactionConfig } from "../../../src/config/flag-values.ts";
 import { AutoCompaction } from "../../../src/member/upkeep/auto-compaction.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 
@@ -9,6 +10,7 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
 let env: FakeEnv;
+let scope: Scope;
 let isLeader: boolean;
 let compactRevision: number;
 let failure: Error | undefined;
@@ -17,6 +19,7 @@ let compactions: Record<number, number>;
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   isLeader = true;
   compactRevision = -1;
   failure = undefined;
@@ -26,6 +29,7 @@ beforeEach(() => {
 /** The revision increases by one per minute. */
 function open(config: AutoCompactionConfig, revision = () => 1 + Math.floor(env.now() / MINUTE)): AutoCompaction {
   const auto = new AutoCompaction({
+    scope,
     env,
     log: silent,
     config,
@@ -45,12 +49,12 @@ function open(config: AutoCompactionConfig, revision = () => 1 + Math.floor(env.
 }
 
 test("C-6: periodic, less than an hour: after the first period and then each period, to the revision of one period ago", async () => {
-  const auto = open({ mode: "periodic", periodMs: 10 * MINUTE });
+  open({ mode: "periodic", periodMs: 10 * MINUTE });
   await env.advance(9 * MINUTE);
   expect(compactions).toEqual({});
   await env.advance(22 * MINUTE);
   expect(compactions).toEqual({ 10: 1, 20: 10, 30: 20 });
-  auto.stop();
+  scope.end();
   await env.advance(HOUR);
   expect(Object.keys(compactions)).toHaveLength(3);
 });

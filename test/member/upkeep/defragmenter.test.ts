@@ -1,12 +1,14 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { Defragmenter } from "../../../src/member/upkeep/defragmenter.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { track } from "../fakes.ts";
 
 const MIB = 1 << 20;
 let env: FakeEnv;
+let scope: Scope;
 let inUse: number;
 let dropped: number;
 let isNospace: boolean;
@@ -20,6 +22,7 @@ let removed: () => Promise<void>;
 
 function open(quotaBytes: number | undefined): Defragmenter {
   return new Defragmenter({
+    scope,
     env,
     log: { ...silent, warn: (_fields, message) => void warnings.push(message) },
     quotaBytes,
@@ -39,6 +42,7 @@ function open(quotaBytes: number | undefined): Defragmenter {
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   set(0);
   hasSnapshots = false;
   warnings = [];
@@ -136,7 +140,7 @@ test("runs once at a time, and checks afterwards for rows that were deleted mean
   finish.shift()?.();
   await env.settle();
   expect(idle.state).toBeUndefined();
-  care.stop();
+  scope.end();
   await consider(care, 50);
   expect(steps).toHaveLength(2);
 });
@@ -150,7 +154,7 @@ test("N-3: on request it waits for running compactions, and rewrites every segme
   await done;
   fail = new Error("the store is closed");
   await expect(care.defragment()).rejects.toBe(fail);
-  care.stop();
+  scope.end();
   await expect(care.defragment()).rejects.toBe(errors.stopped);
   fail = undefined;
   const cutShort = care.defragment();

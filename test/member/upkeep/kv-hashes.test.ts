@@ -3,6 +3,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Compactor } from "../../../src/member/upkeep/compactor.ts";
 import { KvHashes } from "../../../src/member/upkeep/kv-hashes.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -10,6 +11,7 @@ import { createMemoryBackend } from "../../support/memory-backend.ts";
 import { track } from "../fakes.ts";
 
 let env: FakeEnv;
+let scope: Scope;
 let mvcc: Mvcc;
 let asked: string[];
 let finishers: ((hash: number) => void)[];
@@ -35,10 +37,12 @@ function put(count: number): void {
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   mvcc = createMvccRestore(createMemoryBackend()).finish().mvcc;
   asked = [];
   finishers = [];
   hashes = new KvHashes({
+    scope,
     mvcc,
     hash: (revision, compactRevision, signal) => walk(`${revision}/${compactRevision}`, signal),
     hashCompaction: (target, previous, signal) => walk(`compaction ${target}/${previous}`, signal),
@@ -104,7 +108,7 @@ describe("N-4: HashKV on request", () => {
     put(100);
     const calls = Array.from({ length: 70 }, (_, n) => hashes.ask(n + 2).catch((error: Error) => error));
     await env.settle();
-    await hashes.stop();
+    scope.end();
     const outcomes = await Promise.all(calls);
     expect(outcomes.filter((outcome) => outcome === errors.tooManyRequests)).toHaveLength(6);
     expect(outcomes.filter((outcome) => outcome === errors.stopped)).toHaveLength(64);
@@ -130,7 +134,7 @@ describe("N-6: Hash of the whole store", () => {
     const calls = [hashes.askStore().catch((error: Error) => error)];
     await env.settle();
     calls.push(hashes.askStore().catch((error: Error) => error));
-    await hashes.stop();
+    scope.end();
     expect(await Promise.all(calls)).toEqual([errors.stopped, errors.stopped]);
   });
 });
@@ -145,6 +149,7 @@ describe("C-3, N-5: removal", () => {
     faults = [];
     batchesAt = [];
     work = new Compactor({
+      scope,
       env,
       mvcc,
       batchKeys,
@@ -308,7 +313,8 @@ describe("C-3, N-5: removal", () => {
     compact(8);
     await env.settle();
     const waiting = expect(work.finished()).rejects.toBe(errors.stopped);
-    await Promise.all([hashes.stop(), work.stop()]);
+    scope.end();
+    await Promise.all([hashes.settled(), work.stop()]);
     await waiting;
     expect(faults).toEqual([]);
     expect(mvcc.pendingCompaction).toBe(8);

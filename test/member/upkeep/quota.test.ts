@@ -7,6 +7,7 @@ import { MemoryQuota } from "../../../src/member/upkeep/memory-quota.ts";
 import { NospaceAlarm } from "../../../src/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../src/member/upkeep/quota.ts";
 import { checkHeap } from "../../../src/platform/process/heap-limit.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -22,6 +23,7 @@ const { quotaCheckMs, freeWaitMs } = DEFAULT_LIMITS;
 const of = (memberID: bigint): AlarmMember => ({ memberID, alarm: AlarmType.NOSPACE });
 
 let env: FakeEnv;
+let scope: Scope;
 /** The bytes on disk, the part of them in deleted rows, the estimated bytes, and the bytes of pending proposals. */
 let disk: number;
 let garbage: number;
@@ -44,6 +46,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
   const warn = (fields: object, message: string): void => void warnings.push(`${message} ${JSON.stringify(fields)}`);
   const log = { ...silent, warn, error: warn };
   const alarm = new NospaceAlarm({
+    scope,
     log,
     memberId: ID,
     alarms: { list: () => active, isActive: () => active.length > 0 },
@@ -61,6 +64,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     cluster: { member: (id) => (id < REMOVED ? memberOf(id) : undefined), isRemoved: (id) => id === REMOVED },
   });
   const quota = new Quota({
+    scope,
     env,
     log,
     memberId: ID,
@@ -110,6 +114,7 @@ beforeEach(async () => {
   caughtUp = async () => undefined;
   onReclaim = () => undefined;
   env = new FakeEnv();
+  scope = new Scope(env);
   resize(0);
   pending = 0;
   heap = { state: 0, pending: 0 };
@@ -273,9 +278,10 @@ test.each([
   [false, [of(ID)]],
 ])("--auto-disarm-nospace=%s: a member's own alarm below 90 %% of its quota, after a restart", async (flag, left) => {
   resize(1_000);
-  const first = open(1_000, flag);
+  open(1_000, flag);
   await env.settle();
-  await first.stop();
+  scope.end();
+  scope = new Scope(env);
   note = await openNospaceNote(files, "/member");
   resize(900);
   open(1_000, flag);

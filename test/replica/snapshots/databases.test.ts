@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { type DatabaseFile, Databases } from "../../../src/replica/snapshots/databases.ts";
 import { ThreadedHash } from "../../../src/replica/snapshots/threaded-hash.ts";
 import { checkBolt } from "../../../storage/bbolt/check.ts";
@@ -26,7 +27,15 @@ beforeEach(() => {
   store = new WatchedStore();
   const { backend } = store;
   for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(i + 2, 0), Buffer.alloc(1_000, i));
-  databases = new Databases({ env, log: silent, observer: new Observer(), backend, machine, limits: DEFAULT_LIMITS });
+  databases = new Databases({
+    scope: new Scope(env),
+    env,
+    log: silent,
+    observer: new Observer(),
+    backend,
+    machine,
+    limits: DEFAULT_LIMITS,
+  });
 });
 
 async function readAll(file: DatabaseFile) {
@@ -130,7 +139,7 @@ describe("the hash of a large file", () => {
     for (let i = 0; i < ROWS; i++) backend.put("key", revisionKey(ROWS + i + 2, 0), randomBytes(10_000));
     const log = { ...silent, warn: vi.fn() };
     const limits = { ...DEFAULT_LIMITS, threadedHashBytes: 1 << 20 };
-    databases = new Databases({ env, log, observer: new Observer(), backend, machine, limits });
+    databases = new Databases({ scope: new Scope(env), env, log, observer: new Observer(), backend, machine, limits });
     onTestFinished(() => void vi.restoreAllMocks());
     return { log, start: vi.spyOn(ThreadedHash, "start"), close: vi.spyOn(ThreadedHash.prototype, "close") };
   }

@@ -15,6 +15,7 @@ import { watchLimits } from "../../../src/member/watch-limits.ts";
 import { Watches } from "../../../src/member/watches.ts";
 import type { TokenSigner } from "../../../src/platform/token-signer.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { clientServices } from "../../../src/services/client-services.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
@@ -62,6 +63,7 @@ export class Member {
     const { machine } = fake.session;
     this.#machine = machine;
     this.#access = new AccessControl({
+      scope: new Scope(env),
       env,
       log,
       machine,
@@ -76,6 +78,7 @@ export class Member {
       throw error;
     };
     this.#watches = new Watches({
+      scope: new Scope(env),
       env,
       mvcc: machine.mvcc,
       limits: watchLimits(DEFAULT_LIMITS, 1_572_864),

@@ -5,7 +5,7 @@ import { hexId } from "../../../api/ids.ts";
 import type { Leadership } from "../../../replica/leadership.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { sleep } from "../../../replica/timers.ts";
+import type { Scope } from "../../../replica/scope.ts";
 import type { Applied } from "../../../state/machine.ts";
 import { announcementOf } from "../../announcement.ts";
 import { Ability } from "./ability.ts";
@@ -28,6 +28,8 @@ const RANK_OF_UNABLE = -1;
 export class Priorities implements Part {
   readonly standings: Standings;
   readonly #replica: Replica;
+  /** Ends before the handover of a stop. */
+  readonly #scope: Scope;
   readonly #leadership: Leadership;
   readonly #ability: Ability;
   readonly #setbacks: Setbacks;
@@ -37,7 +39,6 @@ export class Priorities implements Part {
   #checkAt = Number.NEGATIVE_INFINITY;
   #lastLeader = NONE;
   #isReady = false;
-  #isStopping = false;
   #isHandingOver = false;
   /** The result of the last `move-leader` that this member has served. */
   #chosen: { readonly id: bigint; readonly term: number } | undefined;
@@ -45,8 +46,9 @@ export class Priorities implements Part {
 
   constructor(replica: Replica, leadership: Leadership, isImpaired: () => boolean) {
     this.#replica = replica;
+    this.#scope = replica.scope.child();
     this.#leadership = leadership;
-    this.#ability = new Ability(replica, () => this.#isReady && !this.#isStopping && !isImpaired());
+    this.#ability = new Ability(replica, () => this.#isReady && !this.#scope.hasEnded && !isImpaired());
     this.#setbacks = new Setbacks(replica.env, replica.config.electionMs);
     this.standings = new Standings(replica, {
       ownFor: (receiver) => this.#standingFor(receiver),
@@ -63,7 +65,7 @@ export class Priorities implements Part {
   }
 
   stop(): void {
-    this.#isStopping = true;
+    this.#scope.end();
     this.standings.announce();
   }
 
@@ -170,7 +172,7 @@ export class Priorities implements Part {
   #successor(): bigint | undefined {
     const { env, raft } = this.#replica;
     const { leadership } = raft;
-    if (leadership === undefined || !this.#isReady || this.#isStopping) return undefined;
+    if (leadership === undefined || !this.#isReady || this.#scope.hasEnded) return undefined;
     if (leadership.transferee !== NONE || leadership.pendingConfIndex > raft.log.applied) return undefined;
     if (this.#hold?.term === raft.term && env.now() < this.#hold.until) return undefined;
     const preferred = raft.voters.filter((id) => this.#isPreferred(id));
@@ -212,7 +214,7 @@ export class Priorities implements Part {
     const { appliedIndex } = machine;
     const hasEntry = (): boolean => (matchOf(raft, id) ?? 0) >= appliedIndex;
     const end = env.now() + config.electionMs / 2;
-    while (!hasEntry() && env.now() < end && !this.#isStopping) await sleep(env, config.heartbeatMs / 4);
+    while (!hasEntry() && env.now() < end && !this.#scope.hasEnded) await this.#scope.sleep(config.heartbeatMs / 4);
     return hasEntry();
   }
 }

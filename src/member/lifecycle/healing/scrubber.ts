@@ -6,7 +6,7 @@ import { markDamagedLog } from "../../../datadir/files/markers.ts";
 import { type FetchRows, fetchLostRows } from "../../../datadir/repair/lost-rows.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { Timers } from "../../../replica/timers.ts";
+import type { Scope } from "../../../replica/scope.ts";
 
 /** The first pass comes soon, because it also writes the index files that a store of an earlier version lacks. */
 const FIRST_PASS_MS = 10_000;
@@ -28,7 +28,7 @@ export interface ScrubberDeps {
 export class Scrubber implements Part {
   readonly #replica: Replica;
   readonly #deps: ScrubberDeps;
-  readonly #timers: Timers;
+  readonly #scope: Scope;
   #scrubbing: Promise<void> | undefined;
   #repairing: Promise<void> | undefined;
   #logDamage: WalDamagedError | undefined;
@@ -36,12 +36,12 @@ export class Scrubber implements Part {
   constructor(replica: Replica, deps: ScrubberDeps) {
     this.#replica = replica;
     this.#deps = deps;
-    this.#timers = new Timers(replica.env);
+    this.#scope = replica.scope.child();
   }
 
   start(): void {
     const { config, backend, withdrawn } = this.#replica;
-    withdrawn.addEventListener("abort", () => this.#timers.stop());
+    withdrawn.addEventListener("abort", () => this.#scope.end());
     backend.integrity.onDamage = () => this.#startRepair();
     if (this.#countDamage() > 0) this.#startRepair();
     if (config.scrubIntervalMs > 0) this.#scrubbing = this.#scrubForever();
@@ -54,14 +54,13 @@ export class Scrubber implements Part {
 
   /** Does not wait for a repair, which may wait for a peer. The store waits for a rewrite when it is closed. */
   async stop(): Promise<void> {
-    this.#timers.stop();
     await this.#scrubbing;
   }
 
   /** Returns false if the member stops. */
   async #pause(ms: number): Promise<boolean> {
-    await this.#timers.sleep(ms);
-    return !this.#timers.isStopped;
+    await this.#scope.sleep(ms);
+    return !this.#scope.hasEnded;
   }
 
   #countDamage(): number {
@@ -121,7 +120,7 @@ export class Scrubber implements Part {
       const damage = backend.integrity.damage[0] ?? this.#logDamage?.message;
       if (patience === 0) log.warn({ blocks, damage }, "found damaged data");
       const reason = await this.#repair().catch(String);
-      if (this.#timers.isStopped) break;
+      if (this.#scope.hasEnded) break;
       if (this.#countDamage() === 0) {
         log.warn({ blocks, advice: "check the disk" }, "repaired damaged data");
         break;
@@ -139,11 +138,11 @@ export class Scrubber implements Part {
     const replica = this.#replica;
     const { integrity } = replica.backend;
     const reason = await fetchLostRows(integrity, this.#deps.fetchRows);
-    if (!this.#timers.isStopped && integrity.damage.length > 0) {
+    if (!this.#scope.hasEnded && integrity.damage.length > 0) {
       await replica.backend.defragment({ minShare: Number.POSITIVE_INFINITY, flushed: () => replica.flushed() });
     }
     if (this.#logDamage === undefined) return reason;
-    if (!this.#timers.isStopped && this.#isDispensable()) this.#deps.onDamagedLog?.(this.#logDamage);
+    if (!this.#scope.hasEnded && this.#isDispensable()) this.#deps.onDamagedLog?.(this.#logDamage);
     return "the repair of a log needs a restart, which --heal does if a majority runs without this member";
   }
 

@@ -10,7 +10,6 @@ import { type PeerHistory, type SnapshotMessage, SnapshotRefusedError } from "..
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { Timers } from "../../../replica/timers.ts";
 import { askForReport, pointOf, sampleLog } from "./report.ts";
 import { compareLogs } from "./same-history.ts";
 
@@ -26,7 +25,6 @@ export class BranchCheck implements Part {
   readonly #replica: Replica;
   readonly #wal: Wal;
   readonly #known: PeerHistory;
-  readonly #timers: Timers;
   readonly #log: QuietLog;
   readonly #running = new Set<bigint | "all">();
   #objectsUntil = 0;
@@ -35,17 +33,12 @@ export class BranchCheck implements Part {
     this.#replica = replica;
     this.#wal = wal;
     this.#known = known;
-    this.#timers = new Timers(replica.env);
     this.#log = new QuietLog(replica.env, replica.log);
   }
 
   ticked(): void {
     const { disputes, config } = this.#replica;
     if (disputes.isInDoubt) this.#start("all", () => this.#compareWithAll(requestTimeoutMs(config)));
-  }
-
-  stop(): void {
-    this.#timers.stop();
   }
 
   /** A snapshot replaces the log, which may be the only copy of a branch. */
@@ -144,9 +137,9 @@ export class BranchCheck implements Part {
   #start(key: bigint | "all", check: () => Promise<unknown>): void {
     if (this.#running.has(key) || this.#running.size >= MAX_CHECKS) return;
     this.#running.add(key);
-    this.#timers.after(0, async () => {
+    this.#replica.scope.after(0, async () => {
       await check().catch((error: unknown) => this.#log.warn({ error: String(error) }, "could not compare logs"));
-      this.#timers.after(this.#replica.config.electionMs, () => this.#running.delete(key));
+      this.#replica.scope.after(this.#replica.config.electionMs, () => this.#running.delete(key));
     });
   }
 }

@@ -12,7 +12,7 @@ import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { Timers } from "../../../replica/timers.ts";
+import type { Scope } from "../../../replica/scope.ts";
 import { requestUnlessOnKeys } from "../../../state/entry.ts";
 import type { Applied } from "../../../state/machine.ts";
 import { announcementOf } from "../../announcement.ts";
@@ -39,12 +39,11 @@ export class HistoryKeeper implements Part {
   readonly #replica: Replica;
   readonly #data: MemberData;
   readonly #known: KnownHistory;
-  readonly #timers: Timers;
   readonly #quietLog: QuietLog;
   /** A proposal with an unknown outcome is repeated with the same id. */
   #upgraded: History | undefined;
   /** Wakes `announce` when this member has accepted a history. */
-  #wake = (): void => undefined;
+  readonly #announcing: Scope;
 
   constructor(replica: Replica, data: MemberData, known: KnownHistory, onRemoved: () => void) {
     this.branches = new BranchCheck(replica, data.wal, known);
@@ -53,7 +52,7 @@ export class HistoryKeeper implements Part {
     this.#replica = replica;
     this.#data = data;
     this.#known = known;
-    this.#timers = new Timers(replica.env);
+    this.#announcing = replica.scope.child();
     this.#quietLog = new QuietLog(replica.env, replica.log);
     this.others = new OtherHistories(replica);
   }
@@ -66,7 +65,7 @@ export class HistoryKeeper implements Part {
     this.#known.onClaim = (peer, claim) => {
       if (claim === this.#known.claim) this.branches.met(peer);
       if (mayExchange(this.#known.claim, claim)) this.others.forget(peer);
-      else if (this.others.seen(peer)) this.#timers.after(0, () => this.#inBackground(this.#compareWith(peer)));
+      else if (this.others.seen(peer)) this.#replica.scope.after(0, () => this.#inBackground(this.#compareWith(peer)));
     };
   }
 
@@ -77,7 +76,6 @@ export class HistoryKeeper implements Part {
   }
 
   async stop(): Promise<void> {
-    this.#timers.stop();
     await this.#known.save();
   }
 
@@ -86,11 +84,8 @@ export class HistoryKeeper implements Part {
     const { machine, config } = this.#replica;
     const isFirst = (): boolean => !machine.cluster.members().some(hasRun);
     while (this.#known.claim === NEW && isFirst() && !this.#replica.isLeader) {
-      if (this.#timers.isStopped) throw errors.stopped;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-        this.#timers.after(config.heartbeatMs, resolve, resolve);
-      });
+      if (this.#replica.scope.hasEnded) throw errors.stopped;
+      await this.#announcing.sleep(config.heartbeatMs);
     }
     const mayName = (): boolean =>
       this.#known.history === undefined &&
@@ -115,7 +110,7 @@ export class HistoryKeeper implements Part {
     const point = question.index === 0 ? undefined : await pointOf(this.#replica, this.#data.wal, nearest);
     const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
     const roleChanges = machine.cluster.member(memberId)?.roleChanges;
-    if (this.#timers.isStopped || !(await this.#known.save()))
+    if (this.#replica.scope.hasEnded || !(await this.#known.save()))
       return { status: 503, body: "the history is not on disk\n" };
     const { hasSeenLeader } = this.firstElection;
     const end = endOfLog(this.#replica);
@@ -128,8 +123,8 @@ export class HistoryKeeper implements Part {
   }
 
   #accept(history: History | undefined): void {
-    if (!this.#timers.isStopped) this.#known.accept(history);
-    this.#wake();
+    if (!this.#replica.scope.hasEnded) this.#known.accept(history);
+    this.#announcing.wake();
   }
 
   /** Only the leader of `term` may append the id. It has applied all entries of earlier leaders, and none had one. */
@@ -146,9 +141,9 @@ export class HistoryKeeper implements Part {
   /** Waits for every member, because one that is down, is behind or runs an earlier release may have an id that the rest has lost. */
   async #nameRunningCluster(): Promise<void> {
     const replica = this.#replica;
-    const isWanted = (): boolean => this.#known.claim === UNNAMED && !this.#timers.isStopped;
+    const isWanted = (): boolean => this.#known.claim === UNNAMED && !this.#replica.scope.hasEnded;
     let start = { term: 0, index: 0 };
-    for (; isWanted(); await this.#timers.sleep(NAMING_POLL_MS)) {
+    for (; isWanted(); await this.#replica.scope.sleep(NAMING_POLL_MS)) {
       if (!replica.isLeader) continue;
       try {
         const { term } = replica.role;
@@ -173,7 +168,7 @@ export class HistoryKeeper implements Part {
     const index = replica.machine.appliedIndex;
     const isOpen = known.history === undefined && index >= this.#data.ahead.index;
     const report = await this.#ask(peer, isOpen ? index : 0);
-    if (report === undefined || this.#timers.isStopped) return;
+    if (report === undefined || this.#replica.scope.hasEnded) return;
     const entries = isOpen ? await this.#sample(Math.min(index, report.index)) : [];
     const { leader } = replica.role;
     const followsAnother = leader !== 0n && leader !== peer;

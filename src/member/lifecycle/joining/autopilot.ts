@@ -10,7 +10,6 @@ import type { JoinConfig } from "../../../config/join.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { Timers } from "../../../replica/timers.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting } from "../decisions/follow-or-retire.ts";
@@ -81,7 +80,6 @@ export class Autopilot implements Part {
   readonly #events: Events;
   /** The names of the processes whose requests to join are in progress. */
   readonly #applicants = new Set<string>();
-  readonly #timers: Timers;
   readonly #quietLog: QuietLog;
   #shrinking: Shrinking | undefined;
 
@@ -92,7 +90,6 @@ export class Autopilot implements Part {
     this.voterChange = new VoterChange(this.#context, cluster.priorities);
     this.#join = must(replica.config.join, "the flag --join");
     this.#events = events;
-    this.#timers = new Timers(replica.env);
     this.#quietLog = new QuietLog(replica.env, replica.log);
     this.application = { memberId: hexId(replica.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#becomeReady());
@@ -142,7 +139,6 @@ export class Autopilot implements Part {
 
   stop(): void {
     this.phase = "stopped";
-    this.#timers.stop();
   }
 
   /** Handles the request of another process with --join. */
@@ -156,7 +152,7 @@ export class Autopilot implements Part {
     const view = this.view();
     if (view.lastIndex !== order.lastIndex || view.leaderId !== undefined) return false;
     // The restart closes all connections, so it is delayed until the command has got its reply.
-    this.#timers.after(this.#replica.config.heartbeatMs, () => this.#events.onForce(order));
+    this.#replica.scope.after(this.#replica.config.heartbeatMs, () => this.#events.onForce(order));
     return true;
   }
 
@@ -171,17 +167,17 @@ export class Autopilot implements Part {
       const leftMs = () => Math.max(0, endsAt() - env.now());
       this.phase = "stopping";
       // Other members may be told to stop a moment later. Without this pause, they would still answer that they run.
-      await this.#timers.sleep(Math.min(config.electionMs, leftMs()));
+      await this.#replica.scope.sleep(Math.min(config.electionMs, leftMs()));
       for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
         if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
-        await this.#timers.sleep(Math.min(config.electionMs / 4, leftMs()));
+        await this.#replica.scope.sleep(Math.min(config.electionMs / 4, leftMs()));
       }
     }
     this.phase = "stopped";
   }
 
   get #isMember(): boolean {
-    return !this.#timers.isStopped && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
+    return !this.#replica.scope.hasEnded && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
   }
 
   /** Runs when the member has caught up. Resolves when it is a voter, and has had the time to remove surplus members. */
@@ -207,7 +203,7 @@ export class Autopilot implements Part {
     }
     await this.#becomeVoter();
     await this.#repeatUntil("", async () => env.now() >= waitsUntil);
-    if (this.#timers.isStopped) throw errors.stopped;
+    if (this.#replica.scope.hasEnded) throw errors.stopped;
   }
 
   async #becomeVoter(): Promise<void> {
@@ -269,7 +265,7 @@ export class Autopilot implements Part {
    */
   async #yieldToCopy(): Promise<boolean> {
     const { electionMs, advertisePeerUrls } = this.#replica.config;
-    await this.#timers.sleep(SLOW_START_ELECTIONS * electionMs);
+    await this.#replica.scope.sleep(SLOW_START_ELECTIONS * electionMs);
     if (this.phase !== "starting") return true;
     const own = this.view();
     // A member that is not at its listed address meets the other process in `#updateAddress`.
@@ -317,13 +313,13 @@ export class Autopilot implements Part {
       { "listed-urls": record.urls, reason },
       "the member list does not have the address of this member yet",
     );
-    await this.#timers.sleep(config.electionMs);
+    await this.#replica.scope.sleep(config.electionMs);
     return false;
   }
 
   /** Repeats `step` until it returns true or the member stops, and logs `failure` if it fails. A removed member skips all steps. */
   async #repeatUntil(failure: string, step: () => Promise<boolean>): Promise<void> {
-    for (; !this.#timers.isStopped; await this.#timers.sleep(this.#replica.config.electionMs / 2)) {
+    for (; !this.#replica.scope.hasEnded; await this.#replica.scope.sleep(this.#replica.config.electionMs / 2)) {
       try {
         if (this.#isMember && (await step())) return;
       } catch (error) {

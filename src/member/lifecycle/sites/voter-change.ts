@@ -1,5 +1,4 @@
 import { ApiError } from "../../../api/errors.ts";
-import { sleep } from "../../../replica/timers.ts";
 import { announcementOf } from "../../announcement.ts";
 import type { Priorities } from "../../cluster/priorities/priorities.ts";
 import { type JoinContext, timely } from "../joining/join-handler.ts";
@@ -54,7 +53,7 @@ export class VoterChange {
     const { env, config } = replica;
     const isCurrent = ({ id }: MemberRecord): boolean =>
       replica.status().progress.some((each) => each.id === idOf(id) && each.match >= index);
-    for (const end = env.now() + config.electionMs; ; await sleep(env, config.heartbeatMs / 4)) {
+    for (const end = env.now() + config.electionMs; ; await replica.scope.sleepOrThrow(config.heartbeatMs / 4)) {
       const view = ownView();
       // A member may have been removed or renamed meanwhile.
       const reason = replica.isLeader ? mistakeIn(names, view.records) : `${config.name} no longer leads`;
