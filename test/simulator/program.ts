@@ -4,6 +4,7 @@ import type { Host, RunnerEvents } from "../../src/member/lifecycle/host.ts";
 import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
 import type { Member } from "../../src/member/member.ts";
 import { clientServices } from "../../src/services/client-services.ts";
+import { PendingTimers } from "./pending-timers.ts";
 import { limitsOfPlan } from "./sim-limits.ts";
 import type { Plan } from "./swarm.ts";
 
@@ -25,8 +26,10 @@ export interface MemberLife {
 /** Runs the real loop up to the end of one incarnation. The checkers follow each incarnation as a process of its own. */
 function openLife(config: Config, host: Host, events: RunnerEvents & { onReplaced(): void }): Promise<MemberLife> {
   return new Promise((resolve, reject) => {
+    const timers = new PendingTimers();
+    const end = (graceMs: number): Promise<void> => runner.kill(graceMs).then(() => timers.expectNone());
     const attachPorts: Host["attachPorts"] = async (member, ...rest) => {
-      resolve({ member, serve: () => started, end: (graceMs) => runner.kill(graceMs) });
+      resolve({ member, serve: () => started, end });
       const ports = await host.attachPorts(member, ...rest);
       const close = (graceMs: number, isReplaced?: boolean): Promise<void> => {
         if (isReplaced) runner.kill().catch(events.onFatal);
@@ -35,7 +38,7 @@ function openLife(config: Config, host: Host, events: RunnerEvents & { onReplace
       };
       return { ...ports, close };
     };
-    const runner = new MemberRunner(config, { ...host, attachPorts }, events);
+    const runner = new MemberRunner(config, { ...host, env: timers.watch(host.env), attachPorts }, events);
     const started = runner.start();
     started.catch(reject);
   });

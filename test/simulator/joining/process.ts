@@ -9,6 +9,7 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../member/auth/fake-passwords.ts";
 import type { Machine } from "../machine.ts";
+import { PendingTimers } from "../pending-timers.ts";
 import { ARCHIVE_URL, drawReplayRoom } from "../sim-archive.ts";
 import { driveDisk, tear } from "../sim-disk.ts";
 import { createSimEnv } from "../sim-env.ts";
@@ -43,6 +44,7 @@ export class Process implements Owner {
   readonly #events: ProcessEvents;
   readonly #runner: MemberRunner;
   readonly #state = new CurrentState();
+  readonly #timers = new PendingTimers();
   #identity: PeerIdentity | undefined;
 
   constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, command?: "heal") {
@@ -72,8 +74,16 @@ export class Process implements Owner {
     if (this.isStopping) return;
     this.isStopping = true;
     world.note(this.name, "is told to stop");
-    world.schedule(this, 0, "stop", () => void this.#runner.stop().then(() => this.end("stop"), this.#fatal));
+    world.schedule(this, 0, "stop", () => void this.#stop().catch(this.#fatal));
     world.schedule(this, GRACE_MS, "grace", () => this.#fatal(new Error(`it does not stop within ${GRACE_MS} ms`)));
+  }
+
+  async #stop(): Promise<void> {
+    // A stop does not wait for an action between two incarnations, such as a read of the archive.
+    const hasMember = this.#runner.member !== undefined;
+    await this.#runner.stop();
+    if (hasMember) this.#timers.expectNone();
+    this.end("stop");
   }
 
   end(how: "stop" | "kill" | "power loss" | "fatal"): void {
@@ -107,7 +117,7 @@ export class Process implements Owner {
     const { world, network, counts, hardware } = this.#scene;
     const { disk, diskState: state, number, clock } = this.machine;
     const random = this.machine.random.split(this.name);
-    const env = createSimEnv(world, this, clock, random.split("env"));
+    const env = this.#timers.watch(createSimEnv(world, this, clock, random.split("env")));
     const ignore = (): void => undefined;
     const stores = { operated: ignore, met: ignore };
     driveDisk(disk, { world, counts, owner: this, state, random, stores, onNewLog: ignore });
