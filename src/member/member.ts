@@ -290,10 +290,10 @@ function identityOf(config: Config, { memberId, clusterId, machine }: MemberData
 }
 
 function createLostDiskCheck(replica: Replica, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {
-  const { config, env, log, transport } = replica;
+  const { config, scope, log, transport } = replica;
   const { memberId, isFounding } = data;
   return new LostDiskCheck({
-    env,
+    scope,
     log,
     transport,
     electionMs: config.electionMs,

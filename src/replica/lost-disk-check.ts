@@ -4,14 +4,13 @@ import { hexId } from "../api/ids.ts";
 import { parseMembersResponse } from "../datadir/start/join.ts";
 import { ask, type Question, whyUnanswered } from "../peer/question.ts";
 import type { PeerTransport } from "../peer/transport.ts";
-import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { forDistance } from "../platform/network/distance.ts";
 import { decodeCommand, isKeyValueEntry } from "../state/entry.ts";
-import { Timers } from "./timers.ts";
+import type { Scope } from "./scope.ts";
 
 export interface LostDiskCheckDeps {
-  readonly env: Env;
+  readonly scope: Scope;
   readonly log: Logger;
   /** A request is repeated after this time, so that its loss does not delay an election for longer. */
   readonly electionMs: number;
@@ -85,20 +84,16 @@ export class LostDiskCheck {
   readonly #deps: LostDiskCheckDeps;
   readonly #unanswered: Set<NodeId>;
   readonly #askedPatiently = new Set<NodeId>();
-  readonly #timers: Timers;
+  readonly #scope: Scope;
 
   constructor(deps: LostDiskCheckDeps) {
     this.#deps = deps;
     this.#unanswered = new Set(deps.peers);
-    this.#timers = new Timers(deps.env);
+    this.#scope = deps.scope.child();
   }
 
   start(): void {
     for (const id of [...this.#unanswered]) void this.#ask(id, false);
-  }
-
-  stop(): void {
-    this.#timers.stop();
   }
 
   /** Whether this member accepts messages of the peer. */
@@ -108,7 +103,7 @@ export class LostDiskCheck {
 
   /** `members` are the applied ones. Returns false, and calls `onRefused`, if this member has run before. */
   mayAnnounce(members: readonly MemberRecord[]): boolean {
-    this.stop();
+    this.#scope.end();
     this.#unanswered.clear();
     return !this.#deps.isFounding || this.#isNew(members);
   }
@@ -132,13 +127,13 @@ export class LostDiskCheck {
     if (outcome.kind !== "answered") {
       // For example, the peer is down or still starting.
       log.debug({ "peer-id": hexId(id), error: whyUnanswered(outcome) }, "could not ask a peer for its members");
-      this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, isPatient));
-      if (!this.#askedPatiently.has(id)) this.#timers.after(ASK_AGAIN_MS, () => void this.#ask(id, true));
+      this.#scope.after(ASK_AGAIN_MS, () => void this.#ask(id, isPatient));
+      if (!this.#askedPatiently.has(id)) this.#scope.after(ASK_AGAIN_MS, () => void this.#ask(id, true));
       this.#askedPatiently.add(id);
       return;
     }
-    if (this.#timers.isStopped || this.admits(id)) return;
+    if (this.#scope.hasEnded || this.admits(id)) return;
     if (this.#isNew(outcome.answer)) this.#unanswered.delete(id);
-    else this.stop();
+    else this.#scope.end();
   }
 }

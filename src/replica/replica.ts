@@ -173,6 +173,7 @@ export class Replica {
     });
     this.#snapshotSender = new SnapshotSender({
       ...common,
+      scope: this.scope,
       transport,
       isCorrupt,
       limits,
@@ -332,7 +333,7 @@ export class Replica {
   async stop(): Promise<void> {
     this.scope.end();
     this.turnCallersAway();
-    await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshotSender.stop()]);
+    await Promise.all([...this.#parts.map((part) => part.stop?.()), this.#snapshotSender.settled()]);
     await this.#node.stop();
     await this.#disconnect();
     await Promise.all([this.snapshotReceiver.stop(), this.#logCutter.stop()]);

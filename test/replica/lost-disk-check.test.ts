@@ -4,6 +4,7 @@ import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
 import { PeerCallError, type PeerResponse, type PeerTransport } from "../../src/peer/transport.ts";
 import { LostDiskCheck, withAnnounced } from "../../src/replica/lost-disk-check.ts";
+import { Scope } from "../../src/replica/scope.ts";
 import { sleep } from "../../src/replica/timers.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import { memberOf } from "../member/fakes.ts";
@@ -14,6 +15,7 @@ const OTHERS = [2n, 3n];
 const CLUSTER = { "x-etcd-cluster-id": "cdf818194e3a8c32" };
 
 let env: FakeEnv;
+let scope: Scope;
 /** Peers are down until they get a response to give. */
 let answers: Map<bigint, PeerResponse>;
 /** Requests are lost, and end with their timeout. */
@@ -23,6 +25,7 @@ let lostDiskCheck: LostDiskCheck;
 
 function start(callMs: number): void {
   env = new FakeEnv();
+  scope = new Scope(env);
   answers = new Map();
   isCutOff = false;
   refused = [];
@@ -33,7 +36,7 @@ function start(callMs: number): void {
     return answers.get(id) ?? Promise.reject(new PeerCallError("connection refused", false));
   };
   lostDiskCheck = new LostDiskCheck({
-    env,
+    scope,
     log: silent,
     transport: { request },
     electionMs: 1_000,
@@ -123,7 +126,7 @@ describe("a member with only the first entries of the cluster in its log", () =>
     await env.advance(5_000);
     expect(refused).toEqual([]);
     expect(OTHERS.map((id) => lostDiskCheck.admits(id))).toEqual([false, false]);
-    lostDiskCheck.stop();
+    scope.end();
     knows(2n, ["http://m1:2379"]);
     await env.advance(5_000);
     expect([refused, lostDiskCheck.admits(2n)]).toEqual([[], false]);

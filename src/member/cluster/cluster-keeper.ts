@@ -134,12 +134,7 @@ export class ClusterKeeper implements Part {
   lead(term: Scope): void {
     const { log, memberId, role } = this.#replica;
     log.info({ term: role.term }, `${hexId(memberId)} became leader at term ${role.term}`);
-    this.version.lead();
-    term.signal.addEventListener("abort", () => this.version.stop());
-  }
-
-  stop(): void {
-    this.#lostDiskCheck.stop();
+    this.version.lead(term);
   }
 
   #membersChanged(change: ConfChange): void {

@@ -4,16 +4,16 @@ import { hexId } from "../../api/ids.ts";
 import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
-import type { Timer } from "../../platform/env.ts";
 import { forDistance } from "../../platform/network/distance.ts";
 import type { Guard } from "../../replica/proposals.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { Scope } from "../../replica/scope.ts";
 import type { Command } from "../../state/command.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";
 
-export interface ClusterVersionDeps extends Pick<Replica, "env" | "log" | "memberId"> {
+export interface ClusterVersionDeps extends Pick<Replica, "log" | "memberId"> {
   readonly versions: () => Versions;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "request">;
@@ -46,32 +46,22 @@ const FIRST_POLL_MS = 100;
  */
 export class ClusterVersion {
   readonly #deps: ClusterVersionDeps;
-  #leading = false;
   #busy = false;
-  #timer: Timer | undefined;
 
   constructor(deps: ClusterVersionDeps) {
     this.#deps = deps;
   }
 
-  lead(): void {
-    this.#leading = true;
-    if (this.#deps.cluster.version === undefined) this.#poll();
-    else this.#timer = this.#deps.env.setTimer(() => this.#poll(), FIRST_POLL_MS);
+  lead(term: Scope): void {
+    if (this.#deps.cluster.version === undefined) this.#poll(term);
+    else term.after(FIRST_POLL_MS, () => this.#poll(term));
   }
 
-  stop(): void {
-    this.#leading = false;
-    this.#timer?.cancel();
-    this.#timer = undefined;
-  }
-
-  #poll(): void {
-    this.#timer?.cancel();
-    this.#timer = this.#deps.env.setTimer(() => this.#poll(), this.#deps.pollMs);
+  #poll(term: Scope): void {
+    term.after(this.#deps.pollMs, () => this.#poll(term));
     if (this.#busy) return;
     this.#busy = true;
-    this.#decide()
+    this.#decide(term)
       .catch((error: unknown) => {
         // For example, the leadership was lost or the disk is slow. The next poll tries again.
         this.#deps.log.warn({ error: String(error) }, "failed to decide the cluster version");
@@ -92,10 +82,10 @@ export class ClusterVersion {
     return Promise.all(this.#deps.cluster.members().map((member) => this.#versionOf(member.id, timeoutMs)));
   }
 
-  async #decide(): Promise<void> {
+  async #decide(term: Scope): Promise<void> {
     const { cluster, log, propose, pollMs } = this.#deps;
     const versions = await this.#reported(pollMs);
-    if (!this.#leading) return;
+    if (term.hasEnded) return;
     const { enabled, targetVersion } = cluster.downgrade;
     const lowest = lowestOf(versions);
     const next = cluster.version === undefined || !enabled ? this.#raised(lowest) : this.#lowered(lowest);

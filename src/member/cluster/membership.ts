@@ -14,12 +14,11 @@ import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replica/applied-wait.ts";
 import type { Leadership } from "../../replica/leadership.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { sleep } from "../../replica/timers.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
 import { refusalOfAdd, refusalOfPromotion, refusalOfRemoval, type View } from "./reconfiguration.ts";
 
-export interface MembershipDeps extends Pick<Replica, "env" | "memberId" | "raft"> {
+export interface MembershipDeps extends Pick<Replica, "env" | "scope" | "memberId" | "raft"> {
   readonly observer: Pick<Observer, "promotions" | "failedPromotions">;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "activeSince" | "request">;
@@ -170,7 +169,7 @@ export class Membership {
         if (end === limits.deadline) throw errors.deadlineExceeded;
         throw softState().leader === 0n ? errors.noLeader : errors.timeout;
       }
-      await sleep(env, RETRY_MS);
+      await this.#deps.scope.sleepOrThrow(RETRY_MS);
     }
   }
 
@@ -200,8 +199,8 @@ export class Membership {
 
   #promote(id: bigint, limits: CallLimits, isExtra: boolean): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
-      const { env, raft, appliedIndex } = this.#deps;
-      await waitUntilApplied(env, commitIndex(raft), appliedIndex);
+      const { raft, appliedIndex } = this.#deps;
+      await waitUntilApplied(this.#deps, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
       if (this.#deps.cluster.member(id)?.isReplica && this.#deps.hasAlarm(id)) throw REPLICA_HAS_ALARM;
       return await this.#proposePromotion(id, limits, isExtra);
@@ -305,7 +304,7 @@ export class Membership {
     if (this.#waiting >= MAX_WAITING) throw errors.tooManyRequests;
     this.#waiting++;
     try {
-      const before = Promise.race([this.#last, sleep(this.#deps.env, this.#deps.requestTimeoutMs)]);
+      const before = Promise.race([this.#last, this.#deps.scope.sleep(this.#deps.requestTimeoutMs)]);
       const mine = before.then(() => {
         if (limits.aborted) throw errors.canceled;
         return work();

@@ -118,9 +118,9 @@ export class LeaseRequests {
 
   /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */
   async #ready(index: number): Promise<void> {
-    const { clock, env, appliedIndex } = this.#deps;
+    const { clock, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
-    await waitUntilApplied(env, index, appliedIndex);
+    await waitUntilApplied(this.#deps, index, appliedIndex);
   }
 
   /** Asks the current leader until one answers or the time is over. */

@@ -99,13 +99,13 @@ function patienceMs({ config, transport }: Replica, id: bigint, electionTimeouts
 
 /** Aborts the call before the transport times out. After a timeout, the connection would stay, and a long fault would use up all connections. */
 async function askAndAbort<Answer>(
-  { env, config, transport }: Replica,
+  { scope, config, transport }: Replica,
   id: bigint,
   question: Question<Answer>,
   call: Pick<Call, "body" | "timeoutMs">,
 ): Promise<Outcome<Answer>> {
   const late = new AbortController();
-  const timer = env.setTimer(() => late.abort(), call.timeoutMs);
+  const timer = scope.after(call.timeoutMs, () => late.abort());
   const timeoutMs = call.timeoutMs + config.heartbeatMs;
   try {
     return await ask(transport, id, question, { ...call, signal: late.signal, timeoutMs });

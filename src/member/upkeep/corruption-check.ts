@@ -7,7 +7,6 @@ import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerResponse, PeerTransport } from "../../peer/transport.ts";
 import { count, optional, parseAs, shape } from "../../platform/json-shape.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { sleep, Timers } from "../../replica/timers.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster, ClusterMember } from "../../state/machine.ts";
 import type { KvHash } from "./kv-hashes.ts";
@@ -21,7 +20,7 @@ import {
   parsePosition,
 } from "./store-comparison.ts";
 
-export interface CorruptionCheckDeps extends Pick<Replica, "env" | "log" | "memberId"> {
+export interface CorruptionCheckDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId"> {
   readonly cluster: Cluster;
   readonly alarms: Alarms;
   readonly transport: Pick<PeerTransport, "request" | "activeSince">;
@@ -82,7 +81,6 @@ interface Comparison {
  */
 export class CorruptionCheck {
   readonly #deps: CorruptionCheckDeps;
-  readonly #timers: Timers;
   /** All members had equal hashes for compactions up to this revision. */
   #checkedCompaction = 0;
   /** Whole stores are compared only once for a compaction, because that reads all rows. */
@@ -92,17 +90,12 @@ export class CorruptionCheck {
 
   constructor(deps: CorruptionCheckDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
   }
 
   start(): void {
     const { checkMs, compactionCheckMs } = this.#deps;
     if (checkMs > 0) this.#schedule(checkMs, checkMs, () => this.#checkStores());
     if (compactionCheckMs > 0) this.#schedule(compactionCheckMs, compactionCheckMs, () => this.#checkCompactions());
-  }
-
-  stop(): void {
-    this.#timers.stop();
   }
 
   /**
@@ -120,7 +113,7 @@ export class CorruptionCheck {
         // A compaction can remove what is being read. That says nothing about the store.
         if (!(error instanceof ApiError) || error === errors.stopped) throw error;
         log.warn({ revision, error }, "failed to compare the store with other members; trying again");
-        await this.#timers.sleep(limits.corruptAskAgainMs);
+        await this.#deps.scope.sleep(limits.corruptAskAgainMs);
         revision = position().revision;
       }
     }
@@ -153,7 +146,7 @@ export class CorruptionCheck {
       }
       this.#schedule(Math.max(intervalMs, (this.#hashingMs - before) / limits.corruptCheckShare), intervalMs, work);
     };
-    this.#timers.after(Math.min(delayMs, MAX_DELAY_MS), () => void check());
+    this.#deps.scope.after(Math.min(delayMs, MAX_DELAY_MS), () => void check());
   }
 
   /** Compares the whole stores at the current revision, read from disk. */
@@ -212,7 +205,7 @@ export class CorruptionCheck {
     const suspects = blamed(first.answers, members);
     if (suspects.length === 0) return [first, []];
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
-    await this.#timers.sleep(this.#deps.limits.corruptAskAgainMs);
+    await this.#deps.scope.sleep(this.#deps.limits.corruptAskAgainMs);
     const second = await this.#ask(revision, isFresh, timeoutMs);
     const confirmed = blamed(second.answers, members).filter(({ id }) => suspects.some((suspect) => suspect.id === id));
     if (confirmed.length === 0) {
@@ -278,8 +271,8 @@ export class CorruptionCheck {
       position = positionIn(outcome.response);
       why = outcome.response.body.toString("utf8").trim();
       if (!why.includes("future revision") || (position !== undefined && hasMoreRevisions(own, position))) break;
-      await sleep(env, limits.hashRetryMs);
-    } while (env.now() < deadline && !this.#timers.isStopped);
+      await this.#deps.scope.sleep(limits.hashRetryMs);
+    } while (env.now() < deadline && !this.#deps.scope.hasEnded);
     log.debug({ "remote-peer-id": hexId(id), revision, error: why }, "a member's store was not compared");
     return { hash: undefined, position, revision: position?.revision };
   }

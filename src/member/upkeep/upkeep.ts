@@ -139,7 +139,6 @@ export class Upkeep implements Part {
   }
 
   async stop(): Promise<void> {
-    this.corruptionCheck.stop();
     await Promise.all([
       this.#nospaceAlarm.settled(),
       this.hashes.settled(),

@@ -10,11 +10,12 @@ import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import type { StateMachine } from "../../state/machine.ts";
-import { Timers } from "../timers.ts";
+import type { Scope } from "../scope.ts";
 import { SNAPSHOT_FORMAT } from "./snapshot-format.ts";
 
 export interface SnapshotSenderDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly log: Logger;
   readonly observer: Pick<Observer, "sentSnapshots" | "storeSnapshots">;
   readonly backend: Backend;
@@ -48,16 +49,13 @@ export interface SnapshotSenderDeps {
  */
 export class SnapshotSender {
   readonly #deps: SnapshotSenderDeps;
-  readonly #stopping = new AbortController();
   /** Snapshots that are being sent or were sent recently. The log after them is kept. */
   readonly #held = new Set<{ readonly to: NodeId; readonly index: number }>();
   /** The transfers, with their receivers. */
   readonly #running = new Map<Promise<void>, NodeId>();
-  readonly #timers: Timers;
 
   constructor(deps: SnapshotSenderDeps) {
     this.#deps = deps;
-    this.#timers = new Timers(deps.env);
   }
 
   /** Entries above this index must stay in the log. */
@@ -83,7 +81,7 @@ export class SnapshotSender {
 
   /** Starts to send a snapshot. Must be called between the apply of two entries. Never throws; `report` gets the result. */
   send(message: SnapshotMessage): void {
-    if (this.#stopping.signal.aborted) return;
+    if (this.#deps.scope.hasEnded) return;
     // The majority may need a voter, so it must not wait for slow replicas.
     const rivals = [...this.#running.values()].filter((to) => this.#isReplica(to) === this.#isReplica(message.to));
     if (rivals.length >= this.#deps.limits.outgoingSnapshots || this.#deps.isCorrupt()) {
@@ -99,7 +97,7 @@ export class SnapshotSender {
   /** Never rejects. */
   async #send({ from, to, term }: SnapshotMessage): Promise<void> {
     const { env, log, observer, backend, machine, transport, isCorrupt, report, limits } = this.#deps;
-    const { signal } = this.#stopping;
+    const { signal } = this.#deps.scope;
     const { appliedIndex, appliedTerm, confState, cluster } = machine;
     // A message cannot name a term after its own, which a donor sets low (donor.ts). The file has the true one.
     const metadata = { index: appliedIndex, term: Math.min(appliedTerm, term), confState };
@@ -139,7 +137,7 @@ export class SnapshotSender {
     } catch (error) {
       log.warn({ ...about, error: String(error) }, "could not end reading for a snapshot");
     }
-    if (ok) this.#timers.after(limits.snapshotHoldMs, () => this.#held.delete(held));
+    if (ok) this.#deps.scope.after(limits.snapshotHoldMs, () => this.#held.delete(held));
     else this.#held.delete(held);
     if (signal.aborted) return;
     if (ok) report(to, ok, metadata.index);
@@ -153,18 +151,16 @@ export class SnapshotSender {
   async #segmentsAt(to: NodeId): Promise<ReceivedFile[] | undefined> {
     const { transport, electionMs } = this.#deps;
     return answerIn(
-      await ask(transport, to, SNAPSHOT_FORMAT, { timeoutMs: electionMs, signal: this.#stopping.signal }),
+      await ask(transport, to, SNAPSHOT_FORMAT, { timeoutMs: electionMs, signal: this.#deps.scope.signal }),
     );
   }
 
   #failed(to: NodeId): void {
-    this.#timers.after(this.#deps.limits.snapshotRetryMs, () => this.#deps.report(to, false, 0));
+    this.#deps.scope.after(this.#deps.limits.snapshotRetryMs, () => this.#deps.report(to, false, 0));
   }
 
   /** Resolves when no snapshot reads the store any more. */
-  async stop(): Promise<void> {
-    this.#stopping.abort(new Error("the member stops"));
-    this.#timers.stop();
+  async settled(): Promise<void> {
     await Promise.all(this.#running.keys());
   }
 }

@@ -5,6 +5,7 @@ import { ClusterVersion } from "../../../src/member/cluster/cluster-version.ts";
 import { downgrade } from "../../../src/member/cluster/downgrade.ts";
 import { versionsOf } from "../../../src/member/cluster/versions.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -109,14 +110,15 @@ test("N-15: an unknown action is refused", async () => {
 
 describe("the leader", () => {
   let env: FakeEnv;
+  let scope: Scope;
   let own: string;
   let other: string | undefined;
   let decider: ClusterVersion;
 
   beforeEach(() => {
     env = new FakeEnv();
+    scope = new Scope(env);
     decider = new ClusterVersion({
-      env,
       ...deps,
       memberId: 1n,
       versions: () => ({ server: own, cluster: version, storage: version }),
@@ -130,12 +132,12 @@ describe("the leader", () => {
       electionMs: 1_000,
     });
   });
-  afterEach(() => decider.stop());
+  afterEach(() => scope.end());
 
   /** Returns what the leader has proposed in some polls. */
   async function decided(): Promise<string[]> {
     asked = [];
-    decider.lead();
+    decider.lead(scope);
     await env.advance(10_000);
     return asked;
   }

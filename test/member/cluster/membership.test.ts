@@ -23,6 +23,7 @@ import { appliedWith, clusterOf, memberOf, track } from "../fakes.ts";
 const SELF = 1n;
 
 let env: FakeEnv;
+let scope: Scope;
 let raft: Raft;
 let soft: SoftState;
 let applied: number;
@@ -36,6 +37,7 @@ let observer: Observer;
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   observer = new Observer();
   raft = newRaft({ confState: { voters: [1n, 2n, 3n], learners: [4n] } }, { preVote: false, checkQuorum: false });
   soft = { role: "follower", term: 1, leader: 2n };
@@ -51,6 +53,7 @@ beforeEach(() => {
 function open(deps: Partial<MembershipDeps> = {}): Membership {
   return new Membership({
     env,
+    scope,
     observer,
     memberId: SELF,
     cluster: clusterOf(() => members),
@@ -235,7 +238,7 @@ describe("a leader transfers the leadership before its removal", () => {
 
   const transfer = (softState: () => SoftState, enqueued: unknown[], isActive = () => true, roundTripMs = 0) =>
     new Leadership({
-      scope: new Scope(env),
+      scope,
       env,
       log: silent,
       memberId: SELF,

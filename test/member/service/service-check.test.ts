@@ -3,6 +3,7 @@ import { ServiceCheck } from "../../../src/member/service/service-check.ts";
 import { ECHO } from "../../../src/member/service/service-questions.ts";
 import { PeerCallError, type PeerRequest } from "../../../src/peer/transport.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 
@@ -23,6 +24,7 @@ function follower(peers: Peers) {
   Object.assign(world, { appliedIndex: 0, stable: 1, before: { index: 0 }, entries: [] });
   const check = new ServiceCheck({
     env,
+    scope: new Scope(env),
     log: silent,
     memberId: 1n,
     config: { electionMs: 1_000, heartbeatMs: 100 },

@@ -7,6 +7,7 @@ import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts"
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
 import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { sleep } from "../../../src/replica/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -15,6 +16,7 @@ import { clusterOf, memberOf, track } from "../fakes.ts";
 type Reply = KvHash | string | Error;
 
 let env: FakeEnv;
+let scope: Scope;
 let revision: number;
 /** The response of each member. This member's is the first. */
 let hashes: Map<bigint, (revision: number, fresh: boolean) => Reply>;
@@ -51,6 +53,7 @@ let behindProxy: bigint;
 function start(times: { checkMs?: number; compactionCheckMs?: number }): CorruptionCheck {
   const check = new CorruptionCheck({
     env,
+    scope,
     log,
     memberId: 1n,
     cluster: clusterOf(() => [...hashes.keys()].map((id) => memberOf(id, { isReplica: id === REPLICA }))),
@@ -110,6 +113,7 @@ const named = (): bigint[] => alarms.map(({ memberID }) => memberID);
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   revision = 10;
   hashes = new Map([1n, 2n, 3n].map((id) => [id, () => hash(77)]));
   stored = [];
@@ -187,10 +191,10 @@ describe("N-13: the leader compares all stores", () => {
 
   test("only the leader compares, and not after its stop", async () => {
     isLeader = false;
-    const check = start({ checkMs: 60_000 });
+    start({ checkMs: 60_000 });
     await env.advance(120_000);
     isLeader = true;
-    check.stop();
+    scope.end();
     await env.advance(120_000);
     expect(asked).toEqual([]);
   });

@@ -3,6 +3,7 @@ import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { OutgoingStore } from "../../../src/datadir/files/store-file.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
+import { Scope } from "../../../src/replica/scope.ts";
 import { LogCutter } from "../../../src/replica/snapshots/log-cutter.ts";
 import { SnapshotSender } from "../../../src/replica/snapshots/snapshot-sender.ts";
 import type { Cluster } from "../../../src/state/machine.ts";
@@ -17,6 +18,7 @@ import { WatchedStore } from "./watched-store.ts";
 const message = { ...snapshotAt(5, 3), from: 1n, to: 2n };
 
 let env: FakeEnv;
+let scope: Scope;
 let observer: Observer;
 let sender: SnapshotSender;
 let isCorrupt: boolean;
@@ -35,6 +37,7 @@ const REPLICAS = [11n, 12n, 13n];
 
 beforeEach(() => {
   env = new FakeEnv();
+  scope = new Scope(env);
   observer = new Observer();
   isCorrupt = false;
   sent = 0;
@@ -47,6 +50,7 @@ beforeEach(() => {
   extraLogBytes = 0;
   sender = new SnapshotSender({
     env,
+    scope,
     observer,
     log: silent,
     backend: store.backend,

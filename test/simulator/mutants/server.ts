@@ -279,7 +279,7 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "former-life-asked-for-after-the-announcement",
     file: "src/replica/lost-disk-check.ts",
-    from: `    this.stop();
+    from: `    this.#scope.end();
     this.#unanswered.clear();`,
     to: "",
     why:

@@ -6,7 +6,7 @@ import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { ask } from "../../../peer/question.ts";
 import type { Part } from "../../../replica/part.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { Timers } from "../../../replica/timers.ts";
+import type { Scope } from "../../../replica/scope.ts";
 import { endOfLog, HISTORY } from "./report.ts";
 
 /** The preferred peer may be unable to win, or its disk may hang. So an election is held up for at most this many election timeouts. */
@@ -33,7 +33,7 @@ export class NewestLogLeads implements Part {
   hasSeenLeader = false;
   readonly #replica: Replica;
   readonly #historyId: string | undefined;
-  readonly #timers: Timers;
+  readonly #scope: Scope;
   readonly #logs = new Map<NodeId, PeerLog>();
   /** A peer has had a leader, so this is not the first election after a restore. A silent voter then holds up nobody. */
   #hasClusterRun = false;
@@ -44,12 +44,12 @@ export class NewestLogLeads implements Part {
   constructor(replica: Replica, { ahead, history }: MemberData) {
     this.#replica = replica;
     this.#historyId = history.history?.id;
-    this.#timers = new Timers(replica.env);
+    this.#scope = replica.scope.child();
     for (const { id, isLearner } of ahead.cluster.members()) {
       if (!isLearner && id !== replica.memberId) this.#logs.set(id, "pending");
     }
     // Logs without a history id cannot be compared. Of two voters, neither can be outvoted.
-    if (this.#historyId === undefined || this.#logs.size < 2) this.stop();
+    if (this.#historyId === undefined || this.#logs.size < 2) this.#scope.end();
   }
 
   start(): void {
@@ -64,16 +64,12 @@ export class NewestLogLeads implements Part {
   roleChanged({ leader }: SoftState): void {
     if (leader === NONE) return;
     this.hasSeenLeader = true;
-    this.stop();
-  }
-
-  stop(): void {
-    this.#timers.stop();
+    this.#scope.end();
   }
 
   /** Whether Raft gets this message of a peer. */
   admits(message: Message): boolean {
-    if (this.#timers.isStopped) return true;
+    if (this.#scope.hasEnded) return true;
     switch (message.type) {
       case "MsgPreVote":
       case "MsgVote": {
@@ -119,7 +115,7 @@ export class NewestLogLeads implements Part {
     this.#holdsUpSince ??= env.now();
     if (env.now() - this.#holdsUpSince < PATIENT_ELECTIONS * config.electionMs) return false;
     log.warn(fields, "the election no longer waits for a peer that may have a newer log");
-    this.stop();
+    this.#scope.end();
     return true;
   }
 
@@ -134,12 +130,12 @@ export class NewestLogLeads implements Part {
 
   async #keepAsking(id: NodeId): Promise<void> {
     const { config, machine } = this.#replica;
-    for (let round = 0; !this.#timers.isStopped; round++) {
+    for (let round = 0; !this.#scope.hasEnded; round++) {
       // The transport knows a peer only when this member has applied the entry that adds it.
       if (machine.cluster.member(id) !== undefined) this.#logs.set(id, await this.#ask(id));
       else if (machine.cluster.isRemoved(id)) this.#logs.set(id, "absent");
       const hasJustStarted = round < PATIENT_ELECTIONS * QUESTIONS_PER_ELECTION;
-      await this.#timers.sleep(hasJustStarted ? config.electionMs / QUESTIONS_PER_ELECTION : config.electionMs);
+      await this.#scope.sleep(hasJustStarted ? config.electionMs / QUESTIONS_PER_ELECTION : config.electionMs);
     }
   }
 

@@ -1,10 +1,12 @@
 /** Member 1 is asked to vote for member 2. The test chooses how member 3 answers the question about its log. */
+
 import { expect, test } from "vitest";
 import type { Message } from "../../../../raft/types.ts";
 import type { MemberData } from "../../../../src/datadir/start/member-data.ts";
 import { NewestLogLeads } from "../../../../src/member/lifecycle/history/newest-log-leads.ts";
 import { PeerCallError, type PeerResponse } from "../../../../src/peer/transport.ts";
 import type { Replica } from "../../../../src/replica/replica.ts";
+import { Scope } from "../../../../src/replica/scope.ts";
 import { sleep } from "../../../../src/replica/timers.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { silent } from "../../../support/silent-logger.ts";
@@ -19,6 +21,7 @@ async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
   const cluster = { members: () => [{ id: 1n }, { id: 2n }, { id: 3n }], member: () => ({}) };
   const replica = {
     env,
+    scope: new Scope(env),
     log: silent,
     memberId: 1n,
     config: { electionMs: ELECTION_MS },
