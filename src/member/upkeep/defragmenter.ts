@@ -82,7 +82,7 @@ export class Defragmenter {
 
   async #removedSoon(): Promise<void> {
     const wait = this.#deps.scope.child();
-    await Promise.race([this.#deps.removed(), wait.sleep(REMOVAL_WAIT_MS)]).finally(() => wait.end());
+    await Promise.race([this.#deps.removed(), wait.sleepOrThrow(REMOVAL_WAIT_MS)]).finally(() => wait.end());
   }
 
   /**
