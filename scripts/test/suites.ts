@@ -55,7 +55,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 
   "long-alone": {
     tier: "all",
-    files: ["doctor/problems.long", "e2e/{client-load,long-log}.long"],
+    files: ["doctor/problems.long", "e2e/resources/{client-load,long-log}.long"],
     tools: CLUSTER,
     cores: 2,
   },
@@ -65,7 +65,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   long: {
     tier: "all",
     rest: "*.long",
-    waiting: ["e2e/{distance,membership-errors,no-majority}.long"],
+    waiting: ["e2e/{sites/distance,membership/membership-errors,recovery/no-majority}.long"],
     tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd"],
     cores: 1,
   },
@@ -84,7 +84,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     command: "npm run test:kubernetes -- FILES",
     cores: ALL_CORES,
   },
-  installs: { tier: "release", files: ["e2e/install.release"], tools: CLUSTER, cores: 2 },
+  installs: { tier: "release", files: ["e2e/packages/install.release"], tools: CLUSTER, cores: 2 },
   migrations: {
     tier: "release",
     files: ["replace/*.release"],

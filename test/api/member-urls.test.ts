@@ -13,7 +13,7 @@ test("URLs are trimmed and sorted, their scheme in lower case", () => {
   expect(memberUrls(["http://a:", "http://a:99999", "http://a:1?x=1"])).toHaveLength(3);
 });
 
-// What a real etcd refuses too: test/e2e/membership-errors.long.test.ts.
+// What a real etcd refuses too: test/e2e/membership/membership-errors.long.test.ts.
 test.each([
   [[]],
   [[""]],

@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { joinCluster, loseDisk, readiness } from "../e2e/join-cluster.ts";
+import { joinCluster, loseDisk, readiness } from "../e2e/membership/join-cluster.ts";
 import { block, runRecorded, testThatBlocksRan } from "../manual/blocks.ts";
 import { Terminal } from "../manual/terminal.ts";
 import { quorate, startCluster } from "../support/cluster.ts";

@@ -5,7 +5,7 @@ import { brotliDecompressSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { joinCluster, loseDisk, readiness } from "../e2e/join-cluster.ts";
+import { joinCluster, loseDisk, readiness } from "../e2e/membership/join-cluster.ts";
 import { reconnecting } from "../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";

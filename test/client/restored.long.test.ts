@@ -9,7 +9,7 @@ import {
   type Turn,
   type Watch,
 } from "../../src/client/exports.ts";
-import { restoreFlags, succeed } from "../e2e/data-moves.ts";
+import { restoreFlags, succeed } from "../e2e/backup/data-moves.ts";
 import { quorate, startCluster } from "../support/cluster.ts";
 import { etcdBinary, run } from "../support/etcdctl.ts";
 

@@ -6,7 +6,7 @@ import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { joinCluster, TOKEN } from "../e2e/join-cluster.ts";
+import { joinCluster, TOKEN } from "../e2e/membership/join-cluster.ts";
 import { type Cluster, MemberProcess, quorate } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";

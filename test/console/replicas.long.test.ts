@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startMember } from "../../src/embed/member.ts";
 import { doctor, finds, kindsOf } from "../doctor/visit.ts";
-import { joinCluster, peerUrlOf, readiness } from "../e2e/join-cluster.ts";
+import { joinCluster, peerUrlOf, readiness } from "../e2e/membership/join-cluster.ts";
 import { launchChromium } from "../support/chromium.ts";
 import { type Place, quorate } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";

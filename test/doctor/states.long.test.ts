@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { joinCluster, readiness } from "../e2e/join-cluster.ts";
+import { joinCluster, readiness } from "../e2e/membership/join-cluster.ts";
 import { quorate } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";

@@ -1,4 +1,4 @@
-/** Follows docs/tutorial.md from top to bottom. test/e2e/readme.long.test.ts tests that `npm start` builds a fresh clone. */
+/** Follows docs/tutorial.md from top to bottom. test/e2e/docs/readme.long.test.ts tests that `npm start` builds a fresh clone. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { succeed } from "../e2e/packed.ts";
+import { succeed } from "../e2e/packages/packed.ts";
 import { block, runRecorded, testThatBlocksRan } from "../manual/blocks.ts";
 import { root } from "../support/cluster.ts";
 import { release } from "./machine.ts";

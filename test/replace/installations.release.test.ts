@@ -1,7 +1,7 @@
 /** Each version of etcd, with the settings of each installer, ends as Quorate with all data. No member ever dies. */
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { digestOf } from "../e2e/data-moves.ts";
+import { digestOf } from "../e2e/backup/data-moves.ts";
 import { type MemberProcess, quorate } from "../support/cluster.ts";
 import { etcdctl, run } from "../support/etcdctl.ts";
 import { type Installation, install } from "./installation.ts";

@@ -65,7 +65,7 @@ test("a folder stands for its own unit tests, which need no tool", async () => {
 });
 
 test("a single file runs as it does in its suite", async () => {
-  const file = "test/e2e/crash.ci.test.ts";
+  const file = "test/e2e/replication/crash.ci.test.ts";
   const whole = await steps("ci", "clusters");
   expect(await steps("ci", file)).toEqual([whole[0], whole.find((step) => step.file === file)]);
 });

@@ -7,7 +7,7 @@ import { quorate, startCluster } from "../../support/cluster.ts";
 import { effort } from "../../support/effort.ts";
 import { etcdBinary } from "../../support/etcdctl.ts";
 import { createRandom } from "../../support/random.ts";
-import { restoreFlags, succeed } from "../data-moves.ts";
+import { restoreFlags, succeed } from "../backup/data-moves.ts";
 import { Deployment } from "./deployment.ts";
 import { type Instance, installExample, TTL_SECONDS } from "./instance.ts";
 

@@ -1,0 +1,43 @@
+/** A member is set back while another one is down, so that a term is used twice. */
+import { cp, readFile, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { OTHER_BRANCH } from "../../../src/api/data-lost.ts";
+import { start } from "../../doctor/visit.ts";
+import { createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
+import { patient, run } from "../../support/etcdctl.ts";
+import { releasedCommand } from "../../support/released-version.ts";
+
+// That release sends no digests.
+test.for(["this version", "b888c1cc"] as const)(
+  "a member that starts with another branch than its peers of %s withdraws, and saves writes that were only in its log",
+  async (version, context) => {
+    const program = version === "this version" ? quorate : releasedCommand(version);
+    const cluster = await start(context, await createCluster(3, ["--backend-batch-interval=1h"], program));
+    const former = await cluster.leader();
+    const [odd, setBack] = cluster.others(former) as [MemberProcess, MemberProcess];
+    const copy = join(cluster.directory, "copy");
+    await Promise.all([former.kill(), setBack.kill()]);
+    await cp(setBack.dataDir, copy, { recursive: true });
+    await cluster.start([setBack]);
+    // The second write puts the commit index of the first on the disk.
+    for (const key of ["first-branch", "later"]) await cluster.client(odd).put(key, "1");
+    await Promise.all([odd.kill(), setBack.kill()]);
+    await rm(setBack.dataDir, { recursive: true });
+    await rename(copy, setBack.dataDir);
+    await cluster.start([former, setBack]);
+    for (let i = 0; i < 6; i++) await cluster.client(former).put("second-branch", "1");
+
+    const returning = cluster.replace(odd, odd.variant([], quorate));
+    returning.start();
+    await returning.logged("this member withdraws");
+    const command = (...words: string[]) => run(quorate, [...words, `--endpoints=${odd.endpoint}`, ...patient]);
+    expect((await command("get", "later")).stderr).toContain(OTHER_BRANCH.message);
+    const file = join(cluster.directory, "branch.db");
+    expect(await command("snapshot", "save", file)).toMatchObject({ code: 0 });
+    expect(new Set((await readFile(file, "latin1")).match(/(first|second)-branch/g))).toEqual(
+      new Set(["first-branch"]),
+    );
+    expect(await (await fetch(`http://${odd.endpoint}/metrics`)).text()).toContain("quorate_data_directory_lost 0");
+  },
+);

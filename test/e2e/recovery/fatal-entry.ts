@@ -1,0 +1,75 @@
+/** Members die of one entry, name it, and continue before it with the command from their log. */
+import { readdirSync } from "node:fs";
+import { expect, onTestFinished } from "vitest";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { type Cluster, type MemberProcess, quorate, startAll } from "../../support/cluster.ts";
+import { run } from "../../support/etcdctl.ts";
+import { compactAll, enableAuth, PATIENCE } from "../../support/requests.ts";
+
+const REPORT = "keeps dying while it applies one log entry";
+
+export const dyingBy = (DEATH: "exception" | "heap" | "kill") => ({
+  DEATH,
+  NODE_OPTIONS: `--import=${new URL("../../support/fatal-role.mjs", import.meta.url).href}`,
+});
+
+/** Returns the number of deaths before the report. */
+export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number> {
+  onTestFinished(() => cluster.destroy());
+  const client = (await startAll(cluster)).client();
+  await enableAuth(client);
+  await client.login("root", "secret");
+  for (const value of ["1", "2"]) await client.put("k", value);
+  await compactAll(client, false);
+  await client.put("k", "last");
+  await expect(client.unary(rpcs.AuthRoleAdd, { name: "fatal" }, PATIENCE)).rejects.toThrow();
+
+  const { reporter, deaths } = await restartUntilReport(cluster);
+  await Promise.all(cluster.members.map((member) => member.kill()));
+  const report = JSON.parse(reporter.log.split("\n").find((line) => line.includes(REPORT)) ?? "");
+  expect(report).toMatchObject({ level: "error", "entry-kind": "authRoleAdd", user: "root", deaths: 2 });
+  const { "entry-index": index, "entry-bytes": bytes } = report;
+  const clusterIds = new Set<string | undefined>();
+  let raised = 0;
+  for (const member of cluster.members) {
+    // With --join, the reporter's store may not have a member's name yet. The command then has the id instead.
+    const name = new RegExp(`[=,](\\w+)=${member.peerUrl}\\b`).exec(report.command)?.[1];
+    const words = String(report.command)
+      .replaceAll(reporter.dataDir, member.dataDir)
+      .replace(/--name=\w+/, `--name=${name}`)
+      .replace(`urls=${reporter.peerUrl}`, `urls=${member.peerUrl}`)
+      .split(" ")
+      .slice(1);
+    const oldFiles = () => readdirSync(`${member.dataDir}/member`, { recursive: true });
+    const files = oldFiles();
+    const result = await run(quorate, words);
+    expect(result).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
+    });
+    expect(oldFiles()).toEqual(files);
+    expect(result.stderr.includes("with the same release")).toBe(cluster.members.length > 1);
+    raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
+    expect(raised).toBeGreaterThan(1e9);
+    clusterIds.add(/in cluster (\w+)/.exec(result.stdout)?.[1]);
+    cluster.replace(member, member.variant(words.filter((word) => /^--(data|wal)-dir/.test(word))));
+  }
+  expect([...clusterIds]).toEqual([expect.any(String)]);
+  await cluster.start();
+  for (const each of cluster.clients) {
+    await each.login("root", "secret");
+    expect(await each.text("k")).toBe("last");
+    expect((await each.unary(rpcs.AuthRoleList, {})).roles).toEqual([]);
+  }
+  expect((await cluster.client().put("k", "new")).header?.revision).toBe(raised + 1);
+  return deaths;
+}
+
+async function restartUntilReport({ members }: Cluster): Promise<{ reporter: MemberProcess; deaths: number }> {
+  for (let deaths = 0; deaths < 20; deaths++) {
+    const dead = await Promise.race(members.map((member) => member.exited().then(() => member)));
+    if (dead.log.includes(REPORT)) return { reporter: dead, deaths };
+    dead.start();
+  }
+  throw new Error("no member has reported the entry");
+}

@@ -1,0 +1,53 @@
+/** `quorate force-new-cluster` next to members that know nothing of its raised revision. */
+import { expect, test } from "vitest";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { type MemberProcess, memberAt, type Place, quorate } from "../../support/cluster.ts";
+import { etcdBinary, run } from "../../support/etcdctl.ts";
+import { releasedCommand } from "../../support/released-version.ts";
+import { PATIENCE } from "../../support/requests.ts";
+import { until } from "../../support/until.ts";
+import { joinCluster, loseDisk, peerUrlOf, readiness } from "../membership/join-cluster.ts";
+
+const FLAGS = ["--etcd-version=3.5"];
+
+test("a released survivor needs an upgrade, after which a released member and an etcd get the raised revision", async () => {
+  const { cluster, places, joinFlags, start, expectKey } = await joinCluster(2);
+  const released = releasedCommand("132d54b1");
+  const [old, lost] = [start(1, FLAGS, "m1", released), start(2, FLAGS, "m2", released)];
+  await cluster.ready();
+  await cluster.client(old).put("key", "value");
+  await loseDisk(lost);
+  lost.start();
+  await readiness(lost, /has no leader/);
+  const force = () => run(quorate, ["force-new-cluster", ...joinFlags]);
+  expect(await force()).toMatchObject({ code: 1, stderr: expect.stringContaining("Upgrade that member") });
+
+  await old.kill();
+  const survivor = start(1, FLAGS);
+  await survivor.logged("joined the cluster's peers");
+  const raised = Number(/The revision is now (\d+)/.exec((await force()).stdout)?.[1]);
+  expect(raised).toBeGreaterThan(2 ** 32);
+  await expectKey(survivor, lost);
+
+  const file = `${cluster.directory}/snapshot.db`;
+  await run(quorate, ["snapshot", "save", file, `--endpoints=${survivor.endpoint}`]);
+  expect((await run(quorate, ["status", file])).stdout).toContain(`, ${raised}, `);
+
+  const client = cluster.client(survivor);
+  const place = { ...(places[2] as Place), name: "m3" };
+  const add = () => client.unary(rpcs.ClusterMemberAdd, { peerURLs: [peerUrlOf(place)] });
+  await until("the addition", () => add().then(Boolean, () => false));
+  const all = places.slice(0, 3).map((each, at) => `m${at + 1}=${peerUrlOf(each)}`);
+  const etcd = memberAt(cluster.directory, place, all.join()).variant(["--initial-cluster-state=existing"], etcdBinary);
+  cluster.include(etcd);
+  await cluster.start([etcd]);
+
+  expect((await cluster.client(etcd).put("later", "value")).header?.revision).toBe(raised + 1);
+  const hashAt = async (member: MemberProcess) => {
+    expect(await cluster.client(member).text("later")).toBe("value");
+    await expect(cluster.client(member).range({ key: "key", revision: 2 })).rejects.toThrow("compacted");
+    await cluster.client(member).unary(rpcs.MaintenanceDefragment, {}, PATIENCE);
+    return (await cluster.client(member).unary(rpcs.MaintenanceHashKV, {}, PATIENCE)).hash;
+  };
+  expect(new Set(await Promise.all([survivor, lost, etcd].map(hashAt))).size).toBe(1);
+});

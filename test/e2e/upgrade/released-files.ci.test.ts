@@ -1,0 +1,148 @@
+/** The kinds of files that releases have written since 0.3.0. See test/fixtures/released. */
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { expect, test } from "vitest";
+import { rpcs } from "../../../proto/generated/services.ts";
+import type { Backend } from "../../../storage/backend.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import { nodeDisk } from "../../../storage/disk/node-disk.ts";
+import { hashKv, restoreMvcc } from "../../../storage/mvcc-walk.ts";
+import { openMemoryStore } from "../../../storage/store/memory-store.ts";
+import { digestOf } from "../../../storage/wal/wal-digest.ts";
+import { lookAtWal } from "../../../storage/wal/wal-look.ts";
+import { archived } from "../../archive/disaster.ts";
+import { noise } from "../../storage/store-fixtures.ts";
+import { quorate, root } from "../../support/cluster.ts";
+import { run } from "../../support/etcdctl.ts";
+import { createForTest, directoryForTest } from "../../support/fixtures.ts";
+import { createRandom } from "../../support/random.ts";
+import { builtRelease, type Release, releasedCommand } from "../../support/released-version.ts";
+import { succeed } from "../backup/data-moves.ts";
+
+const SLOW = { timeout: 400_000 };
+/** As each release has reported them. */
+const FIXTURES = [
+  { release: "b888c1cc", hash: 3_956_022_739, history: "38da421c46af5836", appliedIndex: 94, lease: 0xc982edab3fc8dn },
+  { release: "132d54b1", hash: 3_449_737_042, history: "2449a1c494c5c75a", appliedIndex: 93, lease: 0x9a6a7aba66b1dn },
+  { release: "f93a2427", hash: 3_738_754_379, history: "c67c615f0f16c700", appliedIndex: 93, lease: 0xe078ec2e6a2a3n },
+] as const;
+const REVISIONS = { hashRevision: 77, compactRevision: 56 };
+
+function extracted(release: Release, directory = directoryForTest()): string {
+  execFileSync("tar", ["-xzf", join(root, "test", "fixtures", "released", `${release}.tgz`), "-C", directory]);
+  return directory;
+}
+const printed = async (...words: string[]): Promise<string> => (await succeed(quorate, ...words)).stdout;
+
+test.for(FIXTURES)(
+  "a member of $release has its history, keys, lease and users, and continues its audit log",
+  SLOW,
+  async ({ release, hash, history, appliedIndex, lease }) => {
+    const cluster = await createForTest(1, (_place, _all, directory) => [
+      "--name=r1",
+      "--force-new-cluster",
+      `--audit-log=${directory}/audit1.log`,
+    ]);
+    const [directory, member] = [extracted(release, cluster.directory), cluster.member(0)];
+    renameSync(join(directory, "r1"), member.dataDir);
+    expect(JSON.parse(await printed("inspect", "--json", member.dataDir)).members).toMatchObject([
+      { damage: [], history: { id: history, origin: "founded" }, state: { appliedIndex, keys: 44 } },
+    ]);
+    const lines = readFileSync(`${directory}/audit1.log`, "utf8");
+    await cluster.start();
+    const client = cluster.client();
+    expect(await client.hashKv()).toMatchObject({ hash, ...REVISIONS });
+    expect((await client.unary(rpcs.LeaseLeaseLeases, {})).leases).toEqual([{ ID: lease }]);
+    expect((await client.unary(rpcs.AuthUserGet, { name: "ann" })).roles).toEqual(["ops"]);
+    expect((await client.unary(rpcs.AuthRoleGet, { role: "ops" })).perm).toMatchObject([
+      { key: "/app/", rangeEnd: "/app0" },
+    ]);
+    await client.unary(rpcs.KVDeleteRange, { key: "/app/2" });
+    await member.kill("SIGTERM");
+    expect(readFileSync(`${directory}/audit1.log`, "utf8")).toContain(lines);
+    const deletes = await printed("audit", "--deleted", ...[1, 2, 3].map((n) => `${directory}/audit${n}.log`));
+    expect(deletes.match(/deleted .*/g)).toEqual(["deleted /app/1, /app/10, /app/11 and 8 more", "deleted /app/2"]);
+  },
+);
+
+test.for(FIXTURES)("the archive of $release restores the same keys and history", SLOW, async ({ release, hash }) => {
+  const directory = extracted(release);
+  await printed("restore", `file://${directory}/archive`, `--data-dir=${directory}/new`, "--bump-revision=0");
+  expect(JSON.parse(await printed("hashkv", `${directory}/new`, "-w", "json"))).toEqual({ hash, ...REVISIONS });
+});
+
+test.for(FIXTURES)("a large store starts from the key files of $release", SLOW, async ({ release }) => {
+  const released = await import(join(builtRelease(release), "storage", "store", "memory-store.ts"));
+  const options = { disk: new MemoryDisk(), directory: "/state", largeBytes: 0 };
+  const written: Backend = await released.openMemoryStore(options);
+  const { mvcc } = await restoreMvcc(written);
+  mvcc.beginChange();
+  for (let i = 0; i < 20; i++) mvcc.put(`key ${i}`, noise(createRandom(i), 20_000), 0n);
+  mvcc.endChange();
+  const hash = await hashKv(written, mvcc, 2, mvcc.compactRevision);
+  await written.flush();
+  await written.close();
+
+  const read = new Set<string>();
+  options.disk.before = ({ kind, path }) => void (kind === "read" && read.add(path.slice(-4)));
+  const store = await openMemoryStore(options);
+  expect(await hashKv(store, (await restoreMvcc(store)).mvcc, 2, mvcc.compactRevision)).toBe(hash);
+  expect([read.has(".key"), read.has(".seg")]).toEqual([true, false]);
+  await store.close();
+});
+
+function sealsIn(directory: string): string[] {
+  const names = readdirSync(`${directory}/archive`, { recursive: true, encoding: "utf8" });
+  return names
+    .filter((name) => /seals.*_/.test(name))
+    .map((name) => `${directory}/archive/${name}`)
+    .sort();
+}
+
+test("the log of 132d54b1 has the digests that its seals name", async () => {
+  const directory = extracted("132d54b1");
+  const entries = (await lookAtWal(nodeDisk, `${directory}/r1/member/wal`, 0))?.content?.entries ?? [];
+  const digests = new Map(entries.map((entry) => [entry.index, digestOf(entry)?.toString(16)]));
+  const seals = sealsIn(directory).map((path) => basename(path));
+  expect(seals).toHaveLength(22);
+  for (const seal of seals) expect(digests.get(Number.parseInt(seal, 10))).toBe(seal.split("_")[3]);
+});
+
+test("the seals of 132d54b1 show that the last object is missing", SLOW, async () => {
+  const directory = extracted("132d54b1");
+  const verify = ["archive", "verify", `file://${directory}/archive`];
+  expect(await printed(...verify)).toContain("82 of them compared");
+  const logs = `${directory}/archive/${FIXTURES[1].history}/log`;
+  rmSync(`${logs}/${readdirSync(logs).sort().at(-1)}`);
+  expect(await run(quorate, verify)).toMatchObject({ code: 1, stderr: expect.stringContaining("revision 76") });
+});
+
+test.for([
+  { release: "132d54b1", id: "id-ae123280b1694100" },
+  { release: "f93a2427", id: "id-59e98ec690e692b2" },
+] as const)(
+  "an archive of $release keeps its id and register when it is continued, and that release reads it",
+  SLOW,
+  async ({ release, id }) => {
+    const cluster = await createForTest(1, (_place, _all, directory) => [
+      "--name=r1",
+      "--force-new-cluster",
+      `--archive=file://${directory}/archive`,
+    ]);
+    const directory = extracted(release, cluster.directory);
+    const register = () => readdirSync(`${directory}/archive/.archive`);
+    const before = register();
+    renameSync(join(directory, "r1"), cluster.member(0).dataDir);
+    await cluster.start();
+    await cluster.client().put("after the upgrade", "x");
+    await archived(cluster);
+    await cluster.member(0).kill("SIGTERM");
+    expect(register()).toEqual(expect.arrayContaining(before));
+    expect(register().filter((name) => name.startsWith("id-"))).toEqual([id]);
+    expect(cluster.member(0).log).not.toContain("could not read the notes");
+    for (const program of [quorate, releasedCommand(release)]) {
+      expect((await succeed(program, "archive", "verify", `file://${directory}/archive`)).stdout).toContain("Keys: 45");
+    }
+  },
+);
