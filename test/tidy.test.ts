@@ -47,7 +47,7 @@ const LAYERS = [
   "peer",
   "config",
   "datadir",
-  "replica",
+  "replication",
   "archive",
   "member",
   "services",
@@ -105,9 +105,12 @@ describe("import rules (docs/architecture.md)", () => {
     expect(upwards.map(({ file, target }) => `${file} imports ${target}`)).toEqual([]);
   });
 
-  test("4: replica and member know the peers only as an interface; only main.ts imports a subcommand", () => {
+  test("4: replication and member know the peers only as an interface; only main.ts imports a subcommand", () => {
     expect(
-      violations(/^src\/(replica|member)\//, /^(?!src\/peer\/)|^src\/peer\/(transport|question|history-claim)\.ts$/),
+      violations(
+        /^src\/(replication|member)\//,
+        /^(?!src\/peer\/)|^src\/peer\/(transport|question|history-claim)\.ts$/,
+      ),
     ).toEqual([]);
     const commands = /^src\/(cli|doctor|console)\//;
     const users = all.filter(({ file, target }) => commands.test(target) && !commands.test(file));
@@ -118,7 +121,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^src\/services\//,
-        /^src\/(services|member|api|state|watch|platform|replica)\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$/,
+        /^src\/(services|member|api|state|watch|platform|replication)\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$/,
       ),
     ).toEqual([]);
     const joined = all.filter(

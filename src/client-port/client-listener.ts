@@ -6,7 +6,7 @@ import type { Address } from "../platform/network/address.ts";
 import { Listener, type ListenerOptions } from "../platform/network/listener.ts";
 import { peek } from "../platform/network/peek.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
-import { sleep } from "../replica/timers.ts";
+import { sleep } from "../replication/timers.ts";
 import { PREFACE } from "./rpc/http2/protocol.ts";
 import type { WaitingRoom } from "./waiting-room.ts";
 

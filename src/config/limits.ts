@@ -43,7 +43,7 @@ const defaults = {
   hashTimeoutMs: 120_000,
   /** The same for the comparison before a member serves clients. Other members may be down at that time. */
   initialCheckMs: 30_000,
-  /** The smallest write window (src/replica/write-window.ts). It holds 400 small puts, or two of 1 MiB. */
+  /** The smallest write window (src/replication/write-window.ts). It holds 400 small puts, or two of 1 MiB. */
   writeWindowCost: 1_088 << 10,
   /** A leader that has been behind with applying for this long takes no proposals until it has caught up. */
   applyLagMs: 50,

@@ -5,7 +5,7 @@ import { errors } from "../api/errors.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
@@ -26,15 +26,15 @@ const WAITING_OVERHEAD_BYTES = 2_048;
 /** Submits the commands of clients. Checks the quota before a command is proposed, and again before the response. */
 export class ClientWrites {
   readonly #env: Env;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #access: AccessControl;
   readonly #upkeep: Upkeep;
   readonly #submissions: SubmissionDeps;
   #waitingBytes = 0;
 
-  constructor(env: Env, log: Logger, replica: Replica, access: AccessControl, upkeep: Upkeep) {
+  constructor(env: Env, log: Logger, replicator: Replicator, access: AccessControl, upkeep: Upkeep) {
     this.#env = env;
-    this.#replica = replica;
+    this.#replicator = replicator;
     this.#access = access;
     this.#upkeep = upkeep;
     this.#submissions = {
@@ -59,7 +59,7 @@ export class ClientWrites {
     const submission = new Submission(this.#submissions, costs, waiter);
     if (this.#submitIfRoom(command, call, submission, caller)) return;
     // Commands that wait for space are not proposals yet, so they are counted separately.
-    if (this.#waitingBytes > this.#replica.config.limits.pendingProposalBytes) throw errors.tooManyRequests;
+    if (this.#waitingBytes > this.#replicator.config.limits.pendingProposalBytes) throw errors.tooManyRequests;
     const since = this.#env.now();
     const admitted = async (): Promise<void> => {
       do await withLimits(this.#env, this.#upkeep.quota.waitForRoom(costs, since), call);
@@ -77,7 +77,7 @@ export class ClientWrites {
 
   /** Appends no entry, unless this member was behind and authentication has been disabled. */
   #submitWithoutLogin(command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void {
-    const { config, reads, machine } = this.#replica;
+    const { config, reads, machine } = this.#replicator;
     const bytes = sizeInternalRaftRequest(command);
     if (bytes > config.maxRequestBytes) throw errors.requestTooLarge;
     if (this.#waitingBytes > config.limits.pendingProposalBytes) throw errors.tooManyRequests;
@@ -106,7 +106,7 @@ export class ClientWrites {
     caller: Caller,
   ): boolean {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
-    const { machine, proposals } = this.#replica;
+    const { machine, proposals } = this.#replicator;
     const name = isUpkeep(command) ? UPKEEP : caller.user || (call.certificateName ?? "");
     if (name === UPKEEP) checkAuthRoom(command, machine.auth, this.#upkeep.memory, proposals.heapBytes);
     const writer = { name, origin: call, work: workOf(machine, command), copiedBytes: copiedBytes(machine, command) };
@@ -121,9 +121,9 @@ export class ClientWrites {
   }
 
   #complete(header: OpenHeader): void {
-    header.clusterId = this.#replica.clusterId;
-    header.memberId = this.#replica.memberId;
-    header.raftTerm = this.#replica.machine.appliedTerm;
+    header.clusterId = this.#replicator.clusterId;
+    header.memberId = this.#replicator.memberId;
+    header.raftTerm = this.#replicator.machine.appliedTerm;
   }
 }
 

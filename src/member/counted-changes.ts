@@ -1,6 +1,6 @@
 import type { SoftState } from "../../raft/types.ts";
 import type { Observer } from "../platform/metrics/observer.ts";
-import type { Part } from "../replica/part.ts";
+import type { Part } from "../replication/part.ts";
 import type { Applied } from "../state/machine.ts";
 
 /** Reports new leaders, and leases that were granted or revoked, to the observer. */

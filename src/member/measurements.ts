@@ -1,7 +1,7 @@
 import type { Archiver } from "../archive/member/archiver.ts";
 import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
@@ -16,18 +16,18 @@ export interface PeerMeasurements {
 }
 
 export function measure(
-  replica: Replica,
+  replicator: Replicator,
   { hub }: Watches,
   { memory }: Upkeep,
   history: HistoryKeeper,
   archiver?: Archiver,
 ) {
-  const { machine, backend, wal, proposals } = replica;
+  const { machine, backend, wal, proposals } = replicator;
   return {
-    isLeader: replica.isLeader,
-    isFitToLead: replica.stalls.isFit,
-    leaderPriority: replica.config.leaderPriority,
-    raft: replica.status(),
+    isLeader: replicator.isLeader,
+    isFitToLead: replicator.stalls.isFit,
+    leaderPriority: replicator.config.leaderPriority,
+    raft: replicator.status(),
     pendingProposals: proposals.waitingCount,
     /** Changes that are applied and not yet in the state store. */
     stagedBytes: backend.stagedBytes,
@@ -44,14 +44,14 @@ export function measure(
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes + machine.auth.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
     ...(archiver && { archive: archiver.status }),
-    missingProtections: openGaps(replica.config.protectionGaps, machine.auth.isEnabled),
-    peers: peersOf(replica),
+    missingProtections: openGaps(replicator.config.protectionGaps, machine.auth.isEnabled),
+    peers: peersOf(replicator),
     /** That of this member, and then those of the peers that have another one. */
-    histories: [{ id: replica.memberId, ...history.summary }, ...history.others.list()],
+    histories: [{ id: replicator.memberId, ...history.summary }, ...history.others.list()],
   };
 }
 
-function peersOf({ machine, memberId, transport }: Replica): readonly PeerMeasurements[] {
+function peersOf({ machine, memberId, transport }: Replicator): readonly PeerMeasurements[] {
   const peers: PeerMeasurements[] = [];
   for (const { id } of machine.cluster.members()) {
     const traffic = id === memberId ? undefined : transport.traffic(id);

@@ -3,8 +3,8 @@ import { mvccValues, wouldWait } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
 import type { Archiver } from "../archive/member/archiver.ts";
-import type { Part } from "../replica/part.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { Part } from "../replication/part.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { ClientWrites } from "./client-writes.ts";
@@ -22,7 +22,7 @@ import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
 export interface MemberParts {
-  readonly replica: Replica;
+  readonly replicator: Replicator;
   readonly access: AccessControl;
   readonly audit: AuditTrail | undefined;
   readonly archiver: Archiver | undefined;
@@ -52,9 +52,9 @@ export class RoleListeners implements Part {
 
 /** Connects the interface of the services with the parts of the member. */
 export function createServer(parts: MemberParts): Server {
-  const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  const { config, env, log, machine, backend, reads } = replica;
-  const writes = new ClientWrites(env, log, replica, access, upkeep);
+  const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
+  const { config, env, log, machine, backend, reads } = replicator;
+  const writes = new ClientWrites(env, log, replicator, access, upkeep);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
   const readBarrier: Server["readBarrier"] = (limits) => {
@@ -64,8 +64,8 @@ export function createServer(parts: MemberParts): Server {
   const lowestReported = () => cluster.version.lowestReported();
   const downgradeDeps = { log, cluster: machine.cluster, versions, lowestReported, readBarrier, propose };
   return {
-    memberId: replica.memberId,
-    clusterId: replica.clusterId,
+    memberId: replicator.memberId,
+    clusterId: replicator.clusterId,
     state: machine,
     watch: watches.hub,
     access,
@@ -101,10 +101,10 @@ export function createServer(parts: MemberParts): Server {
     settings: parts.settings,
     replicaLagMs: () => cluster.service.replicaLagMs,
     service: cluster.service,
-    withdrawn: replica.withdrawn,
-    status: () => statusOf(replica, upkeep, cluster.resignation),
+    withdrawn: replicator.withdrawn,
+    status: () => statusOf(replicator, upkeep, cluster.resignation),
     troubles: () => troublesOf(upkeep, cluster.resignation),
-    measure: () => measure(replica, watches, upkeep, cluster.history, parts.archiver),
+    measure: () => measure(replicator, watches, upkeep, cluster.history, parts.archiver),
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

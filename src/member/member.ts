@@ -19,10 +19,10 @@ import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
-import { LostDiskCheck } from "../replica/lost-disk-check.ts";
-import type { Part } from "../replica/part.ts";
-import { PeerInbox } from "../replica/peer-inbox.ts";
-import { Replica, type ReplicaDeps } from "../replica/replica.ts";
+import { LostDiskCheck } from "../replication/lost-disk-check.ts";
+import type { Part } from "../replication/part.ts";
+import { PeerInbox } from "../replication/peer-inbox.ts";
+import { Replicator, type ReplicatorDeps } from "../replication/replicator.ts";
 import { AS_ROOT } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { AuditTrail } from "./audit/audit-trail.ts";
@@ -57,7 +57,7 @@ const AFTER_HANDOVER_MS = 100;
 
 type Autopilot = Part & { readonly ready: Promise<void> };
 
-export interface MemberDeps extends ReplicaDeps, RestartDeps {
+export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
   readonly clock?: Env;
   readonly createTransport: (identity: PeerIdentity, callbacks: PeerCallbacks) => Promise<PeerTransport>;
@@ -82,7 +82,7 @@ export interface MemberDeps extends ReplicaDeps, RestartDeps {
   readonly onCorrupt?: (() => void) | undefined;
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
   /** For --join (lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
-  readonly createAutopilot?: (replica: Replica, cluster: ClusterKeeper) => Autopilot;
+  readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Autopilot;
 }
 
 export interface Member {
@@ -97,7 +97,7 @@ export interface Member {
   extendLease(id: bigint): boolean;
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
-  readonly withdraw: Replica["withdraw"];
+  readonly withdraw: Replicator["withdraw"];
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -108,7 +108,7 @@ export interface Member {
 }
 
 /**
- * Creates a member from the replica and its parts, and starts it. The member owns `data`, and closes it when it stops or
+ * Creates a member from the replicator and its parts, and starts it. The member owns `data`, and closes it when it stops or
  * when this function rejects.
  */
 export async function startMember(config: Config, data: MemberData, deps: MemberDeps): Promise<Member> {
@@ -122,15 +122,15 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, { ...data, restored }, deps, transport, inbox, known);
-    close = () => parts.replica.stop();
-    return run(parts, deps.createAutopilot?.(parts.replica, parts.cluster), deps.entryDeaths);
+    close = () => parts.replicator.stop();
+    return run(parts, deps.createAutopilot?.(parts.replicator, parts.cluster), deps.entryDeaths);
   } catch (error) {
     await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
   }
 }
 
-/** Creates the replica and its parts, and connects them with the messages of other members. Starts nothing. */
+/** Creates the replicator and its parts, and connects them with the messages of other members. Starts nothing. */
 function createParts(
   config: Config,
   data: MemberData,
@@ -142,36 +142,36 @@ function createParts(
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
   const isCorrupt = (): boolean => upkeep.corruptionAlarm.isCorrupt;
-  const replica: Replica = new Replica(config, data, deps, transport, isCorrupt);
-  const lostDiskCheck = createLostDiskCheck(replica, data, onFatal);
+  const replicator: Replicator = new Replicator(config, data, deps, transport, isCorrupt);
+  const lostDiskCheck = createLostDiskCheck(replicator, data, onFatal);
   const limitsOfWatches = watchLimits(config.limits, config.maxRequestBytes);
-  const rootSetup = deps.rootPassword && new RootSetup(replica, deps.passwords, deps.rootPassword);
+  const rootSetup = deps.rootPassword && new RootSetup(replicator, deps.passwords, deps.rootPassword);
   const access = new AccessControl({
     ...deps,
-    scope: replica.scope,
+    scope: replicator.scope,
     machine,
     rootSetup,
     tokenTtlMs: config.authTokenTtlMs,
     areCertificatesUsers: config.areCertificatesUsers,
-    caughtUp: () => replica.reads.sharedBarrier(),
+    caughtUp: () => replicator.reads.sharedBarrier(),
     requestTimeoutMs: requestTimeoutMs(config),
   });
-  const watches = new Watches({ env, scope: replica.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
-  const leases = new LeaseKeeper(replica, clock);
-  const upkeep = new Upkeep(replica, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
+  const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
+  const leases = new LeaseKeeper(replicator, clock);
+  const upkeep = new Upkeep(replicator, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
-  const history: HistoryKeeper = new HistoryKeeper(replica, data, known, () => cluster.departure.leave("refused"));
-  const cluster = new ClusterKeeper(replica, data, lostDiskCheck, history, rootSetup, deps.onRemoved, isCorrupt);
+  const history: HistoryKeeper = new HistoryKeeper(replicator, data, known, () => cluster.departure.leave("refused"));
+  const cluster = new ClusterKeeper(replicator, data, lostDiskCheck, history, rootSetup, deps.onRemoved, isCorrupt);
   const roles = new RoleListeners();
-  const copies = createCopies(replica, upkeep, deps);
-  const scrubber = new Scrubber(replica, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
-  const restart = new RestartCheck(replica, deps);
-  const settings = deps.sharedSettings && new SettingsCheck(replica, deps.sharedSettings);
-  const isWaiting = (id: bigint): boolean => replica.proposals.isWaiting(id);
+  const copies = createCopies(replicator, upkeep, deps);
+  const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
+  const restart = new RestartCheck(replicator, deps);
+  const settings = deps.sharedSettings && new SettingsCheck(replicator, deps.sharedSettings);
+  const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
   const archiver =
     deps.archive && config.archive && !config.archive.isReadOnly
-      ? new Archiver(replica, {
+      ? new Archiver(replicator, {
           archive: deps.archive,
           settings: config.archive,
           disk: deps.disk,
@@ -186,7 +186,7 @@ function createParts(
         })
       : undefined;
   const parts = {
-    replica,
+    replicator,
     restart,
     settings,
     audit,
@@ -202,14 +202,14 @@ function createParts(
   inbox.open({
     lostDiskCheck,
     log: new QuietLog(env, log),
-    isNospace: () => replica.machine.alarms.isActive(AlarmType.NOSPACE),
+    isNospace: () => replicator.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: (input) => {
-      if (input.kind !== "message" || history.firstElection.admits(input.message)) replica.enqueue(input);
+      if (input.kind !== "message" || history.firstElection.admits(input.message)) replicator.enqueue(input);
     },
     routes: routesOf(parts, copies),
     receiveSnapshot: async (message, file) => {
       await history.branches.checkSnapshot(message);
-      await replica.snapshotReceiver.receive(message, file);
+      await replicator.snapshotReceiver.receive(message, file);
     },
     onRefused: () => cluster.departure.leave("refused"),
   });
@@ -217,8 +217,8 @@ function createParts(
 }
 
 function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: Part | undefined): Member {
-  const { replica, access, watches, leases, upkeep, cluster, roles } = parts;
-  replica.run([
+  const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
+  replicator.run([
     access,
     watches,
     leases,
@@ -231,7 +231,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     cluster.priorities,
     roles,
     parts.scrubber,
-    new CountedChanges(replica.observer),
+    new CountedChanges(replicator.observer),
     ...(parts.settings ? [parts.settings] : []),
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
@@ -242,36 +242,36 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
   const { archiver } = parts;
   const joined = archiver ? isMember.then(() => archiver.checked) : isMember;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
-  const ready = replica.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
+  const ready = replicator.config.initialCorruptCheck ? joined.then(checkOwnStore) : joined;
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.then(
     () => {
       cluster.service.ready();
       cluster.priorities.ready();
-      logMissingProtections(replica);
+      logMissingProtections(replicator);
     },
     () => undefined,
   );
   return {
     server: createServer(parts),
     ready,
-    propose: (command) => replica.propose(command),
-    campaign: () => replica.enqueue({ kind: "campaign" }),
+    propose: (command) => replicator.propose(command),
+    campaign: () => replicator.enqueue({ kind: "campaign" }),
     extendLease: (id) => leases.clock.extend(id),
     expireLeases: () => leases.clock.expire(),
     handOver: async () => {
       upkeep.stopCompacting();
       cluster.priorities.stop();
-      if (!replica.isLeader) return;
+      if (!replicator.isLeader) return;
       await cluster.leadership.handOver("before stopping");
-      if (!replica.isLeader) await replica.scope.sleep(AFTER_HANDOVER_MS);
+      if (!replicator.isLeader) await replicator.scope.sleep(AFTER_HANDOVER_MS);
     },
-    withdraw: (reason, refusal) => replica.withdraw(reason, refusal),
-    stop: () => replica.stop(),
+    withdraw: (reason, refusal) => replicator.withdraw(reason, refusal),
+    stop: () => replicator.stop(),
   };
 }
 
-function logMissingProtections({ config, machine, log }: Replica): void {
+function logMissingProtections({ config, machine, log }: Replicator): void {
   for (const reason of openGaps(config.protectionGaps, machine.auth.isEnabled)) {
     log.error({ reason }, "a setting asks for protection that this member does not give");
   }
@@ -289,8 +289,8 @@ function identityOf(config: Config, { memberId, clusterId, machine }: MemberData
   };
 }
 
-function createLostDiskCheck(replica: Replica, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {
-  const { config, scope, log, transport } = replica;
+function createLostDiskCheck(replicator: Replicator, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {
+  const { config, scope, log, transport } = replicator;
   const { memberId, isFounding } = data;
   return new LostDiskCheck({
     scope,
@@ -310,8 +310,8 @@ function founders({ machine, restored }: MemberData): NodeId[] {
   return [...applied, ...Array.from(restored.entries, ({ data }) => decode(raftpb.ConfChange, data).nodeId)];
 }
 
-function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: MemberDeps): Copies {
-  const { env, config, clusterId, memberId, machine, backend, transport } = replica;
+function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { disk }: MemberDeps): Copies {
+  const { env, config, clusterId, memberId, machine, backend, transport } = replicator;
   const others = () => machine.cluster.members().filter(({ id }) => id !== memberId);
   return new Copies({
     env,
@@ -324,26 +324,26 @@ function createCopies(replica: Replica, { corruptionAlarm }: Upkeep, { disk }: M
           (question, argument, timeoutMs) =>
             ask(transport, id, question, { argument, timeoutMs }),
       ),
-    integrity: () => (corruptionAlarm.isCorrupt || replica.isStopping ? undefined : backend.integrity),
+    integrity: () => (corruptionAlarm.isCorrupt || replicator.isStopping ? undefined : backend.integrity),
   });
 }
 
 function routesOf(
-  { replica, access, leases, upkeep, cluster, archiver, audit, settings }: MemberParts,
+  { replicator, access, leases, upkeep, cluster, archiver, audit, settings }: MemberParts,
   copies: Copies,
 ): PeerHttpHandler {
-  const { config, env } = replica;
-  const { cluster: members } = replica.machine;
-  const donor = new Donor(replica, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
+  const { config, env } = replicator;
+  const { cluster: members } = replicator.machine;
+  const donor = new Donor(replicator, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     settings,
     archiver,
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),
-    memberId: replica.memberId,
-    clusterId: replica.clusterId,
+    memberId: replicator.memberId,
+    clusterId: replicator.clusterId,
     cluster: members,
-    announcements: () => unappliedMarked(replica.raft),
+    announcements: () => unappliedMarked(replicator.raft),
     leases: leases.requests,
     promote: async (id, caller, address) => {
       const limits = limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));
@@ -355,14 +355,14 @@ function routesOf(
       const call = { user: access.nameOf(caller), address, operation: "MemberPromote" };
       return await (audit?.forwarded(call, { ID: id }, serve) ?? serve());
     },
-    readBarrier: () => replica.reads.barrier(PATIENT),
+    readBarrier: () => replicator.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     history: (question) => cluster.history.answer(question),
     standing: (request) => cluster.priorities.standings.answer(request),
     service: cluster.service,
-    stalls: () => stallsText(replica),
-    receivedFiles: () => replica.snapshotReceiver.receivedFiles,
-    position: () => positionOf(replica.machine),
+    stalls: () => stallsText(replicator),
+    receivedFiles: () => replicator.snapshotReceiver.receivedFiles,
+    position: () => positionOf(replicator.machine),
     versions: () => versionsOf(members, config.etcdVersion),
   });
 }

@@ -17,8 +17,8 @@ import { ARCHIVE_REPORT, ARCHIVED_INDEX, type Report } from "../archive/member/r
 import { SETTINGS } from "../config/settings-question.ts";
 import { MEMBER_HEADER, type Question } from "../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
-import { MEMBERS, withAnnounced } from "../replica/lost-disk-check.ts";
-import { formatAnswer, SNAPSHOT_FORMAT } from "../replica/snapshots/snapshot-format.ts";
+import { MEMBERS, withAnnounced } from "../replication/lost-disk-check.ts";
+import { formatAnswer, SNAPSHOT_FORMAT } from "../replication/snapshots/snapshot-format.ts";
 import type { Cluster } from "../state/machine.ts";
 import { VERSION } from "./cluster/cluster-version.ts";
 import { PROMOTION, promotionFailure } from "./cluster/membership.ts";

@@ -3,8 +3,8 @@ import { isWithdrawal } from "../api/data-lost.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ConfigError } from "../config/flag-values.ts";
-import type { LostDiskCheck } from "../replica/lost-disk-check.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { LostDiskCheck } from "../replication/lost-disk-check.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
 import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
@@ -14,18 +14,18 @@ import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
  * member can then serve clients. Rejects if the member stops before that, or must not announce itself.
  */
 export async function publish(
-  replica: Replica,
+  replicator: Replicator,
   lostDiskCheck: LostDiskCheck,
   departure: Departure,
   history: HistoryKeeper,
   rootSetup: RootSetup | undefined,
 ): Promise<void> {
-  const { scope, log, memberId } = replica;
-  const { name, heartbeatMs } = replica.config;
-  const { cluster } = replica.machine;
+  const { scope, log, memberId } = replicator;
+  const { name, heartbeatMs } = replicator.config;
+  const { cluster } = replicator.machine;
   const until = async (condition: () => boolean): Promise<void> => {
     while (!condition()) {
-      if (replica.isStopping) throw errors.stopped;
+      if (replicator.isStopping) throw errors.stopped;
       await scope.sleep(heartbeatMs / 4);
     }
   };
@@ -34,13 +34,13 @@ export async function publish(
   let mayAnnounce: boolean | undefined;
   for (;;) {
     // The proposals of a removed or withdrawn member are refused. It waits here until it is stopped.
-    await until(() => !departure.isLeaving && !replica.withdrawn.aborted);
-    if (replica.isStopping) throw errors.stopped;
+    await until(() => !departure.isLeaving && !replicator.withdrawn.aborted);
+    if (replicator.isStopping) throw errors.stopped;
     try {
       // After the announcement, other members know that this member has run. If its log had only the first entries of
       // the cluster then, they would refuse it after a restart, as a member that lost its disk. The read barrier waits
       // for more.
-      await replica.reads.barrier(PATIENT);
+      await replicator.reads.barrier(PATIENT);
       mayAnnounce ??= lostDiskCheck.mayAnnounce(cluster.members());
       if (!mayAnnounce) break;
       await rootSetup?.run();

@@ -1,6 +1,6 @@
 import { isError } from "../../storage/is-error.ts";
 import type { Obstacle, Place } from "../datadir/start/next-start.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { Replicator } from "../replication/replicator.ts";
 
 /** Less than the time between two surveys of the doctor. */
 const PAUSE_MS = 500;
@@ -24,18 +24,18 @@ interface Check {
  * the next check, so a disk or a peer that hangs does not delay the metrics.
  */
 export class RestartCheck {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #deps: RestartDeps;
   /** By the id of this member or of a peer. */
   readonly #checks = new Map<bigint, Check>();
 
-  constructor(replica: Replica, deps: RestartDeps) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, deps: RestartDeps) {
+    this.#replicator = replicator;
     this.#deps = deps;
   }
 
   obstacles(): Obstacle[] {
-    const { machine, memberId, transport, withdrawn } = this.#replica;
+    const { machine, memberId, transport, withdrawn } = this.#replicator;
     const { checkNextStart } = this.#deps;
     if (checkNextStart === undefined || withdrawn.aborted) return [];
     const members = machine.cluster.members();
@@ -50,7 +50,7 @@ export class RestartCheck {
   }
 
   #latest(id: bigint, run: () => Promise<Obstacle[]>): readonly Obstacle[] {
-    const { env, log } = this.#replica;
+    const { env, log } = this.#replicator;
     const check = this.#checks.get(id) ?? { found: [], nextAt: env.now() };
     this.#checks.set(id, check);
     if (env.now() < check.nextAt) return check.found;

@@ -7,7 +7,7 @@ import type { ErrorKind, Trouble } from "../api/condition.ts";
 import type { Waiter } from "../api/waiter.ts";
 import type { Obstacle } from "../datadir/start/next-start.ts";
 import type { Meter, Sliced } from "../platform/scheduling/meter.ts";
-import type { DatabaseFile } from "../replica/snapshots/databases.ts";
+import type { DatabaseFile } from "../replication/snapshots/databases.ts";
 import type { Command } from "../state/command.ts";
 import type { ApplyResult, StateMachine } from "../state/machine.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";

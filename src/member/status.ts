@@ -1,6 +1,6 @@
 import type { ErrorKind, Trouble } from "../api/condition.ts";
 import { errors } from "../api/errors.ts";
-import type { Replica } from "../replica/replica.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { Resignation } from "./cluster/resignation.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
@@ -17,9 +17,9 @@ export interface MemberStatus {
   readonly errors: readonly string[];
 }
 
-export function statusOf(replica: Replica, upkeep: Upkeep, resignation: Resignation): MemberStatus {
-  const { leader, term, commit } = replica.status();
-  const { config, machine, memberId, backend } = replica;
+export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Resignation): MemberStatus {
+  const { leader, term, commit } = replicator.status();
+  const { config, machine, memberId, backend } = replicator;
   const size = backend.size();
   return {
     leader,
@@ -31,7 +31,7 @@ export function statusOf(replica: Replica, upkeep: Upkeep, resignation: Resignat
     dbSizeInUse: size.inUse,
     dbSizeQuota: config.reportedQuotaBytes,
     errors: [
-      ...(replica.withdrawn.aborted ? [replica.withdrawn.reason.message] : []),
+      ...(replicator.withdrawn.aborted ? [replicator.withdrawn.reason.message] : []),
       ...(leader === 0n ? [errors.noLeader.message] : []),
       ...troublesOf(upkeep, resignation).map(({ text }) => `etcdserver: ${text}`),
     ],

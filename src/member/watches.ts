@@ -2,8 +2,8 @@ import type { KeyEvent, Mvcc } from "../../storage/mvcc/mvcc.ts";
 import type { Env } from "../platform/env.ts";
 import { Job } from "../platform/scheduling/job.ts";
 import type { Sliced } from "../platform/scheduling/meter.ts";
-import type { Part } from "../replica/part.ts";
-import type { Scope } from "../replica/scope.ts";
+import type { Part } from "../replication/part.ts";
+import type { Scope } from "../replication/scope.ts";
 import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 

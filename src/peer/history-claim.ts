@@ -49,7 +49,7 @@ export function refusesRequest(identity: PeerIdentity, path: string, headers: Ht
   return !OPEN_PATHS.includes(path) && isForeign(identity, headers, from);
 }
 
-/** A new member must learn from any history that it has run before (src/replica/lost-disk-check.ts). */
+/** A new member must learn from any history that it has run before (src/replication/lost-disk-check.ts). */
 export function refusesResponse(identity: PeerIdentity, path: string, headers: HttpHeaders): boolean {
   const isOpen = path === HISTORY_PATH || (path === "/members" && identity.history?.claim === NEW);
   return !isOpen && isForeign(identity, headers);

@@ -12,14 +12,14 @@ test.each([
 ])("the clocks of two %s the time of the leader", async (_, isReplica, correctionMs) => {
   const env = new FakeEnv();
   const report = { time: env.wallClock() + HOUR_MS, ageMs: 0, writers: [], isFit: true, hasKeys: false };
-  const replica = {
+  const replicator = {
     env,
     memberId: 1n,
     config: { electionMs: 1_000 },
     machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { isReplica }), memberOf(3n, { isReplica })]) },
     transport: { request: async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) }) },
   };
-  const clock = new ClusterClock({ replica, problems: new Map() } as unknown as Context);
+  const clock = new ClusterClock({ replicator, problems: new Map() } as unknown as Context);
   await clock.compare(true, () => undefined);
   expect(clock.time() - env.wallClock()).toBe(correctionMs);
 });

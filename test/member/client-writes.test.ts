@@ -7,7 +7,7 @@ import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import type { AccessControl } from "../../src/member/auth/access-control.ts";
 import { ClientWrites } from "../../src/member/client-writes.ts";
 import type { Upkeep } from "../../src/member/upkeep/upkeep.ts";
-import type { Replica } from "../../src/replica/replica.ts";
+import type { Replicator } from "../../src/replication/replicator.ts";
 import { noUsers } from "../services/no-users.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 import { silent } from "../support/silent-logger.ts";
@@ -19,12 +19,12 @@ function put(writes: ClientWrites) {
   return waiter;
 }
 
-function open(env: FakeEnv, replica: object, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
+function open(env: FakeEnv, replicator: object, hasRoom: () => boolean, waitForRoom: () => Promise<void>) {
   const upkeep = { hasRoom, quota: { waitForRoom } } as unknown as Upkeep;
   return new ClientWrites(
     env,
     silent,
-    replica as Replica,
+    replicator as Replicator,
     { proposerOf: noUsers.callerOf } as unknown as AccessControl,
     upkeep,
   );
@@ -33,10 +33,10 @@ function open(env: FakeEnv, replica: object, hasRoom: () => boolean, waitForRoom
 test("N-11: of the writers that wait for the same measurement, only as many are proposed as there is room for", async () => {
   const env = new FakeEnv();
   let [room, measured] = [0, gate()];
-  const replica = { config: { limits: DEFAULT_LIMITS }, proposals: { propose: vi.fn(() => room--) } };
+  const replicator = { config: { limits: DEFAULT_LIMITS }, proposals: { propose: vi.fn(() => room--) } };
   const writes = open(
     env,
-    replica,
+    replicator,
     () => room > 0,
     () => measured,
   );
@@ -45,14 +45,14 @@ test("N-11: of the writers that wait for the same measurement, only as many are 
     measured.open();
     [room, measured] = [2, gate()];
     await env.settle();
-    expect(replica.proposals.propose).toHaveBeenCalledTimes(total);
+    expect(replicator.proposals.propose).toHaveBeenCalledTimes(total);
   }
 });
 
 test("a caller without a login is refused only after the member has caught up, and its waiting bytes are limited", async () => {
   const env = new FakeEnv();
   let [isEnabled, caughtUp] = [true, gate()];
-  const replica = {
+  const replicator = {
     config: { maxRequestBytes: 100, limits: { pendingProposalBytes: 1 } },
     proposals: { propose: vi.fn() },
     reads: { barrier: () => caughtUp },
@@ -64,13 +64,13 @@ test("a caller without a login is refused only after the member has caught up, a
     },
   } as unknown as AccessControl;
   const upkeep = { hasRoom: () => true } as unknown as Upkeep;
-  const writes = new ClientWrites(env, silent, replica as unknown as Replica, access, upkeep);
+  const writes = new ClientWrites(env, silent, replicator as unknown as Replicator, access, upkeep);
   const refused = put(writes);
   expect(() => put(writes)).toThrow(errors.tooManyRequests);
   caughtUp.open();
   await env.settle();
   expect(refused.fail).toHaveBeenCalledWith(errors.userEmpty);
-  expect(replica.proposals.propose).not.toHaveBeenCalled();
+  expect(replicator.proposals.propose).not.toHaveBeenCalled();
 
   caughtUp = gate();
   const served = put(writes);
@@ -79,14 +79,14 @@ test("a caller without a login is refused only after the member has caught up, a
   caughtUp.open();
   await env.settle();
   expect(served.fail).not.toHaveBeenCalled();
-  expect(replica.proposals.propose).toHaveBeenCalledOnce();
+  expect(replicator.proposals.propose).toHaveBeenCalledOnce();
 });
 
 test("tiny commands that wait for room count with their memory", () => {
-  const replica = { config: { limits: { pendingProposalBytes: 10_000 } } };
+  const replicator = { config: { limits: { pendingProposalBytes: 10_000 } } };
   const writes = open(
     new FakeEnv(),
-    replica,
+    replicator,
     () => false,
     () => gate(),
   );

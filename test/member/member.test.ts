@@ -5,7 +5,7 @@ import { errors } from "../../src/api/errors.ts";
 import { promised } from "../../src/api/waiter.ts";
 import type { Limits } from "../../src/config/limits.ts";
 import type { Member } from "../../src/member/member.ts";
-import { sleep } from "../../src/replica/timers.ts";
+import { sleep } from "../../src/replication/timers.ts";
 import type { Command } from "../../src/state/command.ts";
 import { workOf } from "../../src/state/work.ts";
 import type { DefragmentOptions } from "../../storage/backend.ts";

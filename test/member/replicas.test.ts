@@ -9,7 +9,7 @@ import { makeMember } from "../../src/datadir/recovery/new-member.ts";
 import type { Membership } from "../../src/member/cluster/membership.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { SpareFollowers } from "../../src/replica/spare-followers.ts";
+import { SpareFollowers } from "../../src/replication/spare-followers.ts";
 import { alarmProposal } from "../../src/state/alarms.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";

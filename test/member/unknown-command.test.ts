@@ -3,7 +3,7 @@ import { AuthUserAddRequest, PutRequest } from "../../proto/generated/etcdserver
 import { PATIENT } from "../../src/api/call-limits.ts";
 import type { Member } from "../../src/member/member.ts";
 import { QuietLog } from "../../src/platform/logging/quiet-log.ts";
-import { withoutUnknownCommands } from "../../src/replica/forwarded-proposals.ts";
+import { withoutUnknownCommands } from "../../src/replication/forwarded-proposals.ts";
 import type { Command } from "../../src/state/command.ts";
 import { encodeCommand } from "../../src/state/entry.ts";
 import { UnknownCommandError } from "../../src/state/unknown-command.ts";

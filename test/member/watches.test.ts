@@ -5,7 +5,7 @@ import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { watchLimits } from "../../src/member/watch-limits.ts";
 import { Watches } from "../../src/member/watches.ts";
-import { Scope } from "../../src/replica/scope.ts";
+import { Scope } from "../../src/replication/scope.ts";
 import type { Applied, AuthFact } from "../../src/state/machine.ts";
 import type { DiskFile } from "../../storage/disk/disk.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";

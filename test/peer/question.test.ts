@@ -19,8 +19,8 @@ import { ECHO, LINKS, SERVICE } from "../../src/member/service/service-questions
 import { HASH } from "../../src/member/upkeep/corruption-check.ts";
 import { ask, MEMBER_HEADER, type Question } from "../../src/peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../src/peer/transport.ts";
-import { MEMBERS } from "../../src/replica/lost-disk-check.ts";
-import { formatAnswer, SNAPSHOT_FORMAT } from "../../src/replica/snapshots/snapshot-format.ts";
+import { MEMBERS } from "../../src/replication/lost-disk-check.ts";
+import { formatAnswer, SNAPSHOT_FORMAT } from "../../src/replication/snapshots/snapshot-format.ts";
 import { projectFiles } from "../support/project-files.ts";
 
 const PEER = 0xa2n;

@@ -22,7 +22,7 @@ import {
   type PeerTransport,
 } from "../../src/peer/transport.ts";
 import type { Env } from "../../src/platform/env.ts";
-import { SNAPSHOT_FORMAT } from "../../src/replica/snapshots/snapshot-format.ts";
+import { SNAPSHOT_FORMAT } from "../../src/replication/snapshots/snapshot-format.ts";
 import { append, type Counter } from "./collections.ts";
 import { type LinkLimits, type Load, NarrowLink } from "./narrow-link.ts";
 import type { Random } from "./random.ts";

@@ -1,8 +1,8 @@
 import type { Entry, SoftState } from "../../../raft/types.ts";
 import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { Applied } from "../../state/machine.ts";
 import { EffectHasher } from "../marks.ts";
 import type { ArchiveStatus } from "../status.ts";
@@ -36,10 +36,10 @@ export class Archiver implements Part {
   #onChecked = (): void => undefined;
   #run: { readonly startedAt: number; readonly shipping: Promise<void>; readonly upkeep: Promise<void> } | undefined;
 
-  constructor(replica: Replica, deps: ArchiverDeps) {
-    this.#tools = createTools(replica, deps, this.#stopping.signal);
+  constructor(replicator: Replicator, deps: ArchiverDeps) {
+    this.#tools = createTools(replicator, deps, this.#stopping.signal);
     this.#driver = new Driver(this.#tools);
-    this.#times = new CommitTimes(replica);
+    this.#times = new CommitTimes(replicator);
     this.checked = new Promise((resolve) => {
       this.#onChecked = resolve;
     });
@@ -47,8 +47,8 @@ export class Archiver implements Part {
 
   /** For operators. */
   get status(): ArchiveStatus {
-    const { archive, marks, replica, settings, state } = this.#tools;
-    const now = replica.env.now();
+    const { archive, marks, replicator, settings, state } = this.#tools;
+    const now = replicator.env.now();
     const problems = this.#tools.problems.byKind;
     const isSilent = !state.hasProbed && now - (this.#run?.startedAt ?? now) > SILENCE_MS;
     if (isSilent && !problems.has("access")) {
@@ -60,10 +60,10 @@ export class Archiver implements Part {
 
   /** For peers. */
   get report(): Report {
-    const { confirmation, notes, ownLog, problems, replica, settings, state, verifier } = this.#tools;
+    const { confirmation, notes, ownLog, problems, replicator, settings, state, verifier } = this.#tools;
     const { position, upkeep } = state.leadership ?? {};
     return {
-      time: Math.floor(replica.env.wallClock()),
+      time: Math.floor(replicator.env.wallClock()),
       retentionMs: Math.ceil(settings.retentionMs),
       archiveId: state.archiveId,
       shipped: state.shipped,
@@ -84,18 +84,18 @@ export class Archiver implements Part {
   }
 
   get #verified(): Report["verified"] {
-    const { replica, state } = this.#tools;
+    const { replicator, state } = this.#tools;
     if (state.verified === undefined) return undefined;
     const { passedAt, isReplayed, through } = state.verified;
-    return { agoMs: Math.floor(replica.env.now() - passedAt), isReplayed, through };
+    return { agoMs: Math.floor(replicator.env.now() - passedAt), isReplayed, through };
   }
 
   /** Every member keeps its log until it is in the archive, because it may lead next. */
   get logNeededAfter(): number {
-    const { replica, state, wal } = this.#tools;
+    const { replicator, state, wal } = this.#tools;
     const index = state.baseInFlight?.restartsLog ? state.baseInFlight.index : (state.shipped?.index ?? 0);
     const isCutAlready = index > 0 && index + 1 < wal.firstIndex;
-    if (isCutAlready || wal.segmentCount > replica.config.keepSegments + BACKLOG_FILES) return Infinity;
+    if (isCutAlready || wal.segmentCount > replicator.config.keepSegments + BACKLOG_FILES) return Infinity;
     // A survey reads the last shipped entry, and that needs the term of the entry before it.
     return Math.max(0, index - 2);
   }
@@ -111,7 +111,7 @@ export class Archiver implements Part {
   }
 
   #startDriver(): void {
-    const { env, scope } = this.#tools.replica;
+    const { env, scope } = this.#tools.replicator;
     const patience = scope.after(FIRST_CHECK_MS, this.#onChecked);
     const started = this.#driver.runStart().then(() => {
       patience.cancel();
@@ -125,14 +125,14 @@ export class Archiver implements Part {
   }
 
   appliedInPart(events: readonly KeyEvent[]): void {
-    this.#hasher.add(events, this.#tools.replica.machine.auth.revision);
+    this.#hasher.add(events, this.#tools.replicator.machine.auth.revision);
   }
 
   applied(outcome: Applied, entry: Entry): void {
-    const { clock, marks, replica } = this.#tools;
-    const now = replica.env.now();
+    const { clock, marks, replicator } = this.#tools;
+    const now = replicator.env.now();
     const time = clock.time(now);
-    const hash = this.#hasher.finish(outcome, replica.machine.auth.revision);
+    const hash = this.#hasher.finish(outcome, replicator.machine.auth.revision);
     marks.add(outcome, hash, entry.data.length, this.#times.earliest(time, now), time, now);
   }
 
@@ -154,7 +154,7 @@ export class Archiver implements Part {
     const tools = this.#tools;
     const abort = (): void => this.#stopping.abort(errors.stopped);
     if (tools.state.leadership?.position === undefined || isShippingStuck(tools.state)) abort();
-    const limit = tools.replica.env.setTimer(abort, LAST_UPLOAD_MS);
+    const limit = tools.replicator.env.setTimer(abort, LAST_UPLOAD_MS);
     await this.#run?.shipping;
     const position = this.#writablePosition;
     if (position !== undefined) await attempt(tools, "log", () => shipLog(tools, position));

@@ -14,13 +14,13 @@ export class ClusterClock {
   #dueAt = Number.NEGATIVE_INFINITY;
 
   constructor(context: Context) {
-    const { env } = context.replica;
+    const { env } = context.replicator;
     this.#context = context;
     this.#offsetMs = env.wallClock() - env.now();
   }
 
-  time(now = this.#context.replica.env.now()): number {
-    const time = this.#context.replica.env.wallClock();
+  time(now = this.#context.replicator.env.now()): number {
+    const time = this.#context.replicator.env.wallClock();
     if (Math.abs(time - now - this.#offsetMs) > CLOCK_TOLERANCE_MS) {
       this.#correctionMs = 0;
       this.#setAt = now;
@@ -32,9 +32,9 @@ export class ClusterClock {
 
   /** Compares the clocks if that is due. `onShift` learns by how much the times since a moment (env.now()) were wrong. */
   async compare(isUrgent: boolean, onShift: (since: number, ms: number) => void): Promise<void> {
-    const { replica, problems } = this.#context;
+    const { replicator, problems } = this.#context;
     this.time();
-    const askedAt = replica.env.now();
+    const askedAt = replicator.env.now();
     if (!isUrgent && askedAt < this.#dueAt) return;
     const reports = (await reportsOfPeers(this.#context)).filter(
       ({ errorMs, isReplica }) => !isReplica && errorMs < CLOCK_TOLERANCE_MS / 3,
@@ -46,9 +46,9 @@ export class ClusterClock {
       clocks.filter((other) => Math.abs(other - clock) <= CLOCK_TOLERANCE_MS).length > clocks.length / 2;
     const common = clocks.find(isCommon);
     if (common !== undefined) this.#dueAt = askedAt + COMPARE_EVERY_MS;
-    const hasPeers = replica.machine.cluster
+    const hasPeers = replicator.machine.cluster
       .members()
-      .some(({ id, isReplica }) => id !== replica.memberId && !isReplica);
+      .some(({ id, isReplica }) => id !== replicator.memberId && !isReplica);
     if (clocks.length === 1 && hasPeers) return;
     const aheadMs = common ?? clocks.find((clock) => Math.abs(clock) > CLOCK_TOLERANCE_MS) ?? 0;
     const text =

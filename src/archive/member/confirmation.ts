@@ -34,8 +34,8 @@ export class Confirmation {
   }
 
   async confirm({ archiveId, sealed }: Report): Promise<void> {
-    const { archive, problems, replica } = this.#context;
-    const [now, { term }, last] = [replica.env.now(), replica.role, this.#confirmed];
+    const { archive, problems, replicator } = this.#context;
+    const [now, { term }, last] = [replicator.env.now(), replicator.role, this.#confirmed];
     if (sealed === undefined || archiveId === undefined) return;
     if (term === last.term && now - last.at < (sealed.index === last.index ? IDLE_MS : BUSY_MS)) return;
     if (this.#missing && now - this.#lookedAt < Math.min(BUSY_MS, (now - this.#missing.since) / 4)) return;

@@ -3,8 +3,8 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Wal } from "../../../storage/wal/wal.ts";
 import type { ArchiveConfig } from "../../config/archive.ts";
 import type { History } from "../../datadir/history/history-file.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Databases } from "../../replica/snapshots/databases.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Databases } from "../../replication/snapshots/databases.ts";
 import type { Archive } from "../archive.ts";
 import type { Overview } from "../overview.ts";
 import type { Problems } from "./problems.ts";
@@ -36,7 +36,7 @@ export interface ArchiverDeps {
 
 /** What the files of this folder share. */
 export interface Context extends ArchiverDeps {
-  readonly replica: Replica;
+  readonly replicator: Replicator;
   /** Aborted when the member stops. That also ends all calls of `archive`. */
   readonly signal: AbortSignal;
   readonly state: State;

@@ -1,5 +1,5 @@
 import { assert } from "../../../raft/assert.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Facts } from "./decisions/facts.ts";
 import {
   type NextStep,
@@ -26,8 +26,8 @@ export class Driver {
 
   constructor(tools: Tools) {
     this.#tools = tools;
-    this.#shipping = tools.replica.scope.child();
-    this.#upkeep = tools.replica.scope.child();
+    this.#shipping = tools.replicator.scope.child();
+    this.#upkeep = tools.replicator.scope.child();
     this.#roundMs = roundMsOf(tools.settings.intervalMs);
   }
 
@@ -36,16 +36,17 @@ export class Driver {
   }
 
   async runShipping(): Promise<void> {
-    const { replica, state } = this.#tools;
+    const { replicator, state } = this.#tools;
     while (!this.#shipping.hasEnded) {
-      const endsAt = replica.env.now() + this.#roundMs;
+      const endsAt = replicator.env.now() + this.#roundMs;
       const wasStuck = isShippingStuck(state);
       this.#enterRole();
-      if (state.leadership !== undefined) state.leadership.roundAt = replica.env.now();
+      if (state.leadership !== undefined) state.leadership.roundAt = replicator.env.now();
       await this.#round(nextShippingStep);
-      if (wasStuck && !isShippingStuck(state) && replica.isLeader) replica.log.info({}, "the archive works again");
-      const isNewlyElected = replica.isLeader && state.leadership?.term !== replica.role.term;
-      if (!isNewlyElected) await this.#shipping.sleep(Math.max(0, endsAt - replica.env.now()));
+      if (wasStuck && !isShippingStuck(state) && replicator.isLeader)
+        replicator.log.info({}, "the archive works again");
+      const isNewlyElected = replicator.isLeader && state.leadership?.term !== replicator.role.term;
+      if (!isNewlyElected) await this.#shipping.sleep(Math.max(0, endsAt - replicator.env.now()));
     }
   }
 
@@ -78,22 +79,22 @@ export class Driver {
 
   /** Brings the state in line with Raft's role. The failures of the other role end, because no step would try them again. */
   #enterRole(): void {
-    const { replica, state } = this.#tools;
-    if (!replica.isLeader) state.leadership = undefined;
-    else if (state.leadership?.term !== replica.role.term) state.leadership = newLeadership(replica.role.term);
-    for (const activity of replica.isLeader ? OF_FOLLOWERS : OF_LEADERS) endFailure(this.#tools, activity);
-    if (!replica.isLeader && state.hasSurveyed) endFailure(this.#tools, "listing");
+    const { replicator, state } = this.#tools;
+    if (!replicator.isLeader) state.leadership = undefined;
+    else if (state.leadership?.term !== replicator.role.term) state.leadership = newLeadership(replicator.role.term);
+    for (const activity of replicator.isLeader ? OF_FOLLOWERS : OF_LEADERS) endFailure(this.#tools, activity);
+    if (!replicator.isLeader && state.hasSurveyed) endFailure(this.#tools, "listing");
   }
 
   #facts(): Facts {
-    const { clock, history, isCorrupt, keys, replica, retentions, settings } = this.#tools;
+    const { clock, history, isCorrupt, keys, replicator, retentions, settings } = this.#tools;
     return {
-      now: replica.env.now(),
+      now: replicator.env.now(),
       time: clock.time(),
-      leadingTerm: replica.isLeader ? replica.role.term : undefined,
+      leadingTerm: replicator.isLeader ? replicator.role.term : undefined,
       hasHistoryId: history() !== undefined,
-      appliedIndex: replica.machine.appliedIndex,
-      storeBytes: replica.backend.inUseBytes,
+      appliedIndex: replicator.machine.appliedIndex,
+      storeBytes: replicator.backend.inUseBytes,
       isCorrupt: isCorrupt(),
       keys,
       intervalMs: settings.intervalMs,

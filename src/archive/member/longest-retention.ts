@@ -50,7 +50,7 @@ export class Retentions {
 
   /** Called once per heartbeat interval. */
   tick(): void {
-    const { env, transport } = this.#context.replica;
+    const { env, transport } = this.#context.replicator;
     for (const { id } of this.#peers) {
       const connectedAt = transport.activeSince(id);
       const last = this.#questions.get(id);
@@ -64,7 +64,7 @@ export class Retentions {
   }
 
   get #peers() {
-    const { machine, memberId } = this.#context.replica;
+    const { machine, memberId } = this.#context.replicator;
     return machine.cluster.members().filter(({ id }) => id !== memberId);
   }
 

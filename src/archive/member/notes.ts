@@ -56,7 +56,7 @@ export class Notes {
 
   constructor(context: Context) {
     this.#context = context;
-    this.#log = new QuietLog(context.replica.env, context.replica.log);
+    this.#log = new QuietLog(context.replicator.env, context.replicator.log);
   }
 
   get isOpen(): boolean {
@@ -69,12 +69,12 @@ export class Notes {
   }
 
   async open(): Promise<void> {
-    const { replica, signal, state } = this.#context;
+    const { replicator, signal, state } = this.#context;
     const saved = await this.#read(FILE, isSaved);
     const single = await this.#read(FILE_OF_ONE_ENTRY, isEntryId);
     this.addEntries([...(saved?.entries ?? []), ...(single ? [single] : [])]);
     for (const { member, ms } of saved?.retentions ?? []) this.#retentions.set(member, ms);
-    if (saved) state.sealedAge = { ms: saved.sealedAgeMs, learnedAt: replica.env.now() - saved.runSinceMs };
+    if (saved) state.sealedAge = { ms: saved.sealedAgeMs, learnedAt: replicator.env.now() - saved.runSinceMs };
     this.#failedReplay = saved?.failedReplay;
     this.#isOpen = !signal.aborted;
   }
@@ -120,7 +120,7 @@ export class Notes {
 
   /** Called once per heartbeat interval. */
   tick(): void {
-    if (this.#context.replica.env.now() >= this.#saveAt) void this.save();
+    if (this.#context.replicator.env.now() >= this.#saveAt) void this.save();
   }
 
   /** Never rejects: a member whose own disk fails must still upload its log. */
@@ -146,12 +146,12 @@ export class Notes {
   }
 
   async #write(): Promise<void> {
-    const { disk, replica, settings, state } = this.#context;
-    const now = replica.env.now();
+    const { disk, replicator, settings, state } = this.#context;
+    const now = replicator.env.now();
     this.#saveAt = now + Math.max(MIN_SAVE_MS, Math.min(MAX_SAVE_MS, settings.retentionMs / SAVES_PER_RETENTION));
     const saved: Saved = {
       entries: this.#entries,
-      retentions: replica.machine.cluster.members().flatMap(({ id }) => {
+      retentions: replicator.machine.cluster.members().flatMap(({ id }) => {
         const ms = this.retentionOf(id);
         return ms === undefined ? [] : { member: hexId(id), ms };
       }),
@@ -159,13 +159,13 @@ export class Notes {
       runSinceMs: Math.floor(now - state.sealedAge.learnedAt),
       failedReplay: this.#failedReplay,
     };
-    await replaceFile(disk, `${memberDirOf(replica.config)}/${FILE}`, Buffer.from(JSON.stringify(saved)));
+    await replaceFile(disk, `${memberDirOf(replicator.config)}/${FILE}`, Buffer.from(JSON.stringify(saved)));
   }
 
   /** Returns undefined if the file is missing or unusable. */
   async #read<T>(name: string, isValid: (value: unknown) => value is T): Promise<T | undefined> {
-    const { disk, replica } = this.#context;
-    const path = `${memberDirOf(replica.config)}/${name}`;
+    const { disk, replicator } = this.#context;
+    const path = `${memberDirOf(replicator.config)}/${name}`;
     try {
       const file = await disk.open(path);
       if (file === undefined) return undefined;
@@ -175,7 +175,7 @@ export class Notes {
       if (content === undefined) throw new Error("the file is damaged");
       return content;
     } catch (error) {
-      replica.log.warn({ path, error: messageOf(error) }, "could not read the notes about the archive");
+      replicator.log.warn({ path, error: messageOf(error) }, "could not read the notes about the archive");
       return undefined;
     }
   }

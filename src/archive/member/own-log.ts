@@ -38,7 +38,7 @@ export class OwnLog {
 
   /** Accepts what this member or a peer knows about the uploads of the cluster. */
   learn({ writers = [], entries = [], shipped }: Partial<Pick<Report, "writers" | "entries" | "shipped">>): void {
-    const { appliedIndex } = this.#context.replica.machine;
+    const { appliedIndex } = this.#context.replicator.machine;
     this.#writers = [...new Set([...writers, ...this.#writers])].slice(0, KNOWN_WRITERS);
     // A copy of this disk could continue with other entries after the applied index.
     this.#notes.addEntries(entries.filter(({ index }) => index <= appliedIndex));
@@ -53,13 +53,13 @@ export class OwnLog {
 
   /** Returns undefined if the log no longer has the first entry. */
   async read(from: number, through: number): Promise<readonly Entry[] | undefined> {
-    const { signal, wal, replica } = this.#context;
+    const { signal, wal, replicator } = this.#context;
     signal.throwIfAborted();
     try {
       return (await wal.read(from, through, BLOCK_BYTES))?.entries;
     } catch (error) {
       if (!(error instanceof WalDamagedError)) throw error;
-      replica.logDamaged(error);
+      replicator.logDamaged(error);
       return undefined;
     }
   }
@@ -83,7 +83,7 @@ export class OwnLog {
   async noteEnd(shipped: HistoryPoint): Promise<void> {
     const { index } = shipped;
     this.learn({ shipped });
-    if (index <= 0 || index > this.#context.replica.machine.appliedIndex) return;
+    if (index <= 0 || index > this.#context.replicator.machine.appliedIndex) return;
     const end = this.#noted(index) ?? { index, ...(await this.identify(index)) };
     if (end.fingerprint !== 0) this.#notes.setEnd(end);
   }
@@ -94,7 +94,7 @@ export class OwnLog {
 
   /** Compares the object's last entry with the log, or else with the notes. If both lack it, the object's writer may be known. */
   async ownership(history: string, { index, fingerprint, seal }: ArchiveObject): Promise<Ownership> {
-    const { machine, reads } = this.#context.replica;
+    const { machine, reads } = this.#context.replicator;
     // Only committed entries are shipped, so this member has all of its cluster's after the barrier.
     if (index > machine.appliedIndex) await reads.barrier(PATIENT);
     if (index > machine.appliedIndex) return "other";

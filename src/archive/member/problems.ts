@@ -1,5 +1,5 @@
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { ProblemKind } from "../status.ts";
 import type { Activity } from "./state.ts";
 
@@ -29,9 +29,9 @@ export class Problems {
   readonly #texts = new Map<Cause, string>();
   readonly #failures = new Map<Activity, string>();
 
-  constructor(replica: Replica, url: string) {
+  constructor(replicator: Replicator, url: string) {
     this.#url = url;
-    this.#log = new QuietLog(replica.env, replica.log);
+    this.#log = new QuietLog(replicator.env, replicator.log);
   }
 
   get byKind(): Map<ProblemKind, string> {

@@ -2,7 +2,7 @@
 import type { HistoryPoint } from "../../datadir/history/descent.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../platform/json-shape.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { ClusterMember } from "../../state/machine.ts";
 import { isHistoryPoint } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
@@ -139,20 +139,20 @@ export const ARCHIVED_INDEX: Question<number> = {
 };
 
 interface Asker {
-  readonly replica: Replica;
+  readonly replicator: Replicator;
   readonly signal: AbortSignal;
 }
 
 /** A missing answer is not logged. The lag and the age of the verification show a lasting silence. */
-export function askPeer<Answer>({ replica, signal }: Asker, peer: bigint, question: Question<Answer>) {
-  return ask(replica.transport, peer, question, { timeoutMs: replica.config.electionMs, signal });
+export function askPeer<Answer>({ replicator, signal }: Asker, peer: bigint, question: Question<Answer>) {
+  return ask(replicator.transport, peer, question, { timeoutMs: replicator.config.electionMs, signal });
 }
 
 export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer, ARCHIVE_REPORT).then(answerIn);
 
 /** Returns the reports of all peers that answer. `aheadMs` compares their clock with this one, give or take `errorMs`. */
 export async function reportsOfPeers(context: Asker) {
-  const { env, machine, memberId } = context.replica;
+  const { env, machine, memberId } = context.replicator;
   const askedAt = env.now();
   const one = async ({ id, isReplica = false }: ClusterMember) => {
     const report = id === memberId ? undefined : await reportOf(context, id);

@@ -22,11 +22,11 @@ export class Verifier {
 
   /** Begins the task if it is assigned to this member, and ends any other task. */
   workOn(task: Task | undefined): void {
-    const { archive, replica, signal: stopping } = this.#context;
+    const { archive, replicator, signal: stopping } = this.#context;
     if (task?.id === this.#job?.id) return;
     this.#job?.ending.abort(errors.stopped);
     this.#job = undefined;
-    if (task?.verifier !== hexId(replica.memberId) || stopping.aborted) return;
+    if (task?.verifier !== hexId(replicator.memberId) || stopping.aborted) return;
     this.#job = { id: task.id, ending: new AbortController() };
     const job = this.#job;
     const { signal } = job.ending;

@@ -6,7 +6,7 @@ import { onAbort } from "../../client/abortable.ts";
 import type { Config } from "../../config/config.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
-import { Scope } from "../../replica/scope.ts";
+import { Scope } from "../../replication/scope.ts";
 import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";
 import { holeText, NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
 import {
@@ -178,7 +178,7 @@ async function damageOf(archive: Archive, history: string, base: Base | undefine
 
 /** Returns false if this member lacks the key, the memory or the disk space. */
 async function tryReplay(context: Context, history: string, route: Route): Promise<boolean> {
-  const { archive, settings, replayRoom, disk, replica } = context;
+  const { archive, settings, replayRoom, disk, replicator } = context;
   const isEncrypted = [route.base, ...route.logs].some(({ path }) => path.endsWith(ENCRYPTED));
   const hasKeys = settings.identityFile !== undefined && archive.keyProblem === undefined;
   if (replayRoom === undefined || (isEncrypted && !hasKeys)) return false;
@@ -189,16 +189,16 @@ async function tryReplay(context: Context, history: string, route: Route): Promi
     if (await escapesChecksums(archive, history, route, error))
       throw new ReplayError(messageOf(error), { cause: error });
     if (!(error instanceof NoRoomError || ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? ""))) throw error;
-    replica.log.info({ reason: messageOf(error) }, "no room to replay the archive; comparing its checksums");
+    replicator.log.info({ reason: messageOf(error) }, "no room to replay the archive; comparing its checksums");
     return false;
   } finally {
-    await disk.removeTree(replayDirOf(replica.config));
+    await disk.removeTree(replayDirOf(replicator.config));
   }
 }
 
 async function replayWithin(room: ReplayRoom, context: Context, route: Route): Promise<void> {
-  const { archive, disk, replica, freeHeapBytes } = context;
-  const { env, config, machine, backend: own } = replica;
+  const { archive, disk, replicator, freeHeapBytes } = context;
+  const { env, config, machine, backend: own } = replicator;
   const [directory, scope, ending] = [replayDirOf(config), new Scope(env), new AbortController()];
   const { signal } = ending;
   const checkHeap = (bytes: number): void => {
@@ -228,7 +228,7 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
   watch().catch((error: unknown) => ending.abort(error));
   try {
     const progress = createProgress(
-      (line) => replica.log.debug({ progress: line.trim() }, "replaying the archive"),
+      (line) => replicator.log.debug({ progress: line.trim() }, "replaying the archive"),
       env.now,
     );
     const deps = { archive, disk, config, progress, signal, wallClock: env.wallClock, trial: { pause, checkHeap } };

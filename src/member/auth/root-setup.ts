@@ -2,7 +2,7 @@ import { hasRun } from "../../../storage/stored-json.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
 import type { RootPassword } from "../../config/root-password.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import { ROOT } from "../../state/auth/auth-state.ts";
 import type { Command } from "../../state/command.ts";
 import type { Auth } from "../../state/machine.ts";
@@ -28,29 +28,29 @@ function nextStep(auth: Auth): Step | undefined {
  * member can continue after a crash. A command that another member has already sent changes nothing.
  */
 export class RootSetup {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #passwords: Passwords;
   readonly #password: RootPassword;
   /** Once it has begun, a write through a member without the password does not end the setup. */
   #isRunning = false;
 
-  constructor(replica: Replica, passwords: Passwords, password: RootPassword) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, passwords: Passwords, password: RootPassword) {
+    this.#replicator = replicator;
     this.#passwords = passwords;
     this.#password = password;
   }
 
   /** Whether this member has never served, and its cluster is unused. Any other cluster may have clients without a password. */
   get isPending(): boolean {
-    const { auth, cluster, leases, mvcc } = this.#replica.machine;
+    const { auth, cluster, leases, mvcc } = this.#replicator.machine;
     if (this.#isRunning) return true;
     if (mvcc.currentRevision > 1 || leases.size > 0) return false;
-    return !hasRun(cluster.member(this.#replica.memberId)) && nextStep(auth) !== undefined;
+    return !hasRun(cluster.member(this.#replicator.memberId)) && nextStep(auth) !== undefined;
   }
 
   /** Must follow a read barrier, and succeed before the member announces itself. Can be repeated unless it throws ConfigError. */
   async run(): Promise<void> {
-    const { machine, log } = this.#replica;
+    const { machine, log } = this.#replicator;
     if (this.isPending) await this.#enable(this.#password());
     if (machine.auth.isEnabled) return;
     const advice = "add the user root with the role root, and run `quorate auth enable`";
@@ -58,7 +58,7 @@ export class RootSetup {
   }
 
   async #enable(password: string): Promise<void> {
-    const { machine, log, reads } = this.#replica;
+    const { machine, log, reads } = this.#replicator;
     const { auth } = machine;
     this.#isRunning = true;
     const hashedPassword = Buffer.from(await this.#passwords.hash(password, PATIENT), "latin1").toString("base64");
@@ -70,7 +70,7 @@ export class RootSetup {
     // Hashing takes a while.
     await reads.barrier(PATIENT);
     for (let step = nextStep(auth); step !== undefined; step = nextStep(auth)) {
-      await this.#replica.propose(commands[step]).catch((error: unknown) => {
+      await this.#replicator.propose(commands[step]).catch((error: unknown) => {
         // Another member was faster: it has added root, or has enabled authentication.
         if (error !== errors.userExists && error !== errors.userEmpty) throw error;
       });

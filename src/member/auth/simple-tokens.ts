@@ -1,5 +1,5 @@
 import type { Timer } from "../../platform/env.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 
 interface Login {
   readonly user: string;

@@ -4,12 +4,12 @@ import { hexId } from "../../api/ids.ts";
 import { promised } from "../../api/waiter.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
-import { advanceFirstElection } from "../../replica/first-election.ts";
-import { Leadership } from "../../replica/leadership.ts";
-import type { LostDiskCheck } from "../../replica/lost-disk-check.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Scope } from "../../replica/scope.ts";
+import { advanceFirstElection } from "../../replication/first-election.ts";
+import { Leadership } from "../../replication/leadership.ts";
+import type { LostDiskCheck } from "../../replication/lost-disk-check.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
 import type { HistoryKeeper } from "../lifecycle/history/history-keeper.ts";
@@ -34,7 +34,7 @@ export class ClusterKeeper implements Part {
   readonly departure: Departure;
   readonly service: ServiceCheck;
   readonly history: HistoryKeeper;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #data: MemberData;
   readonly #lostDiskCheck: LostDiskCheck;
   readonly #rootSetup: RootSetup | undefined;
@@ -46,7 +46,7 @@ export class ClusterKeeper implements Part {
   });
 
   constructor(
-    replica: Replica,
+    replicator: Replicator,
     data: MemberData,
     lostDiskCheck: LostDiskCheck,
     history: HistoryKeeper,
@@ -54,11 +54,11 @@ export class ClusterKeeper implements Part {
     onRemoved: () => void,
     isCorrupt: () => boolean,
   ) {
-    const { config, env, log, machine, memberId, raft, transport } = replica;
+    const { config, env, log, machine, memberId, raft, transport } = replicator;
     const { cluster } = machine;
-    const softState = (): SoftState => replica.role;
-    const common = { env, scope: replica.scope, log, memberId, cluster, raft, transport, softState };
-    this.#replica = replica;
+    const softState = (): SoftState => replicator.role;
+    const common = { env, scope: replicator.scope, log, memberId, cluster, raft, transport, softState };
+    this.#replicator = replicator;
     this.#data = data;
     this.history = history;
     this.#lostDiskCheck = lostDiskCheck;
@@ -67,17 +67,17 @@ export class ClusterKeeper implements Part {
     this.leadership = new Leadership({
       ...common,
       rankOf,
-      enqueue: replica.enqueue,
+      enqueue: replicator.enqueue,
       electionMs: config.electionMs,
     });
     const { leadership } = this;
-    const service = new ServiceCheck(replica);
+    const service = new ServiceCheck(replicator);
     this.service = service;
-    this.priorities = new Priorities(replica, leadership, () => isCorrupt() || service.hindrance !== undefined);
+    this.priorities = new Priorities(replicator, leadership, () => isCorrupt() || service.hindrance !== undefined);
     this.resignation = new Resignation({
       env,
       log,
-      replica,
+      replicator,
       leadership,
       service,
       rankOf,
@@ -85,11 +85,11 @@ export class ClusterKeeper implements Part {
     });
     this.membership = new Membership({
       ...common,
-      observer: replica.observer,
+      observer: replicator.observer,
       appliedIndex: () => machine.appliedIndex,
       leadership: this.leadership,
       propose: (change, callLimits) =>
-        promised((waiter) => replica.proposals.proposeConfChange(change, callLimits, waiter)),
+        promised((waiter) => replicator.proposals.proposeConfChange(change, callLimits, waiter)),
       maxLearners: config.maxLearners,
       hasAlarm: (id) => machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === id),
       strict: config.strictReconfigCheck,
@@ -100,19 +100,19 @@ export class ClusterKeeper implements Part {
       versions: () => versionsOf(cluster, config.etcdVersion),
       pollMs: config.limits.versionPollMs,
       electionMs: config.electionMs,
-      propose: (command) => replica.propose(command, versionGuard(replica)),
+      propose: (command) => replicator.propose(command, versionGuard(replicator)),
     });
-    this.#versionLog = new VersionLog(replica);
-    this.departure = new Departure(replica, onRemoved);
+    this.#versionLog = new VersionLog(replicator);
+    this.departure = new Departure(replicator, onRemoved);
   }
 
   start(): void {
-    const { config, log, machine, memberId } = this.#replica;
+    const { config, log, machine, memberId } = this.#replicator;
     this.#warnOfLosses(machine.appliedIndex, machine.mvcc.currentRevision);
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
     this.#lostDiskCheck.start();
-    if (config.initialElectionTickAdvance) advanceFirstElection(this.#replica);
-    const published = publish(this.#replica, this.#lostDiskCheck, this.departure, this.history, this.#rootSetup);
+    if (config.initialElectionTickAdvance) advanceFirstElection(this.#replicator);
+    const published = publish(this.#replicator, this.#lostDiskCheck, this.departure, this.history, this.#rootSetup);
     // The error is for callers that await `ready`.
     this.ready.then(
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),
@@ -132,14 +132,14 @@ export class ClusterKeeper implements Part {
   }
 
   lead(term: Scope): void {
-    const { log, memberId, role } = this.#replica;
+    const { log, memberId, role } = this.#replicator;
     log.info({ term: role.term }, `${hexId(memberId)} became leader at term ${role.term}`);
     this.version.lead(term);
   }
 
   #membersChanged(change: ConfChange): void {
     if (change.kind === "none") return;
-    const { log, memberId, machine } = this.#replica;
+    const { log, memberId, machine } = this.#replicator;
     const peer = { "local-member-id": hexId(memberId), "peer-id": hexId(change.node) };
     if (change.kind !== "remove") {
       const role = machine.cluster.member(change.node)?.isReplica && { "is-replica": true };
@@ -157,7 +157,7 @@ export class ClusterKeeper implements Part {
     const { forcedBehind } = this.#data;
     if (forcedBehind === undefined || forcedBehind.index > appliedIndex) return;
     const { revision = appliedRevision } = forcedBehind;
-    this.#replica.log.warn(
+    this.#replicator.log.warn(
       { ...forcedBehind, revision },
       `writes acknowledged after entry ${forcedBehind.index} (term ${forcedBehind.term}, revision ${revision}) by members ` +
         "that are gone are not here",

@@ -5,15 +5,15 @@ import { compareVersions, OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import { forDistance } from "../../platform/network/distance.ts";
-import type { Guard } from "../../replica/proposals.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Guard } from "../../replication/proposals.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Command } from "../../state/command.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";
 
-export interface ClusterVersionDeps extends Pick<Replica, "log" | "memberId"> {
+export interface ClusterVersionDeps extends Pick<Replicator, "log" | "memberId"> {
   readonly versions: () => Versions;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "request">;
@@ -136,7 +136,7 @@ export class ClusterVersion {
 }
 
 /** The leader decides by the applied state. Behind the cancellation of a downgrade, its decision would lower the version for good. */
-export function versionGuard({ machine: { cluster }, raft }: Replica): Guard {
+export function versionGuard({ machine: { cluster }, raft }: Replicator): Guard {
   const { enabled } = cluster.downgrade;
   return ({ role }, batch) => {
     if (role !== "leader") return errors.notLeader;

@@ -1,17 +1,17 @@
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 
 /** A removed member runs for this many election timeouts, because others may need its responses (raft/README.md). */
 const LINGER_ELECTIONS = 3;
 
 /** Stops a member that was removed from the cluster. */
 export class Departure {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #onGone: () => void;
   #isLeaving = false;
 
   /** `onGone` is called when the other members no longer need this member. */
-  constructor(replica: Replica, onGone: () => void) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, onGone: () => void) {
+    this.#replicator = replicator;
     this.#onGone = onGone;
   }
 
@@ -22,11 +22,11 @@ export class Departure {
 
   /** The member has applied its own removal, or another member refused it as removed. The refusal can come first. */
   leave(because: "applied" | "refused"): void {
-    const replica = this.#replica;
-    const { env, scope, config } = replica;
-    if (replica.isStopping) return;
+    const replicator = this.#replicator;
+    const { env, scope, config } = replicator;
+    if (replicator.isStopping) return;
     // The proposals of a removed member would only time out.
-    const turnCallersAway = (): void => replica.turnCallersAway();
+    const turnCallersAway = (): void => replicator.turnCallersAway();
     // In the next turn, because the client that requested the removal may wait at this member for its response.
     if (because === "applied") env.nextTurn(turnCallersAway);
     if (this.#isLeaving) return;

@@ -11,14 +11,14 @@ import { MAX_REPLICAS } from "../../config/join.ts";
 import { ask, type Question } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
-import { waitUntilApplied } from "../../replica/applied-wait.ts";
-import type { Leadership } from "../../replica/leadership.ts";
-import type { Replica } from "../../replica/replica.ts";
+import { waitUntilApplied } from "../../replication/applied-wait.ts";
+import type { Leadership } from "../../replication/leadership.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
 import { refusalOfAdd, refusalOfPromotion, refusalOfRemoval, type View } from "./reconfiguration.ts";
 
-export interface MembershipDeps extends Pick<Replica, "env" | "scope" | "memberId" | "raft"> {
+export interface MembershipDeps extends Pick<Replicator, "env" | "scope" | "memberId" | "raft"> {
   readonly observer: Pick<Observer, "promotions" | "failedPromotions">;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "activeSince" | "request">;

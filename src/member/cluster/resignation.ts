@@ -2,14 +2,14 @@ import { majority } from "../../../raft/quorum.ts";
 import { hexId } from "../../api/ids.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
-import type { Leadership } from "../../replica/leadership.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Trouble } from "../../replica/stall-detector.ts";
+import type { Leadership } from "../../replication/leadership.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Trouble } from "../../replication/stall-detector.ts";
 import type { ServiceCheck } from "../service/service-check.ts";
 import { askLinks, ECHO_BYTES, echoes } from "../service/service-questions.ts";
 
-export interface ResignationDeps extends Pick<Replica, "env" | "log"> {
-  readonly replica: Replica;
+export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
+  readonly replicator: Replicator;
   readonly leadership: Leadership;
   readonly service: Pick<ServiceCheck, "trouble" | "replication">;
   /** A voter with a higher rank is a better successor. */
@@ -28,7 +28,7 @@ export const STALLS: Question<{ readonly ms: number; readonly reached: readonly 
 };
 
 /** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
-export function stallsText({ stalls, machine, transport }: Replica): string {
+export function stallsText({ stalls, machine, transport }: Replicator): string {
   const reached = machine.confState.voters.filter((id) => transport.activeSince(id) !== undefined);
   return [Math.round(stalls.worstMs), ...reached.map(hexId)].join(" ");
 }
@@ -78,9 +78,9 @@ export class Resignation {
 
   /** Called once per heartbeat interval. */
   check(): void {
-    const { env, log, replica, service, electionMs } = this.#deps;
+    const { env, log, replicator, service, electionMs } = this.#deps;
     const { trouble, replication } = service;
-    if (replica.stalls.isFit && trouble === undefined) {
+    if (replicator.stalls.isFit && trouble === undefined) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
@@ -89,7 +89,7 @@ export class Resignation {
       replication.hasLostVoter = false;
       void this.#resignIfUnreachable();
     }
-    if (trouble === undefined || !replica.isLeader || env.now() < this.#nextAttemptAt) return;
+    if (trouble === undefined || !replicator.isLeader || env.now() < this.#nextAttemptAt) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     void this.#resign(trouble).finally(() => {
       this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
@@ -97,8 +97,8 @@ export class Resignation {
   }
 
   #leadsIn(term: number): boolean {
-    const { replica } = this.#deps;
-    return replica.isLeader && replica.role.term === term && !replica.isStopping;
+    const { replicator } = this.#deps;
+    return replicator.isLeader && replicator.role.term === term && !replicator.isStopping;
   }
 
   /**
@@ -106,20 +106,20 @@ export class Resignation {
    * only sign is that such a follower falls silent, because its responses wait behind the write.
    */
   async #resignIfUnreachable(): Promise<void> {
-    const { log, replica } = this.#deps;
-    const { term } = replica.role;
+    const { log, replicator } = this.#deps;
+    const { term } = replicator.role;
     const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters));
     if (better.length === 0 || !this.#leadsIn(term)) return;
     this.#resignedFor = "large packets";
-    replica.observer.resignations++;
+    replicator.observer.resignations++;
     log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);
     this.#resignedForLink();
-    replica.enqueue({ kind: "stepDown" });
+    replicator.enqueue({ kind: "stepDown" });
   }
 
   async #resign({ cause, ms }: Trouble): Promise<void> {
-    const { log, replica, leadership, service, rankOf } = this.#deps;
-    const { term } = replica.role;
+    const { log, replicator, leadership, service, rankOf } = this.#deps;
+    const { term } = replicator.role;
     const better = await this.#betterMajority(async (id, voters) =>
       cause === "link"
         ? await this.#hasBetterLinks(id, voters)
@@ -127,7 +127,7 @@ export class Resignation {
     );
     if (!this.#leadsIn(term) || (cause === "link" && service.trouble?.cause !== cause)) return;
     const fields = { cause, delay: durationText(ms) };
-    const [successor] = replica
+    const [successor] = replicator
       .status()
       .progress.filter(({ id }) => better.includes(id))
       .sort((a, b) => rankOf(b.id) - rankOf(a.id) || b.match - a.match);
@@ -137,17 +137,17 @@ export class Resignation {
       return;
     }
     this.#resignedFor = cause;
-    replica.observer.resignations++;
+    replicator.observer.resignations++;
     log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up the leadership because ${CAUSES[cause]}`);
     // A transfer would have to send the successor the entries that are stuck.
     if (cause === "link") this.#resignedForLink();
     else await leadership.transferTo(successor.id);
-    if (this.#leadsIn(term)) replica.enqueue({ kind: "stepDown" });
+    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });
   }
 
   #resignedForLink(): void {
-    const { env, replica, electionMs } = this.#deps;
-    replica.stalls.troubled();
+    const { env, replicator, electionMs } = this.#deps;
+    replicator.stalls.troubled();
     const longestMs = LINK_PAUSE.longest * electionMs;
     const isRepeated = env.now() < this.#linkPause.until + longestMs;
     const ms = isRepeated ? Math.min(2 * this.#linkPause.ms, longestMs) : LINK_PAUSE.first * electionMs;
@@ -156,13 +156,13 @@ export class Resignation {
 
   /** Whether this voter gets large messages to a majority much sooner than this leader does. */
   async #hasBetterLinks(id: bigint, voters: readonly bigint[]): Promise<boolean> {
-    const { env, replica, service, electionMs } = this.#deps;
+    const { env, replicator, service, electionMs } = this.#deps;
     const askedAt = env.now();
-    const answer = await askLinks(replica, id);
+    const answer = await askLinks(replicator, id);
     if (answer === "down" || service.replication === undefined) return false;
     if (answer === "unknown") return this.#isOverdue(id);
     const { waitedMs, awaitedBytes } = service.replication;
-    const losesEcho = async (): Promise<boolean> => !(await echoes(replica, id, ECHO_TIMEOUT));
+    const losesEcho = async (): Promise<boolean> => !(await echoes(replicator, id, ECHO_TIMEOUT));
     // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
     if (answer === "unsupported") {
       if (!this.#isOverdue(id)) return false;
@@ -184,21 +184,21 @@ export class Resignation {
    * packets also drops a TLS handshake, and with it all questions.
    */
   #isOverdue(id: bigint): boolean {
-    const { env, replica, service, electionMs } = this.#deps;
+    const { env, replicator, service, electionMs } = this.#deps;
     if (!service.replication?.hears(id) || env.now() < this.#linkPause.until) return false;
     const { waitedMs, awaitedBytes } = service.replication;
-    const sendingMs = (awaitedBytes * (replica.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
+    const sendingMs = (awaitedBytes * (replicator.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
     return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;
   }
 
   /** Resolves with the first better voters that are a majority, or with none. */
   #betterMajority(isBetter: (id: bigint, voters: readonly bigint[]) => Promise<boolean>): Promise<readonly bigint[]> {
-    const { replica } = this.#deps;
-    const { voters } = replica.status().confState;
+    const { replicator } = this.#deps;
+    const { voters } = replicator.status().confState;
     const better: bigint[] = [];
     return new Promise((resolve, reject) => {
       const asked = voters
-        .filter((id) => id !== replica.memberId)
+        .filter((id) => id !== replicator.memberId)
         .map(async (id) => {
           if (await isBetter(id, voters)) better.push(id);
           if (better.length >= majority(voters.length)) resolve(better);
@@ -209,11 +209,11 @@ export class Resignation {
 
   /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
   async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
-    const { replica, electionMs } = this.#deps;
+    const { replicator, electionMs } = this.#deps;
     // A blocked leader needs long to read the answer.
-    const stalls = answerIn(await ask(replica.transport, id, STALLS, { timeoutMs: 5 * electionMs }));
+    const stalls = answerIn(await ask(replicator.transport, id, STALLS, { timeoutMs: 5 * electionMs }));
     if (stalls === undefined) return Number.POSITIVE_INFINITY;
-    const others = voters.filter((other) => other !== replica.memberId && stalls.reached.includes(hexId(other)));
+    const others = voters.filter((other) => other !== replicator.memberId && stalls.reached.includes(hexId(other)));
     const canWin = others.length + 1 >= majority(voters.length);
     return canWin ? stalls.ms : Number.POSITIVE_INFINITY;
   }

@@ -2,8 +2,8 @@ import { hexId } from "../../api/ids.ts";
 import { SETTINGS, type SettingsAnswer } from "../../config/settings-question.ts";
 import { MAX_SETTING_LENGTH, type SharedSettings } from "../../config/shared-settings.ts";
 import { ask, whyUnanswered } from "../../peer/question.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 
 const CHECK_MS = 1_000;
 /** Flags change only with a restart, which shows as a new connection. CA files and clocks change at any time. */
@@ -34,18 +34,18 @@ interface Peer {
 /** Compares the settings and the clock of this member with those of its peers. It refuses nothing, so a rolling change works. */
 export class SettingsCheck implements Part {
   readonly own: () => SharedSettings;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #peers = new Map<bigint, Peer>();
   #checkAt = 0;
 
-  constructor(replica: Replica, own: () => SharedSettings) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, own: () => SharedSettings) {
+    this.#replicator = replicator;
     this.own = own;
   }
 
   /** This setting is reported, but may differ between members. */
   heals(): boolean {
-    const { heal, forceNewCluster } = this.#replica.config;
+    const { heal, forceNewCluster } = this.#replicator.config;
     return heal && !forceNewCluster;
   }
 
@@ -55,12 +55,12 @@ export class SettingsCheck implements Part {
 
   /** Serves SETTINGS. */
   answer(): SettingsAnswer {
-    const { env, memberId } = this.#replica;
+    const { env, memberId } = this.#replicator;
     return { member: hexId(memberId), settings: Object.fromEntries(this.own()), now: env.wallClock() };
   }
 
   ticked(): void {
-    const { env, log, machine, memberId, transport } = this.#replica;
+    const { env, log, machine, memberId, transport } = this.#replicator;
     if (env.now() < this.#checkAt) return;
     this.#checkAt = env.now() + CHECK_MS;
     for (const id of this.#peers.keys()) if (machine.cluster.member(id) === undefined) this.#peers.delete(id);
@@ -83,7 +83,7 @@ export class SettingsCheck implements Part {
   }
 
   async #compare(id: bigint, peer: Peer): Promise<void> {
-    const { env, log, machine, transport } = this.#replica;
+    const { env, log, machine, transport } = this.#replicator;
     const sentAt = env.now();
     const outcome = await ask(transport, id, SETTINGS, { timeoutMs: RETRY_MS });
     peer.told = undefined;

@@ -1,19 +1,19 @@
 import { hexId } from "../../api/ids.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 
 /** Logs each change of the cluster version on every member, with the messages of etcd, which operators wait for. */
 export class VersionLog {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   #version: string | undefined;
 
-  constructor(replica: Replica) {
-    this.#replica = replica;
-    this.#version = replica.machine.cluster.version;
+  constructor(replicator: Replicator) {
+    this.#replicator = replicator;
+    this.#version = replicator.machine.cluster.version;
   }
 
   /** Called after an entry that sets the cluster version. */
   applied(): void {
-    const { log, memberId, clusterId, machine } = this.#replica;
+    const { log, memberId, clusterId, machine } = this.#replicator;
     const [from, to] = [this.#version, machine.cluster.version];
     if (from === to) return;
     this.#version = to;

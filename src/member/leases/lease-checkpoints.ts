@@ -1,8 +1,8 @@
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { Job } from "../../platform/scheduling/job.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 
@@ -11,20 +11,20 @@ import { leaseGuard } from "./lease-guard.ts";
  * Runs on every member; only a leader has something to store.
  */
 export class LeaseCheckpoints {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #clock: LeaseClock;
   readonly #env: Env;
   readonly #scope: Scope;
 
-  constructor(replica: Replica, clock: LeaseClock, env: Env) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, clock: LeaseClock, env: Env) {
+    this.#replicator = replicator;
     this.#clock = clock;
     this.#env = env;
-    this.#scope = replica.scope.child(env);
+    this.#scope = replicator.scope.child(env);
   }
 
   start(): void {
-    const { config, log } = this.#replica;
+    const { config, log } = this.#replicator;
     this.#scope.after(config.limits.leaseCheckpointScanMs, () => {
       this.#store()
         .catch((error: unknown) => {
@@ -36,7 +36,7 @@ export class LeaseCheckpoints {
   }
 
   async #store(): Promise<void> {
-    const { config, machine } = this.#replica;
+    const { config, machine } = this.#replicator;
     // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
     // have, and would not remove it for a renewal.
     if (!machine.cluster.isAtLeast(3, 6)) return;
@@ -53,15 +53,15 @@ export class LeaseCheckpoints {
   }
 
   async #propose(ids: readonly bigint[]): Promise<void> {
-    const { config, role } = this.#replica;
+    const { config, role } = this.#replicator;
     const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
     if (checkpoints.length === 0) return;
     const guard = leaseGuard(
-      this.#replica,
+      this.#replicator,
       role.term,
       checkpoints.map(({ ID }) => ID),
     );
-    await this.#replica.propose({ leaseCheckpoint: { checkpoints } }, guard).catch((error: unknown) => {
+    await this.#replicator.propose({ leaseCheckpoint: { checkpoints } }, guard).catch((error: unknown) => {
       // One of the leases was replaced. The next scan finds the others again.
       if (error !== errors.leaseNotFound) throw error;
     });

@@ -7,7 +7,7 @@ import type { Env, Timer } from "../../platform/env.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { Job } from "../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { AwaitedRevokes } from "./awaited-revokes.ts";

@@ -1,8 +1,8 @@
 import { status, unapplied } from "../../../raft/raft.ts";
 import type { Proposal } from "../../../raft/types.ts";
 import { errors } from "../../api/errors.ts";
-import type { Guard } from "../../replica/proposals.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Guard } from "../../replication/proposals.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Lease } from "../../state/machine.ts";
 
@@ -18,7 +18,7 @@ const decidedAt = new WeakMap<Lease, { readonly term: number; readonly index: nu
  * A lease that has survived such a pair is not guarded for the rest of the term. Otherwise a user without permission could keep it
  * alive by sending both requests all the time.
  */
-export function leaseGuard({ machine, raft }: Replica, term: number, ids: readonly bigint[]): Guard {
+export function leaseGuard({ machine, raft }: Replicator, term: number, ids: readonly bigint[]): Guard {
   const leases = new Map(ids.map((id) => [id, machine.leases.get(id)]));
 
   const isReplaced = (batch: readonly Proposal[]): boolean => {

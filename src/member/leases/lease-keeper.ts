@@ -5,8 +5,8 @@ import { requestTimeoutMs } from "../../config/config.ts";
 import { minLeaseTtlSeconds } from "../../datadir/start/restored-machine.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { Applied } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { CheckpointRemovals } from "./checkpoint-removals.ts";
@@ -27,20 +27,20 @@ const LATE_ELECTIONS = 0.1;
 export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
   readonly requests: LeaseRequests;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
-  /** Leases expire by `clock`. Requests to other members end by `replica.env`. */
-  constructor(replica: Replica, clock: Env) {
-    const { config, env, scope, log, machine, raft, transport } = replica;
-    this.#replica = replica;
+  /** Leases expire by `clock`. Requests to other members end by `replicator.env`. */
+  constructor(replicator: Replicator, clock: Env) {
+    const { config, env, scope, log, machine, raft, transport } = replicator;
+    this.#replicator = replicator;
     this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
     const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
       const checkpoints = ids.map((ID) => ({ ID, remainingTTL: 0 }));
-      return replica.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replica, term, []));
+      return replicator.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replicator, term, []));
     });
     this.clock = new LeaseClock({
       env: this.#workingTime,
@@ -48,18 +48,18 @@ export class LeaseKeeper implements Part {
       leases: machine.leases,
       electionMs: config.electionMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
-      confirmLeadership: () => replica.confirmLeadership(),
-      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, leaseGuard(replica, term, [ID])),
+      confirmLeadership: () => replicator.confirmLeadership(),
+      revoke: (ID, term) => replicator.propose({ leaseRevoke: { ID } }, leaseGuard(replicator, term, [ID])),
       dropCheckpoint: (id, term) => removals.remove(id, term),
       onRevokeFailed: (id, error) =>
         log.warn(
           { "lease-id": hexId(BigInt.asUintN(64, id)), error: String(error) },
           "failed to revoke an expired lease",
         ),
-      observer: replica.observer,
+      observer: replicator.observer,
       limits: config.limits,
     });
-    if (config.leaseCheckpoints) new LeaseCheckpoints(replica, this.clock, clock).start();
+    if (config.leaseCheckpoints) new LeaseCheckpoints(replicator, this.clock, clock).start();
     const changes = new UnappliedChanges(raft, () => machine.appliedIndex);
     this.requests = new LeaseRequests({
       env,
@@ -67,9 +67,9 @@ export class LeaseKeeper implements Part {
       clock: this.clock,
       leases: machine.leases,
       transport,
-      softState: () => replica.role,
-      confirmLeadership: () => replica.confirmLeadership(),
-      memberId: replica.memberId,
+      softState: () => replicator.role,
+      confirmLeadership: () => replicator.confirmLeadership(),
+      memberId: replicator.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
       // A member that does not lead refuses the request, so it need not search its log.
@@ -83,12 +83,12 @@ export class LeaseKeeper implements Part {
   *ids(meter: Meter): Sliced<readonly bigint[]> {
     const byExpiry = yield* this.clock.idsByExpiry(meter);
     if (byExpiry !== undefined) return byExpiry;
-    return yield* sortInSlices([...this.#replica.machine.leases.unsortedIds()], (a, b) => (a < b ? -1 : 1), meter);
+    return yield* sortInSlices([...this.#replicator.machine.leases.unsortedIds()], (a, b) => (a < b ? -1 : 1), meter);
   }
 
   applied({ leases, leaderEntry }: Applied, entry: Entry): void {
     if (leases.length > 0) this.clock.applied(leases);
-    const { role, term } = this.#replica.role;
+    const { role, term } = this.#replicator.role;
     // Only once per term: another empty entry must not restart the time of every lease.
     if (!leaderEntry || role !== "leader" || term !== entry.term || term === this.#promotedTerm) return;
     this.#promotedTerm = term;
@@ -100,7 +100,7 @@ export class LeaseKeeper implements Part {
    * renew a lease only after its last response. So the clock stands still while the apply does.
    */
   ticked(): void {
-    const { machine, raft } = this.#replica;
+    const { machine, raft } = this.#replicator;
     if (machine.appliedIndex < this.#awaitedIndex) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();

@@ -5,7 +5,7 @@ import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Timer } from "../../platform/env.ts";
 import { type FairItem, FairQueue } from "../../platform/fair-queue.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import { type LeaderCalls, type LeaderCallsDeps, leadersAnswer } from "./leader-calls.ts";
 import { RENEWAL, RENEWALS } from "./lease-questions.ts";
 import { ASK_AGAIN, encodeBatch, RENEWALS_PER_BATCH } from "./renewal-batch.ts";

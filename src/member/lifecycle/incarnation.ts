@@ -10,7 +10,7 @@ import { bootstrap, type Opening, type Source } from "../../datadir/start/bootst
 import { type MemberData, release } from "../../datadir/start/member-data.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
-import { withTimeout } from "../../replica/timers.ts";
+import { withTimeout } from "../../replication/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
 import type { Follow, Retire } from "./decisions/actions.ts";
@@ -196,8 +196,8 @@ export class Incarnation {
       },
       onRemoved: () => this.#removed(data),
       ...(channel && {
-        createAutopilot: (replica, cluster) => {
-          this.autopilot = new Autopilot(replica, cluster, channel, {
+        createAutopilot: (replicator, cluster) => {
+          this.autopilot = new Autopilot(replicator, cluster, channel, {
             onFatal: this.#deps.onFatal,
             onForce,
             onSuperseded,

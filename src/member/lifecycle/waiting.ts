@@ -1,7 +1,7 @@
 import { HISTORY_ADVICE } from "../../datadir/history/history-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
-import { Scope } from "../../replica/scope.ts";
-import { DISK_FULL } from "../../replica/snapshots/snapshot-receiver.ts";
+import { Scope } from "../../replication/scope.ts";
+import { DISK_FULL } from "../../replication/snapshots/snapshot-receiver.ts";
 import type { LoopDeps } from "./host.ts";
 
 /** The reason for waiting is logged when it changes, and again after this time. */

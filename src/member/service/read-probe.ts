@@ -2,7 +2,7 @@ import { lastIndex } from "../../../raft/log.ts";
 import { NONE } from "../../../raft/types.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import { errors } from "../../api/errors.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 
 /**
  * Makes a linearizable read once per election timeout. It shows that this member reaches a leader, that the leader has a majority,
@@ -18,7 +18,7 @@ export class ReadProbe {
   /** For how long the log has had uncommitted entries, and none was committed. Reads succeed meanwhile, but writes do not. */
   uncommittedMs = 0;
   leaderKnownMs = 0;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   #currentAt: number | undefined;
   #asksAt = Number.NEGATIVE_INFINITY;
   #isReading = false;
@@ -27,17 +27,17 @@ export class ReadProbe {
   #appliedAtTick = 0;
   #commitAtTick = 0;
 
-  constructor(replica: Replica) {
-    this.#replica = replica;
+  constructor(replicator: Replicator) {
+    this.#replicator = replicator;
   }
 
   /** The state has every write that was acknowledged this long ago. Undefined until the first read after a start. */
   get lagMs(): number | undefined {
-    return this.#currentAt === undefined ? undefined : Math.ceil(this.#replica.env.now() - this.#currentAt);
+    return this.#currentAt === undefined ? undefined : Math.ceil(this.#replicator.env.now() - this.#currentAt);
   }
 
   ticked(elapsedMs: number): void {
-    const { role, machine, raft } = this.#replica;
+    const { role, machine, raft } = this.#replicator;
     const isApplying = machine.appliedIndex < this.#applicable;
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
     this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
@@ -59,12 +59,12 @@ export class ReadProbe {
   }
 
   #readIfDue(): void {
-    const { env, role } = this.#replica;
+    const { env, role } = this.#replicator;
     if (role.leader !== NONE && !this.#isReading && env.now() >= this.#asksAt) void this.#read();
   }
 
   async #read(): Promise<void> {
-    const { env, log, config, reads } = this.#replica;
+    const { env, log, config, reads } = this.#replicator;
     const askedAt = env.now();
     this.#isReading = true;
     try {

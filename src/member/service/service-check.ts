@@ -4,9 +4,9 @@ import type { Hindrance, HindranceCause } from "../../api/condition.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { CannotServe, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
-import type { Trouble } from "../../replica/stall-detector.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Trouble } from "../../replication/stall-detector.ts";
 import { OtherVoters } from "./other-voters.ts";
 import { ReadProbe } from "./read-probe.ts";
 import { ReplicationWatch } from "./replication-watch.ts";
@@ -48,7 +48,7 @@ export class ServiceCheck implements Part {
   /** Defined while this member leads. */
   replication: ReplicationWatch | undefined;
   readonly #probe: ReadProbe;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #listeners = new Set<(refusal: CannotServe) => void>();
   #isReady = false;
   #tickedAt: number;
@@ -60,34 +60,34 @@ export class ServiceCheck implements Part {
   #isTestingLink = false;
   #majorityEcho: Promise<number | undefined> | undefined;
 
-  constructor(replica: Replica) {
-    this.#replica = replica;
-    this.#probe = new ReadProbe(replica);
-    this.#tickedAt = replica.env.now();
-    replica.withdrawn.addEventListener("abort", () => this.#withdrawn());
+  constructor(replicator: Replicator) {
+    this.#replicator = replicator;
+    this.#probe = new ReadProbe(replicator);
+    this.#tickedAt = replicator.env.now();
+    replicator.withdrawn.addEventListener("abort", () => this.#withdrawn());
   }
 
   /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
   get hindrance(): Hindrance | undefined {
-    if (!this.#isReady || this.#replica.withdrawn.aborted) return undefined;
+    if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
     const cause = this.#causeAfter(HINDERED) ?? this.#absence?.cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
   }
 
   /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
   get stalledPeers(): string[] | undefined {
-    return this.replication?.stalledFor(HINDERED * this.#replica.config.electionMs).map(hexId);
+    return this.replication?.stalledFor(HINDERED * this.#replicator.config.electionMs).map(hexId);
   }
 
   /** A follower needs neither its disk nor its state to forward a renewal, and the client may have no other member. */
   get forwardsRenewals(): boolean {
-    const { role, isLeader } = this.#replica;
+    const { role, isLeader } = this.#replicator;
     const cause = this.#absence?.cause;
     return (cause === "disk" || cause === "backlog") && role.leader !== NONE && !isLeader;
   }
 
   get replicaLagMs(): number | undefined {
-    return this.#replica.hasReplicaRole ? this.#probe.lagMs : undefined;
+    return this.#replicator.hasReplicaRole ? this.#probe.lagMs : undefined;
   }
 
   /** Calls `listener` whenever this member begins to send its clients away, until the returned function is called. */
@@ -104,13 +104,13 @@ export class ServiceCheck implements Part {
   }
 
   roleChanged({ role }: SoftState): void {
-    const { raft, config } = this.#replica;
+    const { raft, config } = this.#replicator;
     this.replication = role === "leader" ? new ReplicationWatch(raft, config.electionMs) : undefined;
     this.#probe.leaderChanged();
   }
 
   ticked(stall: Trouble | undefined): void {
-    const { env, config, raft, role, hasReplicaRole, enqueue, isStopping } = this.#replica;
+    const { env, config, raft, role, hasReplicaRole, enqueue, isStopping } = this.#replicator;
     // A voter notices the loss of its leader by campaigning. The clients of a replica must learn of it too.
     if (hasReplicaRole && hasSilentLeader(raft)) enqueue({ kind: "gone", node: role.leader });
     const elapsedMs = Math.min(env.now() - this.#tickedAt, LONGEST_TICK * config.heartbeatMs);
@@ -124,7 +124,7 @@ export class ServiceCheck implements Part {
 
   /** Serves SERVICE. */
   answer(): ServiceAnswer {
-    const { env, config, memberId } = this.#replica;
+    const { env, config, memberId } = this.#replicator;
     const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
     const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
     return { member: hexId(memberId), serves: this.#isReady && isSettled && commits && this.refusal === undefined };
@@ -132,8 +132,8 @@ export class ServiceCheck implements Part {
 
   /** Serves LINKS. Questions that overlap share one test. */
   async testLinks(): Promise<LinksAnswer> {
-    const { memberId, stalls } = this.#replica;
-    this.#majorityEcho ??= majorityEchoMs(this.#replica).finally(() => {
+    const { memberId, stalls } = this.#replicator;
+    this.#majorityEcho ??= majorityEchoMs(this.#replicator).finally(() => {
       this.#majorityEcho = undefined;
     });
     const echoMs = await this.#majorityEcho;
@@ -142,7 +142,7 @@ export class ServiceCheck implements Part {
 
   /** What this member has been waiting for since that many election timeouts. */
   #causeAfter(electionTimeouts: number): HindranceCause | undefined {
-    const { config, role, stalls } = this.#replica;
+    const { config, role, stalls } = this.#replicator;
     const limitMs = electionTimeouts * config.electionMs;
     const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
     if (waitedMs < limitMs) return BACKLOG_WEIGHT * this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
@@ -153,7 +153,7 @@ export class ServiceCheck implements Part {
   }
 
   #peersBehind(cause: HindranceCause): readonly bigint[] {
-    const { role, memberId } = this.#replica;
+    const { role, memberId } = this.#replicator;
     if (cause === "disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
     if (cause === "no leader") return this.#others?.silent ?? [];
@@ -161,14 +161,14 @@ export class ServiceCheck implements Part {
   }
 
   #decide(): void {
-    const { env, config, role } = this.#replica;
+    const { env, config, role } = this.#replicator;
     const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
     if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
     if (!isDoubtful && this.#absence === undefined) {
       this.#others = undefined;
       return;
     }
-    this.#others ??= new OtherVoters(this.#replica);
+    this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
     const cause = this.#causeAfter(HINDERED);
     // Under a load that overwhelms all members, their silence means nothing.
@@ -182,7 +182,7 @@ export class ServiceCheck implements Part {
   }
 
   #sendClientsAway(cause: HindranceCause): void {
-    const { env, config, log } = this.#replica;
+    const { env, config, log } = this.#replicator;
     this.#absence = { cause, until: env.now() + (cause === "no leader" ? 0 : RECOVERED * config.electionMs) };
     if (this.refusal !== undefined) return;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
@@ -193,13 +193,13 @@ export class ServiceCheck implements Part {
 
   /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */
   async #recover(): Promise<void> {
-    const { env, isLeader, role, withdrawn } = this.#replica;
+    const { env, isLeader, role, withdrawn } = this.#replicator;
     const absence = this.#absence;
     if (absence === undefined || env.now() < absence.until || this.#isTestingLink) return;
     this.#isTestingLink = true;
-    const isSound = isLeader || (await echoes(this.#replica, role.leader, HINDERED));
+    const isSound = isLeader || (await echoes(this.#replicator, role.leader, HINDERED));
     this.#isTestingLink = false;
-    if (this.#absence !== absence || this.#replica.role.leader !== role.leader || withdrawn.aborted) return;
+    if (this.#absence !== absence || this.#replicator.role.leader !== role.leader || withdrawn.aborted) return;
     if (isSound) this.#serveAgain();
     else if (role.leader !== NONE) this.#sendClientsAway("link");
   }
@@ -208,11 +208,11 @@ export class ServiceCheck implements Part {
     if (this.#absence === undefined) return;
     this.#absence = undefined;
     this.refusal = undefined;
-    this.#replica.log.info({}, "this member no longer sends its clients away");
+    this.#replicator.log.info({}, "this member no longer sends its clients away");
   }
 
   #withdrawn(): void {
-    const { withdrawn, machine } = this.#replica;
+    const { withdrawn, machine } = this.#replicator;
     // The only member of a cluster has nowhere to send its clients, and they must see the reason.
     if (withdrawn.reason === DATA_LOST && machine.cluster.members().length === 1) return;
     this.#refuse(new CannotServe(withdrawn.reason.code, withdrawn.reason.message));
@@ -220,8 +220,8 @@ export class ServiceCheck implements Part {
 
   #refuse(refusal: CannotServe): void {
     this.refusal = refusal;
-    this.#replica.proposals.refuseHeld(refusal);
-    this.#replica.reads.refuseWaiting(refusal);
+    this.#replicator.proposals.refuseHeld(refusal);
+    this.#replicator.reads.refuseWaiting(refusal);
     for (const listener of [...this.#listeners]) listener(refusal);
   }
 }

@@ -2,7 +2,7 @@
 import { majority } from "../../../raft/quorum.ts";
 import { ask, type Call, type Outcome, type Question } from "../../peer/question.ts";
 import { count, flag, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 
 /** More than a jumbo frame, and less than TCP sends in its first round trip. */
 export const ECHO_BYTES = 12_000;
@@ -53,13 +53,13 @@ export const ECHO: Question<Buffer> = { method: "POST", path: "/quorate/echo", l
 /** A peer is "down" if its port is closed, or if it says that it is starting. */
 export type NoAnswer = "down" | "unknown";
 
-export async function askService(replica: Replica, id: bigint): Promise<ServiceAnswer | NoAnswer> {
+export async function askService(replicator: Replicator, id: bigint): Promise<ServiceAnswer | NoAnswer> {
   // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
-  return answerOrState(await askAndAbort(replica, id, SERVICE, { timeoutMs: replica.config.electionMs }));
+  return answerOrState(await askAndAbort(replicator, id, SERVICE, { timeoutMs: replicator.config.electionMs }));
 }
 
-export async function askLinks(replica: Replica, id: bigint): Promise<LinksAnswer | NoAnswer | "unsupported"> {
-  const outcome = await askAndAbort(replica, id, LINKS, { timeoutMs: patienceMs(replica, id, 1) });
+export async function askLinks(replicator: Replicator, id: bigint): Promise<LinksAnswer | NoAnswer | "unsupported"> {
+  const outcome = await askAndAbort(replicator, id, LINKS, { timeoutMs: patienceMs(replicator, id, 1) });
   return outcome.kind === "unsupported" ? outcome.kind : answerOrState(outcome);
 }
 
@@ -70,36 +70,36 @@ function answerOrState<Answer>(outcome: Outcome<Answer>): Answer | NoAnswer {
 }
 
 /** Whether full packets cross the link to this peer. A peer without the route passes if it answers at all. */
-export async function echoes(replica: Replica, id: bigint, electionTimeouts: number): Promise<boolean> {
-  const timeoutMs = patienceMs(replica, id, electionTimeouts);
-  const { kind } = await askAndAbort(replica, id, ECHO, { body: ECHO_BODY, timeoutMs });
+export async function echoes(replicator: Replicator, id: bigint, electionTimeouts: number): Promise<boolean> {
+  const timeoutMs = patienceMs(replicator, id, electionTimeouts);
+  const { kind } = await askAndAbort(replicator, id, ECHO, { body: ECHO_BODY, timeoutMs });
   return kind !== "silent" && kind !== "another member";
 }
 
 /** See `LinksAnswer.echoMs`. */
-export function majorityEchoMs(replica: Replica): Promise<number | undefined> {
-  const { env, raft, role, memberId } = replica;
+export function majorityEchoMs(replicator: Replicator): Promise<number | undefined> {
+  const { env, raft, role, memberId } = replicator;
   const startedAt = env.now();
   let missing = majority(raft.voters.length) - 1;
   return new Promise((resolve, reject) => {
     const tests = raft.voters
       .filter((id) => id !== memberId && id !== role.leader)
       .map(async (id) => {
-        if ((await echoes(replica, id, LINK_TEST_TIMEOUT)) && --missing === 0)
+        if ((await echoes(replicator, id, LINK_TEST_TIMEOUT)) && --missing === 0)
           resolve(Math.ceil(env.now() - startedAt));
       });
     Promise.all(tests).then(() => resolve(undefined), reject);
   });
 }
 
-function patienceMs({ config, transport }: Replica, id: bigint, electionTimeouts: number): number {
+function patienceMs({ config, transport }: Replicator, id: bigint, electionTimeouts: number): number {
   const roundTripMs = Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
   return Math.max(electionTimeouts * config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
 }
 
 /** Aborts the call before the transport times out. After a timeout, the connection would stay, and a long fault would use up all connections. */
 async function askAndAbort<Answer>(
-  { scope, config, transport }: Replica,
+  { scope, config, transport }: Replicator,
   id: bigint,
   question: Question<Answer>,
   call: Pick<Call, "body" | "timeoutMs">,

@@ -3,7 +3,7 @@ import { errors } from "../../api/errors.ts";
 import type { AutoCompactionConfig } from "../../config/flag-values.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Command } from "../../state/command.ts";
 
 export interface AutoCompactionDeps {

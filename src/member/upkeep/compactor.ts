@@ -2,7 +2,7 @@ import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import { CHANGE_WORK, SLICE_WORK } from "../../platform/scheduling/meter.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import { STORED_HASHES } from "./kv-hashes.ts";
 
 export interface CompactorDeps {

@@ -6,7 +6,7 @@ import type { Limits } from "../../config/limits.ts";
 import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerResponse, PeerTransport } from "../../peer/transport.ts";
 import { count, optional, parseAs, shape } from "../../platform/json-shape.ts";
-import type { Replica } from "../../replica/replica.ts";
+import type { Replicator } from "../../replication/replicator.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster, ClusterMember } from "../../state/machine.ts";
 import type { KvHash } from "./kv-hashes.ts";
@@ -20,7 +20,7 @@ import {
   parsePosition,
 } from "./store-comparison.ts";
 
-export interface CorruptionCheckDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId"> {
+export interface CorruptionCheckDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
   readonly cluster: Cluster;
   readonly alarms: Alarms;
   readonly transport: Pick<PeerTransport, "request" | "activeSince">;

@@ -3,7 +3,7 @@ import { isDiskFull } from "../../../storage/store/errors.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 
 export interface DefragmenterDeps {
   readonly env: Env;

@@ -2,7 +2,7 @@ import { HASH_OF_NOTHING } from "../../../storage/mvcc/hash.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { errors } from "../../api/errors.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 
 export interface KvHash {
   readonly hash: number;

@@ -2,7 +2,7 @@ import { AlarmRequest, AlarmRequestAlarmAction, AlarmType } from "../../../proto
 import { hexId } from "../../api/ids.ts";
 import type { NospaceNote } from "../../datadir/files/markers.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import type { Scope } from "../../replica/scope.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Command } from "../../state/command.ts";
 import type { Alarms, Cluster } from "../../state/machine.ts";
 

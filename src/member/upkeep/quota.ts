@@ -1,13 +1,13 @@
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
-import type { Replica } from "../../replica/replica.ts";
-import { withTimeout } from "../../replica/timers.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import { withTimeout } from "../../replication/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
-export interface QuotaDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId"> {
+export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
   /** Undefined: no limit. */
   readonly quotaBytes: number | undefined;
   readonly alarm: NospaceAlarm;

@@ -4,9 +4,9 @@ import { requestTimeoutMs } from "../../config/config.ts";
 import type { NospaceNote } from "../../datadir/files/markers.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Distribution } from "../../platform/metrics/distribution.ts";
-import type { Part } from "../../replica/part.ts";
-import type { Replica } from "../../replica/replica.ts";
-import { Databases } from "../../replica/snapshots/databases.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import { Databases } from "../../replication/snapshots/databases.ts";
 import { alarmProposal } from "../../state/alarms.ts";
 import type { Command } from "../../state/command.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
@@ -38,22 +38,22 @@ export class Upkeep implements Part {
   readonly memory: MemoryQuota;
   readonly quota: Quota;
   readonly corruptionCheck: CorruptionCheck;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #nospaceAlarm: NospaceAlarm;
   readonly #compactor: Compactor;
   readonly #autoCompaction: AutoCompaction;
   #compactRevision: number;
 
-  constructor(replica: Replica, { clock, heapBytes, nospaceNote, onFatal }: UpkeepDeps) {
-    const { config, log, memberId, machine, backend, proposals } = replica;
+  constructor(replicator: Replicator, { clock, heapBytes, nospaceNote, onFatal }: UpkeepDeps) {
+    const { config, log, memberId, machine, backend, proposals } = replicator;
     const { mvcc, alarms, leases } = machine;
-    const common = commonDeps(replica);
-    this.#replica = replica;
+    const common = commonDeps(replicator);
+    this.#replicator = replicator;
     this.#compactRevision = mvcc.compactRevision;
     this.corruptionAlarm = new CorruptionAlarm(log, memberId, alarms);
     this.databases = new Databases({ ...common, machine });
-    this.hashes = createHashes(replica);
-    this.defragmenter = createDefragmenter(replica, () => this.#compactor.finished());
+    this.hashes = createHashes(replicator);
+    this.defragmenter = createDefragmenter(replicator, () => this.#compactor.finished());
     this.#compactor = this.#createCompactor(onFatal);
     this.memory = new MemoryQuota(heapBytes, {
       stateBytes: () => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes,
@@ -66,15 +66,15 @@ export class Upkeep implements Part {
       memory: this.memory,
       knownBytes: () => backend.inUseBytes + backend.stagedBytes,
       pendingBytes: () => proposals.bytes + proposals.copiedBytes,
-      flushed: () => replica.flushed(),
-      caughtUp: () => replica.reads.sharedBarrier(),
+      flushed: () => replicator.flushed(),
+      caughtUp: () => replicator.reads.sharedBarrier(),
       history: mvcc,
       defragmenter: this.defragmenter,
     });
     this.#autoCompaction = new AutoCompaction({
       ...common,
       env: clock,
-      scope: replica.scope.child(clock),
+      scope: replicator.scope.child(clock),
       config: config.autoCompaction,
       currentRevision: () => mvcc.currentRevision,
       compactRevision: () => mvcc.compactRevision,
@@ -92,7 +92,7 @@ export class Upkeep implements Part {
   }
 
   #createCompactor(onFatal: UpkeepDeps["onFatal"]): Compactor {
-    const { config, env, scope, log, observer, machine } = this.#replica;
+    const { config, env, scope, log, observer, machine } = this.#replicator;
     return new Compactor({
       env,
       scope,
@@ -102,7 +102,7 @@ export class Upkeep implements Part {
       storeHash: (target, previous) => this.hashes.store(target, previous),
       onStaged: (ms) => {
         observer.compactionSlices.observe(ms);
-        this.#replica.staged();
+        this.#replicator.staged();
       },
       onFinished: (revision, ms) => {
         observer.compactions.observe(ms);
@@ -123,7 +123,7 @@ export class Upkeep implements Part {
   }
 
   applied(): void {
-    const { compactRevision } = this.#replica.machine.mvcc;
+    const { compactRevision } = this.#replicator.machine.mvcc;
     if (compactRevision !== this.#compactRevision) {
       this.#compactor.accepted(compactRevision, this.#compactRevision);
       this.#compactRevision = compactRevision;
@@ -135,7 +135,7 @@ export class Upkeep implements Part {
 
   /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */
   get holdsApply(): boolean {
-    return this.#compactor.isRemoving && this.memory.share > this.#replica.config.limits.holdApplyShare;
+    return this.#compactor.isRemoving && this.memory.share > this.#replicator.config.limits.holdApplyShare;
   }
 
   async stop(): Promise<void> {
@@ -169,17 +169,17 @@ export class Upkeep implements Part {
    */
   async compacted(): Promise<void> {
     await this.#compactor.finished();
-    await this.#replica.flushed();
+    await this.#replicator.flushed();
     if (!this.quota.isWithin) await this.defragmenter.idle();
   }
 }
 
-/** What several components need of the replica. */
-function commonDeps(replica: Replica) {
-  const { config, env, log, observer, memberId, machine, backend, transport } = replica;
+/** What several components need of the replicator. */
+function commonDeps(replicator: Replicator) {
+  const { config, env, log, observer, memberId, machine, backend, transport } = replicator;
   return {
     env,
-    scope: replica.scope,
+    scope: replicator.scope,
     log,
     observer,
     memberId,
@@ -190,13 +190,13 @@ function commonDeps(replica: Replica) {
     limits: config.limits,
     quotaBytes: config.quotaBytes,
     requestTimeoutMs: requestTimeoutMs(config),
-    isLeader: () => replica.isLeader,
+    isLeader: () => replicator.isLeader,
     propose: (command: Command) =>
-      replica.propose(command.alarm ? { alarm: alarmProposal(command.alarm, machine.cluster) } : command),
+      replicator.propose(command.alarm ? { alarm: alarmProposal(command.alarm, machine.cluster) } : command),
   };
 }
 
-function createHashes({ config, env, scope, machine, backend, observer }: Replica): KvHashes {
+function createHashes({ config, env, scope, machine, backend, observer }: Replicator): KvHashes {
   const { mvcc } = machine;
   const timed = async (times: Distribution, hash: () => Promise<number>): Promise<number> => {
     const startedAt = env.now();
@@ -218,20 +218,20 @@ function createHashes({ config, env, scope, machine, backend, observer }: Replic
   });
 }
 
-function createDefragmenter(replica: Replica, removed: () => Promise<void>): Defragmenter {
-  const { env, machine, backend, observer } = replica;
+function createDefragmenter(replicator: Replicator, removed: () => Promise<void>): Defragmenter {
+  const { env, machine, backend, observer } = replicator;
   return new Defragmenter({
-    ...commonDeps(replica),
+    ...commonDeps(replicator),
     size: () => backend.size(),
     hasSnapshots: () => backend.hasSnapshots,
     droppedBytes: () => backend.droppedBytes,
-    isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE, replica.memberId),
+    isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE, replicator.memberId),
     removed,
     defragment: async (minShare) => {
       const startedAt = env.now();
       observer.runningDefragmentations++;
       try {
-        await backend.defragment({ minShare, flushed: () => replica.flushed() });
+        await backend.defragment({ minShare, flushed: () => replicator.flushed() });
         observer.defragmentations.observe((env.now() - startedAt) / 1_000);
       } finally {
         observer.runningDefragmentations--;

@@ -4,7 +4,7 @@ import { ENTRY_CONF_CHANGE, type Entry } from "../../../raft/types.ts";
 import { hexId } from "../../../src/api/ids.ts";
 import { type MemberData, release } from "../../../src/datadir/start/member-data.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
-import { PeerInbox } from "../../../src/replica/peer-inbox.ts";
+import { PeerInbox } from "../../../src/replication/peer-inbox.ts";
 import type { ClusterMember } from "../../../src/state/machine.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";

@@ -5,7 +5,7 @@ import type { Credentials } from "../../../src/api/caller.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { AccessControl, type AccessControlOptions } from "../../../src/member/auth/access-control.ts";
 import { createTokenSigner } from "../../../src/platform/token-signer.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { AS_ROOT } from "../../../src/state/auth/access.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";

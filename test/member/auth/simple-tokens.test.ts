@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { SimpleTokens } from "../../../src/member/auth/simple-tokens.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 
 test("tokens beyond their share of the heap end early, but not one that is in use", async () => {

@@ -5,7 +5,7 @@ import { ClusterVersion } from "../../../src/member/cluster/cluster-version.ts";
 import { downgrade } from "../../../src/member/cluster/downgrade.ts";
 import { versionsOf } from "../../../src/member/cluster/versions.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { SettingsCheck } from "../../../src/member/cluster/settings-check.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
-import { sleep } from "../../../src/replica/timers.ts";
+import type { Replicator } from "../../../src/replication/replicator.ts";
+import { sleep } from "../../../src/replication/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { clusterOf, memberOf } from "../fakes.ts";
@@ -24,14 +24,14 @@ function setUp() {
     await sleep(env, peer.delayMs);
     return { status: peer.status, headers: {}, body: Buffer.from(peer.body || JSON.stringify(answer)) };
   };
-  const replica = {
+  const replicator = {
     env,
     memberId: 1n,
     log: { ...silent, warn: write, info: write },
     machine: { cluster: clusterOf(() => members) },
     transport: { request, activeSince: () => peer.since || undefined },
   };
-  const check = new SettingsCheck(replica as unknown as Replica, () => new Map([["archive", "a"]]));
+  const check = new SettingsCheck(replicator as unknown as Replicator, () => new Map([["archive", "a"]]));
   const differingAfter = async (seconds: number, changes: Partial<typeof peer> = {}) => {
     Object.assign(peer, changes);
     for (let second = 0; second < seconds; second++) {

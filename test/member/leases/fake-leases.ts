@@ -2,7 +2,7 @@ import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { LeaseClock, type LeaseClockDeps } from "../../../src/member/leases/lease-clock.ts";
 import type { Env } from "../../../src/platform/env.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import type { Lease, Leases } from "../../../src/state/machine.ts";
 import { SortedKeys } from "../../../src/state/sorted-keys.ts";
 

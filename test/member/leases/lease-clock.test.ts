@@ -4,7 +4,7 @@ import { promised } from "../../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import type { LeaseClock } from "../../../src/member/leases/lease-clock.ts";
 import { Meter } from "../../../src/platform/scheduling/meter.ts";
-import { sleep } from "../../../src/replica/timers.ts";
+import { sleep } from "../../../src/replication/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { unsliced } from "../../support/slices.ts";
 import { gate, track } from "../fakes.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ENTRY_NORMAL } from "../../../raft/types.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { leaseGuard } from "../../../src/member/leases/lease-guard.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
+import type { Replicator } from "../../../src/replication/replicator.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
 import { newRaft } from "../../raft/setup.ts";
 import { FakeLeases } from "./fake-leases.ts";
@@ -17,8 +17,8 @@ test("a lease has survived a revoke and a grant only if they were applied in the
   const refusal = (term: number, index: number) => {
     const hardState = { term, vote: 1n, commit: index };
     const raft = newRaft({ hardState, applied: index, before: { index, term }, storedFrom: index + 1 });
-    const replica = { machine: { leases, appliedIndex: index }, raft } as unknown as Replica;
-    return leaseGuard(replica, term, [7n])({ role: "leader", leader: 1n, term }, batch);
+    const replicator = { machine: { leases, appliedIndex: index }, raft } as unknown as Replicator;
+    return leaseGuard(replicator, term, [7n])({ role: "leader", leader: 1n, term }, batch);
   };
 
   expect(refusal(2, 10)).toBe(errors.leaseNotFound);

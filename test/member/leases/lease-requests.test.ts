@@ -10,7 +10,7 @@ import { LeaseRequests } from "../../../src/member/leases/lease-requests.ts";
 import { encodeBatch } from "../../../src/member/leases/renewal-batch.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../src/peer/transport.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { track } from "../fakes.ts";
 import { FakeLeases, leaseClock } from "./fake-leases.ts";

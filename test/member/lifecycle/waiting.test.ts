@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Waiting } from "../../../src/member/lifecycle/waiting.ts";
 import { SnapshotRefusedError } from "../../../src/peer/transport.ts";
 import type { Env } from "../../../src/platform/env.ts";
-import { DISK_FULL } from "../../../src/replica/snapshots/snapshot-receiver.ts";
+import { DISK_FULL } from "../../../src/replication/snapshots/snapshot-receiver.ts";
 import { silent } from "../../support/silent-logger.ts";
 
 test("a member with a full disk asks ever less often, names the disk, and goes on as soon as there is room", async () => {

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { ServiceCheck } from "../../../src/member/service/service-check.ts";
 import { ECHO } from "../../../src/member/service/service-questions.ts";
 import { PeerCallError, type PeerRequest } from "../../../src/peer/transport.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import type { Replicator } from "../../../src/replication/replicator.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 
@@ -36,7 +36,7 @@ function follower(peers: Peers) {
     reads: { barrier: () => new Promise<void>((resolve) => reads.push(resolve)), refuseWaiting: () => undefined },
     proposals: { refuseHeld: () => undefined },
     transport: { request, roundTripMs: () => 4_000 },
-  } as unknown as Replica);
+  } as unknown as Replicator);
   check.ready();
   const after = async (ms: number, tickMs = 100) => {
     for (let passed = 0; passed < ms; passed += tickMs) {

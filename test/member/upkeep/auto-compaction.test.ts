@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import type { AutoCompactionConfig } from "../../../src/config/flag-values.ts";
 import { AutoCompaction } from "../../../src/member/upkeep/auto-compaction.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 

@@ -7,8 +7,8 @@ import { CorruptionCheck } from "../../../src/member/upkeep/corruption-check.ts"
 import type { KvHash } from "../../../src/member/upkeep/kv-hashes.ts";
 import { blamed, type Position, positionText } from "../../../src/member/upkeep/store-comparison.ts";
 import { PeerCallError } from "../../../src/peer/transport.ts";
-import { Scope } from "../../../src/replica/scope.ts";
-import { sleep } from "../../../src/replica/timers.ts";
+import { Scope } from "../../../src/replication/scope.ts";
+import { sleep } from "../../../src/replication/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { clusterOf, memberOf, track } from "../fakes.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../../src/api/errors.ts";
 import { Defragmenter } from "../../../src/member/upkeep/defragmenter.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { track } from "../fakes.ts";

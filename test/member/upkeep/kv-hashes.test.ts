@@ -3,7 +3,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/config/limits.ts";
 import { Compactor } from "../../../src/member/upkeep/compactor.ts";
 import { KvHashes } from "../../../src/member/upkeep/kv-hashes.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { createMvccRestore } from "../../../storage/mvcc/restore.ts";
 import { FakeEnv } from "../../support/fake-env.ts";

@@ -7,7 +7,7 @@ import { MemoryQuota } from "../../../src/member/upkeep/memory-quota.ts";
 import { NospaceAlarm } from "../../../src/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../src/member/upkeep/quota.ts";
 import { checkHeap } from "../../../src/platform/process/heap-limit.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../support/fake-env.ts";

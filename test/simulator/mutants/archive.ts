@@ -10,7 +10,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "an-uncommitted-entry-is-shipped",
     file: "src/archive/member/steps/upload.ts",
     from: `const { index, revision, latest: time } = must(marks.at(-1), "the last applied entry has a mark");`,
-    to: `const { index, revision, latest: time } = Object.assign(must(marks.at(-1), ""), { index: tools.replica.wal.lastIndex });`,
+    to: `const { index, revision, latest: time } = Object.assign(must(marks.at(-1), ""), { index: tools.replicator.wal.lastIndex });`,
     why: "The leader ships the end of its log, which the next leader may replace.",
     seenBy: ["archive"],
     scenario: ["simulator/schedules/archive", "uploads no entry that it could not commit"],
@@ -20,7 +20,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "a-new-leader-ships-from-its-own-position",
     file: "src/archive/member/steps/position.ts",
     from: `leadership.position = newPosition(place, now);`,
-    to: `const end = tip?.end && { ...tip.end, seal: undefined, index: replica.machine.appliedIndex };
+    to: `const end = tip?.end && { ...tip.end, seal: undefined, index: replicator.machine.appliedIndex };
   leadership.position = { ...newPosition(place, now), end };`,
     why: "The entries between the last upload of the former leader and the election are missing.",
     seenBy: ["archive"],

@@ -7,7 +7,7 @@ export const healingMutants: readonly Mutant[] = [
   {
     name: "healed-without-a-new-entry",
     file: "src/member/lifecycle/healing/donor.ts",
-    from: `await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });`,
+    from: `await replicator.propose({ clusterMemberAttrSet: announcementOf(replicator) });`,
     to: `void announcementOf;`,
     why: "The state of a donor that is behind lacks entries that the healed member has acknowledged.",
     seenBy: ["durability"],

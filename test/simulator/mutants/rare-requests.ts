@@ -27,7 +27,7 @@ export const rareRequestMutants: readonly Mutant[] = [
   },
   {
     name: "failed-move-reported-as-done",
-    file: "src/replica/leadership.ts",
+    file: "src/replication/leadership.ts",
     from: `if (softState().leader !== target) throw errors.timeoutLeaderTransfer;`,
     to: "",
     why: "MoveLeader succeeds although its target is cut off. The operator then stops the member that still leads.",

@@ -115,10 +115,10 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "lost-question-repeated-late",
-    file: "src/replica/lost-disk-check.ts",
+    file: "src/replication/lost-disk-check.ts",
     from: `electionMs) : electionMs;`,
     to: `electionMs) : 2_000;`,
-    scenario: ["replica/lost-disk-check", "accepts a peer soon after a partition"],
+    scenario: ["replication/lost-disk-check", "accepts a peer soon after a partition"],
   },
   {
     name: "checkpoint-that-members-do-not-store",
@@ -129,10 +129,10 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "next-read-round-begun-late",
-    file: "src/replica/reads.ts",
+    file: "src/replication/reads.ts",
     from: "this.#finish(round, point);\n    }\n    this.#scheduleStart();",
     to: "this.#finish(round, point);\n    }",
-    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
+    scenario: ["replication/reads", "reads of one turn share a round; a later read waits for the next one"],
   },
   {
     name: "batch-renewed-by-a-deposed-leader",

@@ -6,22 +6,22 @@ import { compacting, lateReads, only, slowSyncs, successions } from "./plans.ts"
 export const serverMutants: readonly Mutant[] = [
   {
     name: "proposed-again-under-a-new-leader",
-    file: "src/replica/proposals.ts",
+    file: "src/replication/proposals.ts",
     from: `if (this.#submittedBytes > 0 && this.#submittedTerm !== soft.term) return [];`,
     to: `this.leaderEntryApplied(soft.term);`,
     why: "A command that an earlier leader received may still be committed, and is then executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
-    scenario: ["replica/request-schedules", "a proposal is repeated only after the first entry of a later term"],
+    scenario: ["replication/request-schedules", "a proposal is repeated only after the first entry of a later term"],
     direct: successions,
   },
   {
     name: "proposed-again-in-its-own-term",
-    file: "src/replica/proposals.ts",
+    file: "src/replication/proposals.ts",
     from: `if (this.#submittedTerm >= term) return;`,
     to: `if (this.#submittedTerm > term) return;`,
     why: "A command that follows the first entry of its leader counts as lost, and is executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
-    scenario: ["replica/request-schedules", "a proposal is repeated only after the first entry of a later term"],
+    scenario: ["replication/request-schedules", "a proposal is repeated only after the first entry of a later term"],
     direct: successions,
   },
   {
@@ -31,7 +31,10 @@ export const serverMutants: readonly Mutant[] = [
     to: "",
     why: "A delayed proposal reaches a member that leads again. Its proposer has repeated it, so it is executed twice.",
     seenBy: ["linearizability", "revisions", "watch"],
-    scenario: ["replica/proposed-again", "a proposal that reaches its leader in a later term is not applied a second"],
+    scenario: [
+      "replication/proposed-again",
+      "a proposal that reaches its leader in a later term is not applied a second",
+    ],
     direct: only(["transfer", "delay", "reorder"], {
       faultEveryMs: 30,
       faultLastsMs: 100,
@@ -46,24 +49,24 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "read-joins-a-round-under-way",
-    file: "src/replica/reads.ts",
+    file: "src/replication/reads.ts",
     from: `this.#waiting.push({ limits: callLimits, expiresAt, waiter });`,
     to: `((this.#rounds.at(-1)?.readers ?? this.#waiting) as Reader[]).push({ limits: callLimits, expiresAt, waiter });`,
     why:
       "The index of the round was recorded before the read arrived, and may be older than a write that the " +
       "client knows.",
     seenBy: ["linearizability"],
-    scenario: ["replica/reads", "reads of one turn share a round; a later read waits for the next one"],
+    scenario: ["replication/reads", "reads of one turn share a round; a later read waits for the next one"],
     direct: lateReads,
   },
   {
     name: "read-answered-for-an-earlier-round",
-    file: "src/replica/reads.ts",
+    file: "src/replication/reads.ts",
     from: "firstId <= id",
     to: "firstId > 0n",
     why: "A late answer to an earlier round has an index from before the reads of this round.",
     seenBy: ["linearizability"],
-    scenario: ["replica/reads", "an answer to a round whose reads have all timed out does not count for the next"],
+    scenario: ["replication/reads", "an answer to a round whose reads have all timed out does not count for the next"],
     direct: only(["duplicate", "reorder", "delay"], {
       faultEveryMs: 700,
       meanLatencyMs: 8,
@@ -73,22 +76,22 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "read-answered-only-for-its-last-request",
-    file: "src/replica/reads.ts",
+    file: "src/replication/reads.ts",
     from: "number <= this.#lastId",
     to: "number === this.#lastId",
     why: "If the answer of a distant leader takes longer than the delay before a repetition, no answer ever counts.",
     seenBy: ["liveness", "progress"],
-    scenario: ["replica/reads", "an unanswered round is repeated, and the answer to any of its requests counts"],
+    scenario: ["replication/reads", "an unanswered round is repeated, and the answer to any of its requests counts"],
     direct: only([], { heartbeatMs: 300, electionMs: 3_000, distance: 0.5, tinyLimits: false }),
   },
   {
     name: "read-does-not-wait-for-apply",
-    file: "src/replica/reads.ts",
+    file: "src/replication/reads.ts",
     from: `if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);`,
     to: `if (point.index <= this.#appliedIndex() + 1) this.#resolve(round.readers);`,
     why: "Off by one: the read may miss the last committed entry.",
     seenBy: ["linearizability"],
-    scenario: ["replica/request-schedules", "a read waits even if only one entry is not applied"],
+    scenario: ["replication/request-schedules", "a read waits even if only one entry is not applied"],
     direct: lateReads,
   },
   {
@@ -138,7 +141,7 @@ export const serverMutants: readonly Mutant[] = [
       "A leader proposes the revoke of an expired lease, and is blocked. When it resumes, it forwards the revoke to its " +
       "successor, where the lease has got its full time again.",
     seenBy: ["leases"],
-    scenario: ["replica/proposals", "a command for the leader of one term fails on other members"],
+    scenario: ["replication/proposals", "a command for the leader of one term fails on other members"],
     // Long turns, so that a leader is often blocked just after it has proposed a revoke. The successor is elected fast, and
     // clients ask it for the remaining time of the lease. Leases are short, because each election restarts them.
     direct: (plan) => ({ ...shortLeases(plan, { leaseTimeToLive: 5 }), faults: ["blockedLoop"], turnMs: 5 }),
@@ -235,8 +238,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "header-tells-the-term-of-the-election",
     file: "src/member/client-writes.ts",
-    from: `header.raftTerm = this.#replica.machine.appliedTerm;`,
-    to: `header.raftTerm = this.#replica.status().term;`,
+    from: `header.raftTerm = this.#replicator.machine.appliedTerm;`,
+    to: `header.raftTerm = this.#replicator.status().term;`,
     why:
       "The term in a header is that of the last applied entry (H-1). A member may know a later term without " +
       "entries.",
@@ -278,7 +281,7 @@ export const serverMutants: readonly Mutant[] = [
   // A member whose log contains only the founding of the cluster.
   {
     name: "former-life-asked-for-after-the-announcement",
-    file: "src/replica/lost-disk-check.ts",
+    file: "src/replication/lost-disk-check.ts",
     from: `    this.#scope.end();
     this.#unanswered.clear();`,
     to: "",
@@ -286,7 +289,7 @@ export const serverMutants: readonly Mutant[] = [
       "A founder that starts late knows what this member has announced in the meantime. The member takes this for a " +
       "former life, and stops.",
     seenBy: ["member"],
-    scenario: ["replica/lost-disk-check", "does not stop if a late peer knows what it has announced in this life"],
+    scenario: ["replication/lost-disk-check", "does not stop if a late peer knows what it has announced in this life"],
     // One of many founders is late. It catches up fast, and the others ask it at different times.
     direct: (plan) => ({
       ...plan,

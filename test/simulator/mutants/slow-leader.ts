@@ -6,7 +6,7 @@ import type { Mutant } from "./mutant.ts";
 export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-log",
-    file: "src/replica/node.ts",
+    file: "src/replication/node.ts",
     from: "const starts = [this.#appendsSince[0], flushingSince,",
     to: "const starts = [flushingSince,",
     why: "A leader whose log hangs stays in office, and applies nothing.",
@@ -16,7 +16,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-store",
-    file: "src/replica/node.ts",
+    file: "src/replication/node.ts",
     from: "const starts = [this.#appendsSince[0], flushingSince,",
     to: "const starts = [this.#appendsSince[0],",
     why: "A leader whose store hangs stays in office, although its stage is full and it applies nothing.",
@@ -26,12 +26,12 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-loop",
-    file: "src/replica/stall-detector.ts",
+    file: "src/replication/stall-detector.ts",
     from: "const loopMs = this.#loopMs();",
     to: "const loopMs = 0;",
     why: "A leader that hardly gets a processor stays in office, and delays every request.",
     seenBy: ["slow leader"],
-    scenario: ["replica/stall-detector", "repeated blocks are trouble when they have taken two election timeouts"],
+    scenario: ["replication/stall-detector", "repeated blocks are trouble when they have taken two election timeouts"],
     direct: playing(3, "loop is blocked"),
   },
   {
@@ -57,7 +57,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-step-down-after-a-failed-transfer",
     file: "src/member/cluster/resignation.ts",
-    from: `    if (this.#leadsIn(term)) replica.enqueue({ kind: "stepDown" });\n`,
+    from: `    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });\n`,
     to: "",
     why: "A slow leader whose successor does not campaign stays in office.",
     seenBy: ["slow leader"],

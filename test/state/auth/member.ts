@@ -14,8 +14,8 @@ import type { Upkeep } from "../../../src/member/upkeep/upkeep.ts";
 import { watchLimits } from "../../../src/member/watch-limits.ts";
 import { Watches } from "../../../src/member/watches.ts";
 import type { TokenSigner } from "../../../src/platform/token-signer.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
-import { Scope } from "../../../src/replica/scope.ts";
+import type { Replicator } from "../../../src/replication/replicator.ts";
+import { Scope } from "../../../src/replication/scope.ts";
 import { clientServices } from "../../../src/services/client-services.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { encodeCommand } from "../../../src/state/entry.ts";
@@ -110,7 +110,7 @@ export class Member {
   /** Adds what the access control needs to a server that knows no users. */
   #server(base: Server, env: FakeEnv): Server {
     const { leases } = this.#machine;
-    const replica = {
+    const replicator = {
       machine: this.#machine,
       clusterId: base.clusterId,
       memberId: base.memberId,
@@ -122,7 +122,13 @@ export class Member {
       },
     };
     const upkeep = { hasRoom: () => true, memory: { hasRoom: true }, acceptance: () => undefined };
-    const writes = new ClientWrites(env, log, replica as unknown as Replica, this.#access, upkeep as unknown as Upkeep);
+    const writes = new ClientWrites(
+      env,
+      log,
+      replicator as unknown as Replicator,
+      this.#access,
+      upkeep as unknown as Upkeep,
+    );
     return {
       ...base,
       access: this.#access,

@@ -15,7 +15,7 @@ export const BROKEN_INVARIANT = "an invariant of the archive is broken; please r
 
 /** Runs the work, and records whether its activity has failed: in the state for decisions, and as a text for operators. Never rejects. */
 export async function attempt(tools: Tools, activity: Activity, work: () => Promise<void>): Promise<void> {
-  const { problems, replica, signal, state } = tools;
+  const { problems, replicator, signal, state } = tools;
   try {
     signal.throwIfAborted();
     await abortable(work(), signal);
@@ -23,13 +23,13 @@ export async function attempt(tools: Tools, activity: Activity, work: () => Prom
   } catch (error) {
     if (signal.aborted || error === errors.stopped) return;
     // Unlike in Raft, this ends only the step. A bug in the backup must not stop one leader after the other.
-    if (error instanceof AssertionError) replica.log.error({ error: error.stack }, BROKEN_INVARIANT);
+    if (error instanceof AssertionError) replicator.log.error({ error: error.stack }, BROKEN_INVARIANT);
     state.failures.set(activity, pauseAfterFailure(tools, activity));
     if (error instanceof UnknownRetentionError) {
       problems.endFailure(activity);
       problems.set("retention", error.message);
     } else {
-      replica.observer.archiveFailures++;
+      replicator.observer.archiveFailures++;
       problems.setFailure(activity, messageOf(error));
     }
   }
@@ -42,8 +42,8 @@ export function endFailure({ problems, state }: Tools, activity: Activity): void
 }
 
 /** Expensive activities wait longer after each failure. The others are tried again in the next round. */
-function pauseAfterFailure({ replica, settings, state }: Tools, activity: Activity): Pause {
-  const now = replica.env.now();
+function pauseAfterFailure({ replicator, settings, state }: Tools, activity: Activity): Pause {
+  const now = replicator.env.now();
   const last = state.failures.get(activity);
   if (activity === "base") return longerPause(last, now, settings.intervalMs, LONGEST_BASE_PAUSE_MS);
   if (activity !== "expiry" && activity !== "pruning") return { ms: 0, until: now };

@@ -14,12 +14,12 @@ import { askPeers } from "./peers.ts";
 import type { Tools } from "./tools.ts";
 
 export async function findPlace(tools: Tools): Promise<Place> {
-  const { archive, problems, replica, state } = tools;
+  const { archive, problems, replicator, state } = tools;
   const own = tools.history();
   if (own === undefined) {
     throw new Error("the cluster has no history id yet: it gets one when all members run, and none is etcd or older");
   }
-  const unsureMs = state.unsureSince === undefined ? 0 : replica.env.now() - state.unsureSince;
+  const unsureMs = state.unsureSince === undefined ? 0 : replicator.env.now() - state.unsureSince;
   const overview = await readOverview(archive);
   checkArchiveId(tools, overview.ids);
   tools.stopIfOutdated?.(overview, own.id);
@@ -27,7 +27,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   const { place, abandoned, waitsForPeers, rivalWarning } = await decide(tools, overview, own, unsureMs);
   if (abandoned !== undefined) {
     const advice = `\`quorate recover ${archive.url} --history ${abandoned.history}\` brings their keys back`;
-    replica.log.warn(
+    replicator.log.warn(
       { "up-to": pointText(abandoned.last), advice },
       "the archive has writes that the forced cluster lacks",
     );
@@ -44,7 +44,7 @@ export function noteEarlierRestores({ state }: Tools, records: Records): void {
 
 /** Answers the questions of the decision until it has none left. */
 async function decide(tools: Tools, overview: Overview, own: History, unsureMs: number): Promise<Decision> {
-  const { archive, replica, state, writer } = tools;
+  const { archive, replicator, state, writer } = tools;
   const ownerships = new Map<string, Ownership>();
   let fork: HistoryPoint | undefined;
   for (;;) {
@@ -52,9 +52,9 @@ async function decide(tools: Tools, overview: Overview, own: History, unsureMs: 
       overview,
       own,
       archive,
-      config: replica.config,
-      isLeader: replica.isLeader,
-      signature: { writer, revision: replica.machine.mvcc.currentRevision },
+      config: replicator.config,
+      isLeader: replicator.isLeader,
+      signature: { writer, revision: replicator.machine.mvcc.currentRevision },
       restoredAtStart: state.restoredAtStart,
       unsureMs,
       ownerships,
@@ -63,7 +63,7 @@ async function decide(tools: Tools, overview: Overview, own: History, unsureMs: 
     });
     if (!("needs" in next)) return next;
     if (next.needs === "ownership") ownerships.set(next.tip.history, await ownershipOf(tools, next.tip));
-    else if (next.needs === "branch name") state.branchName = newBranch(own.id, replica.env);
+    else if (next.needs === "branch name") state.branchName = newBranch(own.id, replicator.env);
     else fork = await forkIn(tools, next.family);
   }
 }
@@ -80,11 +80,11 @@ async function ownershipOf(tools: Tools, { history, last, lastSealed }: Tip): Pr
 }
 
 /** Returns the last archived entry that this cluster shares with the others of its history id. The index is 0 if it is unknown. */
-async function forkIn({ archive, ownLog, replica, wal }: Tools, family: readonly Tip[]): Promise<HistoryPoint> {
+async function forkIn({ archive, ownLog, replicator, wal }: Tools, family: readonly Tip[]): Promise<HistoryPoint> {
   let fork = { history: (family[0] as Tip).history, index: 0 };
   // Comparing an object reads the log, so only the recent ones are compared.
   for (const { history, bases } of family) {
-    const base = bases.findLast(({ index }) => index <= replica.machine.appliedIndex);
+    const base = bases.findLast(({ index }) => index <= replicator.machine.appliedIndex);
     if (base && base.index > fork.index && (await ownLog.ownership(history, base)) === "own")
       fork = { history, index: base.index };
     for await (const log of logsOf(archive, history, Math.max(fork.index, wal.firstIndex))) {

@@ -17,8 +17,8 @@ export async function askPeers(tools: Tools): Promise<void> {
 }
 
 export async function askLeader(tools: Tools): Promise<void> {
-  const { replica, state } = tools;
-  const { leader } = replica.role;
+  const { replicator, state } = tools;
+  const { leader } = replicator.role;
   const outcome = leader === 0n ? undefined : await askPeer(tools, leader, ARCHIVE_REPORT);
   state.leaderReport = outcome && answerIn(outcome);
   if (state.leaderReport !== undefined) await follow(tools, state.leaderReport);
@@ -27,12 +27,12 @@ export async function askLeader(tools: Tools): Promise<void> {
 
 /** A follower shows operators the same state of the archive as the leader, and can continue from there. */
 async function follow(tools: Tools, report: Report): Promise<void> {
-  const { archive, notes, ownLog, problems, replica, state, verifier } = tools;
+  const { archive, notes, ownLog, problems, replicator, state, verifier } = tools;
   const { content, shipped, verified } = report;
   ownLog.learn(report);
   state.content = content;
   state.verified = verified && {
-    passedAt: replica.env.now() - verified.agoMs,
+    passedAt: replicator.env.now() - verified.agoMs,
     isReplayed: verified.isReplayed,
     through: verified.through,
   };

@@ -10,11 +10,11 @@ import { acceptShipped, leadershipOf, positionOf, type Tools } from "./tools.ts"
 
 /** Reads the ends of all histories, and replaces the position. Writes nothing, so it also works in a full store. */
 export async function survey(tools: Tools): Promise<void> {
-  const { confirmation, replica, state } = tools;
+  const { confirmation, replicator, state } = tools;
   const leadership = leadershipOf(tools);
   const place = await findPlace(tools);
   const { history, tip } = place;
-  const now = replica.env.now();
+  const now = replicator.env.now();
   state.hasSurveyed = true;
   state.unsureSince = place.isUnsure ? (state.unsureSince ?? now) : undefined;
   leadership.position = newPosition(place, now);
@@ -32,7 +32,7 @@ export async function survey(tools: Tools): Promise<void> {
 
 /** Writes what must precede an upload: the id of the archive, and the record of the history. Usually both are there. */
 export async function claim(tools: Tools): Promise<void> {
-  const { archive, replica, state } = tools;
+  const { archive, replicator, state } = tools;
   const position = positionOf(tools);
   const { history, obstacle, overview, record, tip } = position.place;
   assert(state.hasProbed, "a history is claimed only in a store that has passed the probe");
@@ -41,11 +41,11 @@ export async function claim(tools: Tools): Promise<void> {
     if (obstacle === "waiting for peers") {
       throw new Error("the log does not reach back to the end of the archive; asking the peers");
     }
-    let register = await withId(archive, overview, replica.env);
+    let register = await withId(archive, overview, replicator.env);
     state.archiveId ??= register.ids[0];
     if (record !== undefined) {
       // A leader without a majority may be the last member of a lost cluster. Its record would dispute the restored cluster.
-      await replica.confirmLeadership();
+      await replicator.confirmLeadership();
       register = await addRecord(archive, register, record);
     }
     position.registerNames = register.names;
@@ -68,16 +68,16 @@ export async function claim(tools: Tools): Promise<void> {
 export async function lookForWriters(tools: Tools): Promise<void> {
   const leadership = leadershipOf(tools);
   const position = positionOf(tools);
-  position.lookedAt = tools.replica.env.now();
+  position.lookedAt = tools.replicator.env.now();
   const isSameRegister = (await listAll(tools.archive, REGISTER)).join() === position.registerNames.join();
   if (!isSameRegister || (await judgeSeals(tools, position, position.end)) !== "own") leadership.position = undefined;
 }
 
 /** Finds out whether this member's log still has the first entry that the archive lacks. */
 export async function checkOwnLog(tools: Tools): Promise<void> {
-  const { ownLog, replica, state } = tools;
+  const { ownLog, replicator, state } = tools;
   const { end } = positionOf(tools);
-  if (end === undefined || end.index >= replica.machine.appliedIndex) return;
+  if (end === undefined || end.index >= replicator.machine.appliedIndex) return;
   const next = end.index + 1;
   if (next > state.unreadableIndex && (await ownLog.read(next, next)) === undefined) state.unreadableIndex = next;
 }

@@ -8,10 +8,10 @@ import { positionOf, type Tools, upkeepOf } from "./tools.ts";
 
 /** Finds the base before which everything has expired. The next verification reads that base. */
 export async function findExpired(tools: Tools): Promise<void> {
-  const { archive, clock, notes, replica, retentions, state } = tools;
+  const { archive, clock, notes, replicator, retentions, state } = tools;
   const upkeep = upkeepOf(tools);
   const newest = positionOf(tools).bases.at(-1);
-  const now = replica.env.now();
+  const now = replicator.env.now();
   const retentionMs = retentions.longestKnownMs;
   const horizon = { time: clock.time() - retentionMs, ageMs: historyAgeMs(state, now) - retentionMs };
   upkeep.expired = undefined;
@@ -33,7 +33,7 @@ export async function findExpired(tools: Tools): Promise<void> {
 }
 
 export async function pruneExpired(tools: Tools): Promise<void> {
-  const { archive, replica, retentions, state } = tools;
+  const { archive, replicator, retentions, state } = tools;
   const upkeep = upkeepOf(tools);
   const { expired, history } = upkeep;
   assert(expired?.isKeptIntact === true, "objects are pruned only before a base that a verifier has read");
@@ -50,7 +50,7 @@ export async function pruneExpired(tools: Tools): Promise<void> {
   const objects = await prune(archive, history, expired.kept);
   upkeep.expired = undefined;
   upkeep.uselessBases = [];
-  if (objects > 0) replica.log.info({ objects }, "pruned the archive");
+  if (objects > 0) replicator.log.info({ objects }, "pruned the archive");
   const position = state.leadership?.position;
   const keptAt = position?.bases.findIndex(({ path }) => path === expired.kept) ?? -1;
   if (position === undefined || keptAt < 0) return;

@@ -28,14 +28,14 @@ export async function storeAndSeal<T extends Base | LogObject>(
   digest: number,
   content: AsyncIterable<Uint8Array>,
 ): Promise<T> {
-  const { archive, keys, ownLog, replica, state, writer } = tools;
+  const { archive, keys, ownLog, replicator, state, writer } = tools;
   const { end } = position;
   assert(position.isClaimed, "objects are uploaded only to a claimed history");
   position.unconfirmedUploads++;
   await ownLog.noteUpload({ index: object.index, fingerprint: object.fingerprint, digest });
 
   const { path, checksum } = await archive.put(object.path, content);
-  const sealedAt = replica.env.now();
+  const sealedAt = replicator.env.now();
   const ageMs = historyAgeMs(state, sealedAt);
   const sealed = { ...object, path, seal: { checksum, previous: linkTo(end), digest, ageMs, writer, keys } };
   await putText(archive, sealPath(sealed));

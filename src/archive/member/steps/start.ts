@@ -6,13 +6,13 @@ import { findPlace } from "./find-place.ts";
 import { acceptShipped, type Tools } from "./tools.ts";
 
 /** Also removes the files of a verification that a crash has interrupted. */
-export async function readNotes({ disk, notes, replica }: Tools): Promise<void> {
+export async function readNotes({ disk, notes, replicator }: Tools): Promise<void> {
   await notes.open();
-  await disk.removeTree(replayDirOf(replica.config));
+  await disk.removeTree(replayDirOf(replicator.config));
 }
 
-export async function probeStore({ archive, replica, state }: Tools): Promise<void> {
-  await probe(archive, replica.env, replica.log);
+export async function probeStore({ archive, replicator, state }: Tools): Promise<void> {
+  await probe(archive, replicator.env, replicator.log);
   state.hasProbed = true;
   // An earlier survey may have believed a store that lists nothing.
   state.hasSurveyed = false;

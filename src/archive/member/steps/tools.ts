@@ -2,7 +2,7 @@ import { must } from "../../../../raft/assert.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { HistoryPoint } from "../../../datadir/history/descent.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import { untilAborted } from "../../archive.ts";
 import { Marks } from "../../marks.ts";
 import { randomHex } from "../../objects.ts";
@@ -29,15 +29,15 @@ export interface Tools extends Context {
   readonly background: { base?: Promise<void> };
 }
 
-export function createTools(replica: Replica, deps: ArchiverDeps, signal: AbortSignal): Tools {
-  const { env, machine, memberId } = replica;
+export function createTools(replicator: Replicator, deps: ArchiverDeps, signal: AbortSignal): Tools {
+  const { env, machine, memberId } = replicator;
   const context: Context = {
     ...deps,
     archive: untilAborted(deps.archive, signal),
-    replica,
+    replicator,
     signal,
     state: initialState(env.now()),
-    problems: new Problems(replica, deps.archive.url),
+    problems: new Problems(replicator, deps.archive.url),
     writer: `${hexId(memberId)}-${randomHex(env)}`,
     keys: crc32c(Buffer.from(deps.settings.recipients.toSorted().join())).toString(16),
   };
@@ -63,10 +63,10 @@ export const upkeepOf = (tools: Tools): Upkeep => must(leadershipOf(tools).upkee
 
 /** Records that the archive has the log up to this point, and that its newest seal has this age. */
 export async function acceptShipped(tools: Tools, shipped: HistoryPoint, ageMs?: number): Promise<void> {
-  const { marks, ownLog, replica, state } = tools;
+  const { marks, ownLog, replicator, state } = tools;
   state.shipped = shipped;
   marks.forget(shipped.index);
   if (ageMs !== undefined && ageMs !== state.sealedAge.ms)
-    state.sealedAge = { ms: ageMs, learnedAt: replica.env.now() };
+    state.sealedAge = { ms: ageMs, learnedAt: replicator.env.now() };
   await ownLog.noteEnd(shipped);
 }

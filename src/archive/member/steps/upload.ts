@@ -2,7 +2,7 @@
 import { assert, must } from "../../../../raft/assert.ts";
 import type { Entry } from "../../../../raft/types.ts";
 import { closing } from "../../../../storage/disk/files.ts";
-import type { DatabaseFile } from "../../../replica/snapshots/databases.ts";
+import type { DatabaseFile } from "../../../replication/snapshots/databases.ts";
 import { writeLog } from "../../log-object.ts";
 import { CLOCK_TOLERANCE_MS } from "../../marks.ts";
 import { basePath, logPath, type Point } from "../../objects.ts";
@@ -44,7 +44,7 @@ export async function uploadBase(tools: Tools): Promise<void> {
 
 /** Uploads the first base of a history, or the first after a gap. The log waits, so that every log object can be reached from a base. */
 export async function restartFromBase(tools: Tools): Promise<void> {
-  const { log, observer } = tools.replica;
+  const { log, observer } = tools.replicator;
   const position = positionOf(tools);
   const { end, place } = position;
   const snapshot = openSnapshot(tools, position, place.tip !== undefined);
@@ -98,7 +98,7 @@ async function* blocksOf({ ownLog, state }: Tools, first: number, last: number):
 
 /** Does not wait, so the index, the revision and the file all belong to the same entry. */
 function openSnapshot(tools: Tools, { bases, end }: Position, followsGap: boolean): Snapshot {
-  const { clock, databases, isCorrupt, marks, replica, signal, state } = tools;
+  const { clock, databases, isCorrupt, marks, replicator, signal, state } = tools;
   assert(state.baseInFlight === undefined, "one base is uploaded at a time");
   if (isCorrupt()) throw new Error("the store of this member differs from the others, so it is no base");
   const index = marks.close();
@@ -110,7 +110,7 @@ function openSnapshot(tools: Tools, { bases, end }: Position, followsGap: boolea
   const file = databases.open(signal);
   // `shipBase` reports the error when it awaits the file.
   file.catch(() => undefined);
-  return { point: { index, revision: replica.machine.mvcc.currentRevision, time }, file, followsGap };
+  return { point: { index, revision: replicator.machine.mvcc.currentRevision, time }, file, followsGap };
 }
 
 async function shipBase(
@@ -120,7 +120,7 @@ async function shipBase(
   snapshot: Snapshot,
   restartsLog: boolean,
 ): Promise<void> {
-  const { archive, replica, state } = tools;
+  const { archive, replicator, state } = tools;
   const { index, revision } = snapshot.point;
   state.baseInFlight = { index, restartsLog };
   try {
@@ -138,8 +138,8 @@ async function shipBase(
   // After damage, only a base that records the gap keeps later verifications away from the damaged objects.
   if (snapshot.followsGap || upkeep.neededBase === "plain") upkeep.neededBase = undefined;
   state.content = contentOf(position.bases);
-  state.sinceBase = { index, learnedAt: replica.env.now(), logBytes: 0 };
-  replica.log.info({ archive: archive.url, "history-id": position.place.history, revision }, "archived a base");
+  state.sinceBase = { index, learnedAt: replicator.env.now(), logBytes: 0 };
+  replicator.log.info({ archive: archive.url, "history-id": position.place.history, revision }, "archived a base");
 }
 
 async function storeBase(tools: Tools, position: Position, { point, followsGap }: Snapshot, file: DatabaseFile) {

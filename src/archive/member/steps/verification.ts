@@ -12,7 +12,7 @@ const SILENCE_MS = 20_000;
 
 /** Prefers a follower, because the leader has more work, and among the followers one that can decrypt the archive. */
 export async function assignVerification(tools: Tools): Promise<void> {
-  const { env, memberId } = tools.replica;
+  const { env, memberId } = tools.replicator;
   const upkeep = upkeepOf(tools);
   const { bases, end } = positionOf(tools);
   assert(upkeep.assignment === undefined, "one verification runs at a time");
@@ -30,12 +30,12 @@ export async function assignVerification(tools: Tools): Promise<void> {
 
 /** Asks the verifier for its outcome. The assignment ends if there is one, or if the verifier has fallen silent. */
 export async function collectVerification(tools: Tools): Promise<void> {
-  const { notes, replica, retentions, state } = tools;
+  const { notes, replicator, retentions, state } = tools;
   const upkeep = upkeepOf(tools);
   const assignment = must(upkeep.assignment, "a verification was assigned");
   const { task, verifier } = assignment;
-  const job = verifier === replica.memberId ? tools.verifier.job : (await reportOf(tools, verifier))?.job;
-  const now = replica.env.now();
+  const job = verifier === replicator.memberId ? tools.verifier.job : (await reportOf(tools, verifier))?.job;
+  const now = replicator.env.now();
   const reported = job?.id === task.id ? job.outcome : undefined;
   if (job?.id === task.id) assignment.heardAt = now;
   if (reported === undefined && now - assignment.heardAt < SILENCE_MS) return;
@@ -53,8 +53,8 @@ export async function collectVerification(tools: Tools): Promise<void> {
   announce(tools, task, outcome);
 }
 
-function announce({ problems, replica, state }: Tools, { through, verifier }: Task, outcome: Outcome): void {
-  const { env, log } = replica;
+function announce({ problems, replicator, state }: Tools, { through, verifier }: Task, outcome: Outcome): void {
+  const { env, log } = replicator;
   const { failure, isReplayed, keptFailure, neededBase } = outcome;
   if (hasPassed(outcome)) {
     state.verified = { passedAt: env.now(), isReplayed, through };

@@ -1,25 +1,25 @@
 import { majority } from "../../../../raft/quorum.ts";
 import { commitIndex, lostEntries } from "../../../../raft/raft.ts";
 import { isVoter } from "../../../../raft/state.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 
 /** Knows for how long this member has been able to lead: it serves clients, is not slow, and reaches a majority. */
 export class Ability {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #isServing: () => boolean;
   #healthySince: number | undefined;
   #commitAtCheck = 0;
   #appliesInTime = true;
   #declinesUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(replica: Replica, isServing: () => boolean) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, isServing: () => boolean) {
+    this.#replicator = replicator;
     this.#isServing = isServing;
   }
 
   /** Called once per election timeout. */
   check(): void {
-    const { machine, raft, memberId } = this.#replica;
+    const { machine, raft, memberId } = this.#replicator;
     this.#appliesInTime = machine.appliedIndex >= this.#commitAtCheck;
     this.#commitAtCheck = commitIndex(raft);
     if (!isVoter(raft, memberId)) this.#declinesUntil = Number.NEGATIVE_INFINITY;
@@ -28,7 +28,7 @@ export class Ability {
 
   /** This member counts as unable for this time, or until it has lost its vote. */
   decline(ms: number): void {
-    this.#declinesUntil = this.#replica.env.now() + ms;
+    this.#declinesUntil = this.#replicator.env.now() + ms;
   }
 
   /** Undefined if this member is not able to lead now. */
@@ -36,11 +36,11 @@ export class Ability {
     this.#updateHealth();
     const connectedSince = this.#connectedSince();
     if (this.#healthySince === undefined || connectedSince === undefined) return undefined;
-    return Math.floor(this.#replica.env.now() - Math.max(this.#healthySince, connectedSince));
+    return Math.floor(this.#replicator.env.now() - Math.max(this.#healthySince, connectedSince));
   }
 
   #updateHealth(): void {
-    const { env, config, stalls, raft, memberId } = this.#replica;
+    const { env, config, stalls, raft, memberId } = this.#replicator;
     const isFast = this.#appliesInTime && stalls.isFit && stalls.worstMs < config.electionMs;
     const mayCampaign = isVoter(raft, memberId) && !raft.isBehind && lostEntries(raft) === undefined;
     const isHealthy = this.#isServing() && isFast && mayCampaign && env.now() >= this.#declinesUntil;
@@ -49,7 +49,7 @@ export class Ability {
 
   /** Since when this member has been connected to the same majority. */
   #connectedSince(): number | undefined {
-    const { raft, memberId, transport } = this.#replica;
+    const { raft, memberId, transport } = this.#replicator;
     const times = raft.voters.flatMap((id) =>
       id === memberId ? Number.NEGATIVE_INFINITY : (transport.activeSince(id) ?? []),
     );

@@ -2,10 +2,10 @@ import { matchOf } from "../../../../raft/raft.ts";
 import { NONE, type SoftState } from "../../../../raft/types.ts";
 import { ApiError } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
-import type { Leadership } from "../../../replica/leadership.ts";
-import type { Part } from "../../../replica/part.ts";
-import type { Replica } from "../../../replica/replica.ts";
-import type { Scope } from "../../../replica/scope.ts";
+import type { Leadership } from "../../../replication/leadership.ts";
+import type { Part } from "../../../replication/part.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
+import type { Scope } from "../../../replication/scope.ts";
 import type { Applied } from "../../../state/machine.ts";
 import { announcementOf } from "../../announcement.ts";
 import { Ability } from "./ability.ts";
@@ -27,7 +27,7 @@ const RANK_OF_UNABLE = -1;
 /** Implements --leader-priority: the leader transfers the leadership to a voter with a higher one. Elections know no priorities. */
 export class Priorities implements Part {
   readonly standings: Standings;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   /** Ends before the handover of a stop. */
   readonly #scope: Scope;
   readonly #leadership: Leadership;
@@ -44,16 +44,16 @@ export class Priorities implements Part {
   #chosen: { readonly id: bigint; readonly term: number } | undefined;
   #hold: { readonly term: number; readonly until: number } | undefined;
 
-  constructor(replica: Replica, leadership: Leadership, isImpaired: () => boolean) {
-    this.#replica = replica;
-    this.#scope = replica.scope.child();
+  constructor(replicator: Replicator, leadership: Leadership, isImpaired: () => boolean) {
+    this.#replicator = replicator;
+    this.#scope = replicator.scope.child();
     this.#leadership = leadership;
-    this.#ability = new Ability(replica, () => this.#isReady && !this.#scope.hasEnded && !isImpaired());
-    this.#setbacks = new Setbacks(replica.env, replica.config.electionMs);
-    this.standings = new Standings(replica, {
+    this.#ability = new Ability(replicator, () => this.#isReady && !this.#scope.hasEnded && !isImpaired());
+    this.#setbacks = new Setbacks(replicator.env, replicator.config.electionMs);
+    this.standings = new Standings(replicator, {
       ownFor: (receiver) => this.#standingFor(receiver),
       onHeard: ({ chosenTerm }) => {
-        if (chosenTerm === replica.role.term && chosenTerm !== this.#hold?.term) this.#beginHold();
+        if (chosenTerm === replicator.role.term && chosenTerm !== this.#hold?.term) this.#beginHold();
       },
     });
   }
@@ -75,7 +75,7 @@ export class Priorities implements Part {
   }
 
   roleChanged({ leader }: SoftState): void {
-    const { env, config, isLeader, raft } = this.#replica;
+    const { env, config, isLeader, raft } = this.#replicator;
     this.#checksPassed.clear();
     this.#commitAtCheck = raft.log.commit;
     if (isLeader) this.#checkAt = env.now() + config.electionMs;
@@ -88,7 +88,7 @@ export class Priorities implements Part {
   }
 
   ticked(): void {
-    const { env, config, isLeader } = this.#replica;
+    const { env, config, isLeader } = this.#replicator;
     if (env.now() < this.#checkAt) return;
     this.#checkAt = env.now() + config.electionMs;
     this.#ability.check();
@@ -121,25 +121,25 @@ export class Priorities implements Part {
   async moveAndHold(target: bigint): Promise<void> {
     await this.#leadership.moveTo(target);
     if (!this.standings.hasSeenPriorities) return;
-    if (target === this.#replica.memberId) return this.#beginHold();
-    this.#chosen = { id: target, term: this.#replica.role.term };
+    if (target === this.#replicator.memberId) return this.#beginHold();
+    this.#chosen = { id: target, term: this.#replicator.role.term };
     await this.standings.exchange(target);
   }
 
   /** For a leader that is about to become a replica. The leadership does not return to it, but may move among the other voters. */
   moveBeforeDemotion(target: bigint): Promise<void> {
-    this.#ability.decline(DEMOTION_WAIT * this.#replica.config.electionMs);
+    this.#ability.decline(DEMOTION_WAIT * this.#replicator.config.electionMs);
     return this.#leadership.moveTo(target);
   }
 
   #beginHold(): void {
-    const { env, log, role } = this.#replica;
+    const { env, log, role } = this.#replicator;
     this.#hold = { term: role.term, until: env.now() + HOLD_MS };
     log.info({ minutes: HOLD_MS / 60_000 }, "leader priorities are suspended after move-leader");
   }
 
   #standingFor(receiver: bigint): Standing {
-    const { memberId, config } = this.#replica;
+    const { memberId, config } = this.#replicator;
     return {
       member: hexId(memberId),
       priority: config.leaderPriority,
@@ -150,19 +150,19 @@ export class Priorities implements Part {
   }
 
   #unreached(): string[] {
-    const { raft, memberId, transport } = this.#replica;
+    const { raft, memberId, transport } = this.#replicator;
     return raft.voters.filter((id) => id !== memberId && transport.activeSince(id) === undefined).map(hexId);
   }
 
   #priorityOf(id: bigint): number {
-    const { memberId, config } = this.#replica;
+    const { memberId, config } = this.#replicator;
     return id === memberId ? config.leaderPriority : (this.standings.of(id)?.priority ?? DEFAULT_PRIORITY);
   }
 
   #checkProgress(): void {
-    const { progress, commit } = this.#replica.status();
+    const { progress, commit } = this.#replicator.status();
     for (const { id, match } of progress) {
-      const keepsUp = match >= this.#commitAtCheck && this.#replica.transport.activeSince(id) !== undefined;
+      const keepsUp = match >= this.#commitAtCheck && this.#replicator.transport.activeSince(id) !== undefined;
       this.#checksPassed.set(id, keepsUp ? (this.#checksPassed.get(id) ?? 0) + 1 : 0);
     }
     this.#commitAtCheck = commit;
@@ -170,7 +170,7 @@ export class Priorities implements Part {
 
   /** The voter to which this member should transfer the leadership now. */
   #successor(): bigint | undefined {
-    const { env, raft } = this.#replica;
+    const { env, raft } = this.#replicator;
     const { leadership } = raft;
     if (leadership === undefined || !this.#isReady || this.#scope.hasEnded) return undefined;
     if (leadership.transferee !== NONE || leadership.pendingConfIndex > raft.log.applied) return undefined;
@@ -180,7 +180,7 @@ export class Priorities implements Part {
   }
 
   #isPreferred(id: bigint): boolean {
-    const { leaderPriority } = this.#replica.config;
+    const { leaderPriority } = this.#replicator.config;
     const standing = this.standings.of(id);
     if (standing?.ableMs === undefined || standing.priority <= leaderPriority) return false;
     // A voter that does not reach the new leader could no longer serve its clients.
@@ -192,20 +192,24 @@ export class Priorities implements Part {
 
   /** A transfer that fails blocks all writes for an election timeout. So the successor is tested and asked once more. */
   async #handOver(id: bigint): Promise<void> {
-    const replica = this.#replica;
+    const replicator = this.#replicator;
     if (!(await this.#storesNewEntry(id)) || !(await this.standings.exchange(id))) return this.#setbacks.add(id);
     if (this.#successor() !== id) return;
-    const fields = { to: hexId(id), priority: this.#priorityOf(id), "local-priority": replica.config.leaderPriority };
-    replica.log.info(fields, "handing leadership over to a member with a higher priority");
+    const fields = {
+      to: hexId(id),
+      priority: this.#priorityOf(id),
+      "local-priority": replicator.config.leaderPriority,
+    };
+    replicator.log.info(fields, "handing leadership over to a member with a higher priority");
     await this.#leadership.transferTo(id);
-    if (replica.role.leader !== id) this.#setbacks.add(id);
+    if (replicator.role.leader !== id) this.#setbacks.add(id);
   }
 
   /** Commits an entry that changes nothing. In an idle cluster, only this shows that the disks of the voter and of a majority work. */
   async #storesNewEntry(id: bigint): Promise<boolean> {
-    const { env, log, config, machine, raft } = this.#replica;
+    const { env, log, config, machine, raft } = this.#replicator;
     try {
-      await this.#replica.propose({ clusterMemberAttrSet: announcementOf(this.#replica) });
+      await this.#replicator.propose({ clusterMemberAttrSet: announcementOf(this.#replicator) });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       log.debug({ to: hexId(id), error: error.message }, "could not prepare a transfer of the leadership");

@@ -1,6 +1,6 @@
 import { hexId } from "../../../api/ids.ts";
 import { answerIn, ask, whyUnanswered } from "../../../peer/question.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import { assumedStanding, DEFAULT_PRIORITY, parseStanding, STANDING, type Standing } from "./standing.ts";
 
 /** Both are in election timeouts. A member that restarts with the default priority says nothing, so its standing must expire. */
@@ -16,14 +16,14 @@ export interface StandingsDeps {
 export class Standings {
   /** Whether this member, or a voter that it has heard since its start, has another priority than the default. */
   hasSeenPriorities: boolean;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #deps: StandingsDeps;
   readonly #heard = new Map<bigint, { readonly standing: Standing; readonly at: number }>();
 
-  constructor(replica: Replica, deps: StandingsDeps) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, deps: StandingsDeps) {
+    this.#replicator = replicator;
     this.#deps = deps;
-    this.hasSeenPriorities = replica.config.leaderPriority !== DEFAULT_PRIORITY;
+    this.hasSeenPriorities = replicator.config.leaderPriority !== DEFAULT_PRIORITY;
   }
 
   of(id: bigint): Standing | undefined {
@@ -31,13 +31,13 @@ export class Standings {
   }
 
   forgetOld(): void {
-    const { env, config } = this.#replica;
+    const { env, config } = this.#replicator;
     for (const [id, { at }] of this.#heard) if (env.now() - at > VALID_FOR * config.electionMs) this.#heard.delete(id);
   }
 
   /** Only a voter with another priority than the default announces itself. */
   announce(): void {
-    const { config, raft, memberId, transport, isStopping } = this.#replica;
+    const { config, raft, memberId, transport, isStopping } = this.#replicator;
     if (config.leaderPriority === DEFAULT_PRIORITY || !raft.voters.includes(memberId) || isStopping) return;
     for (const id of raft.voters)
       if (id !== memberId && transport.activeSince(id) !== undefined) void this.exchange(id);
@@ -45,7 +45,7 @@ export class Standings {
 
   /** Resolves with whether the voter has given a valid answer. */
   async exchange(id: bigint): Promise<boolean> {
-    const { config, log, transport } = this.#replica;
+    const { config, log, transport } = this.#replicator;
     const body = Buffer.from(JSON.stringify(this.#deps.ownFor(id)));
     const outcome = await ask(transport, id, STANDING, { body, timeoutMs: TIMEOUT * config.electionMs });
     if (outcome.kind === "answered" || outcome.kind === "unsupported") {
@@ -58,7 +58,7 @@ export class Standings {
 
   /** Serves STANDING. Returns undefined unless the request is the standing of another voter. */
   answer(request: Buffer): Standing | undefined {
-    const { raft, memberId } = this.#replica;
+    const { raft, memberId } = this.#replicator;
     const standing = parseStanding(request);
     const id = raft.voters.find((voter) => voter !== memberId && hexId(voter) === standing?.member);
     if (standing === undefined || id === undefined) return undefined;
@@ -67,7 +67,7 @@ export class Standings {
   }
 
   #accept(id: bigint, standing: Standing): void {
-    this.#heard.set(id, { standing, at: this.#replica.env.now() });
+    this.#heard.set(id, { standing, at: this.#replicator.env.now() });
     if (standing.priority !== DEFAULT_PRIORITY) this.hasSeenPriorities = true;
     this.#deps.onHeard(standing);
   }

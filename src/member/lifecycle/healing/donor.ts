@@ -2,7 +2,7 @@ import { majority } from "../../../../raft/quorum.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { ApiError } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import { announcementOf } from "../../announcement.ts";
 
 /** The route is followed by `CLUSTER-ID/MEMBER-ID`, and by `/INDEX` if any state from that index on will do. */
@@ -18,14 +18,14 @@ export type Donation = { readonly index: number } | { readonly refusal: string }
  * member, and not to the caller. So a request reveals no data, and needs no user.
  */
 export class Donor {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #isCorrupt: () => boolean;
   readonly #committingFor = new Set<bigint>();
   #isReady = false;
 
   /** `ready` resolves when this member has announced itself. */
-  constructor(replica: Replica, ready: Promise<void>, isCorrupt: () => boolean) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, ready: Promise<void>, isCorrupt: () => boolean) {
+    this.#replicator = replicator;
     this.#isCorrupt = isCorrupt;
     ready.then(
       () => {
@@ -38,13 +38,13 @@ export class Donor {
 
   /** Starts to send the state. Without `neededIndex`, it first commits a new entry, which every state from the returned index on has. */
   async donate(to: bigint, neededIndex?: number): Promise<Donation> {
-    const replica = this.#replica;
+    const replicator = this.#replicator;
     const refusal = this.#refusal(to) ?? (neededIndex === undefined ? this.#whyNoCommit(to) : undefined);
     if (refusal !== undefined) return { refusal };
     if (neededIndex !== undefined) return this.#send(to, neededIndex);
     this.#committingFor.add(to);
     try {
-      await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });
+      await replicator.propose({ clusterMemberAttrSet: announcementOf(replicator) });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return { refusal: `it could not commit an entry (${error.message})` };
@@ -55,14 +55,14 @@ export class Donor {
   }
 
   #send(to: bigint, neededIndex: number): Donation {
-    const index = this.#replica.machine.appliedIndex;
+    const index = this.#replicator.machine.appliedIndex;
     if (index < neededIndex) return { refusal: `its state is at entry ${index}, and this member needs ${neededIndex}` };
-    this.#replica.sendState(to, NO_LEADERS_TERM);
+    this.#replicator.sendState(to, NO_LEADERS_TERM);
     return { index };
   }
 
   #refusal(to: bigint): string | undefined {
-    const { memberId, machine, observer, backend } = this.#replica;
+    const { memberId, machine, observer, backend } = this.#replicator;
     if (to === memberId || machine.cluster.member(to) === undefined) return `it has no peer ${hexId(to)}`;
     const isSending = observer.sentSnapshots.of(hexId(to)).running > 0;
     if (isSending || this.#committingFor.has(to)) return "it is already sending a state to this member";
@@ -71,11 +71,11 @@ export class Donor {
   }
 
   #whyNoCommit(to: bigint): string | undefined {
-    const { voters } = this.#replica.machine.confState;
+    const { voters } = this.#replicator.machine.confState;
     if (voters.filter((id) => id !== to).length < majority(voters.length)) {
       return `the cluster has no majority without member ${hexId(to)}`;
     }
-    if (this.#replica.role.leader === NONE) return "it has no leader";
+    if (this.#replicator.role.leader === NONE) return "it has no leader";
     return this.#isReady ? undefined : "it is starting";
   }
 }

@@ -17,7 +17,7 @@ import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
 import { outcomeOf } from "../../../peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { ETCD_API_VERSION } from "../../../platform/version.ts";
-import { nextTurn } from "../../../replica/timers.ts";
+import { nextTurn } from "../../../replication/timers.ts";
 import { storedPoint } from "../../../state/open-machine.ts";
 import type { Fetch, Witness } from "../decisions/actions.ts";
 import { donorsInOrder } from "../decisions/which-peer-heals.ts";

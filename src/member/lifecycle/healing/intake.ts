@@ -3,8 +3,8 @@ import type { LogPoint } from "../../../../storage/wal/wal.ts";
 import type { Repair } from "../../../datadir/repair/repair.ts";
 import { type PeerCallbacks, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
 import { type MemberState, stateText } from "../../../platform/member-state.ts";
-import { formatAnswer, SNAPSHOT_FORMAT } from "../../../replica/snapshots/snapshot-format.ts";
-import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../../replica/snapshots/snapshot-receiver.ts";
+import { formatAnswer, SNAPSHOT_FORMAT } from "../../../replication/snapshots/snapshot-format.ts";
+import { SnapshotReceiver, type SnapshotReceiverDeps } from "../../../replication/snapshots/snapshot-receiver.ts";
 import type { Copies } from "./copies.ts";
 
 export interface IntakeDeps extends Omit<SnapshotReceiverDeps, "commitIndex" | "onReceived" | "inspect" | "memberDir"> {

@@ -4,9 +4,9 @@ import { type Wal, WalDamagedError } from "../../../../storage/wal/wal.ts";
 import { scrubWal } from "../../../../storage/wal/wal-scrub.ts";
 import { markDamagedLog } from "../../../datadir/files/markers.ts";
 import { type FetchRows, fetchLostRows } from "../../../datadir/repair/lost-rows.ts";
-import type { Part } from "../../../replica/part.ts";
-import type { Replica } from "../../../replica/replica.ts";
-import type { Scope } from "../../../replica/scope.ts";
+import type { Part } from "../../../replication/part.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
+import type { Scope } from "../../../replication/scope.ts";
 
 /** The first pass comes soon, because it also writes the index files that a store of an earlier version lacks. */
 const FIRST_PASS_MS = 10_000;
@@ -26,21 +26,21 @@ export interface ScrubberDeps {
  * copies. Repairs the damaged blocks of the store, also those that a hash, a backup or a snapshot has found.
  */
 export class Scrubber implements Part {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #deps: ScrubberDeps;
   readonly #scope: Scope;
   #scrubbing: Promise<void> | undefined;
   #repairing: Promise<void> | undefined;
   #logDamage: WalDamagedError | undefined;
 
-  constructor(replica: Replica, deps: ScrubberDeps) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, deps: ScrubberDeps) {
+    this.#replicator = replicator;
     this.#deps = deps;
-    this.#scope = replica.scope.child();
+    this.#scope = replicator.scope.child();
   }
 
   start(): void {
-    const { config, backend, withdrawn } = this.#replica;
+    const { config, backend, withdrawn } = this.#replicator;
     withdrawn.addEventListener("abort", () => this.#scope.end());
     backend.integrity.onDamage = () => this.#startRepair();
     if (this.#countDamage() > 0) this.#startRepair();
@@ -64,22 +64,23 @@ export class Scrubber implements Part {
   }
 
   #countDamage(): number {
-    const { observer, backend } = this.#replica;
+    const { observer, backend } = this.#replicator;
     observer.damagedBlocks = backend.integrity.damage.length + Number(this.#logDamage !== undefined);
     return observer.damagedBlocks;
   }
 
   async #scrubForever(): Promise<void> {
-    const { config } = this.#replica;
+    const { config } = this.#replicator;
     for (let ms = Math.min(FIRST_PASS_MS, config.scrubIntervalMs); await this.#pause(ms); ms = config.scrubIntervalMs) {
       await this.#scrub().catch(this.#warn);
     }
   }
 
-  readonly #warn = (error: unknown): void => this.#replica.log.warn({ error: String(error) }, "could not scrub a file");
+  readonly #warn = (error: unknown): void =>
+    this.#replicator.log.warn({ error: String(error) }, "could not scrub a file");
 
   async #scrub(): Promise<void> {
-    const { config, backend, observer } = this.#replica;
+    const { config, backend, observer } = this.#replicator;
     const total = backend.inUseBytes + this.#deps.wal.segmentCount * config.walSegmentBytes;
     const msPerByte = Math.min(1_000 / config.limits.scrubBytesPerSecond, config.limits.longestScrubMs / total);
     let done = 0;
@@ -101,8 +102,12 @@ export class Scrubber implements Part {
       this.#logDamage = undefined;
     } catch (error) {
       if (!(error instanceof WalDamagedError)) throw error;
-      const { term, vote } = this.#replica.raft;
-      await markDamagedLog(this.#deps.disk, this.#replica.config, { term, vote, lastIndex: this.#deps.wal.lastIndex });
+      const { term, vote } = this.#replicator.raft;
+      await markDamagedLog(this.#deps.disk, this.#replicator.config, {
+        term,
+        vote,
+        lastIndex: this.#deps.wal.lastIndex,
+      });
       this.logDamaged(error);
     }
     this.#countDamage();
@@ -113,7 +118,7 @@ export class Scrubber implements Part {
   }
 
   async #repairUntilDone(): Promise<void> {
-    const { config, log, backend } = this.#replica;
+    const { config, log, backend } = this.#replicator;
     for (let patience = 0; await this.#pause(patience * config.electionMs); ) {
       const blocks = this.#countDamage();
       if (blocks === 0) break;
@@ -135,11 +140,11 @@ export class Scrubber implements Part {
 
   /** Returns the reason for the damage that remains. */
   async #repair(): Promise<string> {
-    const replica = this.#replica;
-    const { integrity } = replica.backend;
+    const replicator = this.#replicator;
+    const { integrity } = replicator.backend;
     const reason = await fetchLostRows(integrity, this.#deps.fetchRows);
     if (!this.#scope.hasEnded && integrity.damage.length > 0) {
-      await replica.backend.defragment({ minShare: Number.POSITIVE_INFINITY, flushed: () => replica.flushed() });
+      await replicator.backend.defragment({ minShare: Number.POSITIVE_INFINITY, flushed: () => replicator.flushed() });
     }
     if (this.#logDamage === undefined) return reason;
     if (!this.#scope.hasEnded && this.#isDispensable()) this.#deps.onDamagedLog?.(this.#logDamage);
@@ -147,7 +152,7 @@ export class Scrubber implements Part {
   }
 
   #isDispensable(): boolean {
-    const { machine, transport, memberId } = this.#replica;
+    const { machine, transport, memberId } = this.#replicator;
     const { voters } = machine.confState;
     const others = voters.filter((id) => id !== memberId && transport.activeSince(id) !== undefined);
     return others.length >= majority(voters.length);

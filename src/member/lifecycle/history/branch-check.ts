@@ -8,8 +8,8 @@ import { requestTimeoutMs } from "../../../config/config.ts";
 import { isHistoryId } from "../../../peer/history-claim.ts";
 import { type PeerHistory, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
-import type { Part } from "../../../replica/part.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Part } from "../../../replication/part.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import { askForReport, pointOf, sampleLog } from "./report.ts";
 import { compareLogs } from "./same-history.ts";
 
@@ -22,41 +22,41 @@ const ADVICE =
 
 /** Withdraws this member if its cluster is on another branch. docs/design.md explains branches. */
 export class BranchCheck implements Part {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #wal: Wal;
   readonly #known: PeerHistory;
   readonly #log: QuietLog;
   readonly #running = new Set<bigint | "all">();
   #objectsUntil = 0;
 
-  constructor(replica: Replica, wal: Wal, known: PeerHistory) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, wal: Wal, known: PeerHistory) {
+    this.#replicator = replicator;
     this.#wal = wal;
     this.#known = known;
-    this.#log = new QuietLog(replica.env, replica.log);
+    this.#log = new QuietLog(replicator.env, replicator.log);
   }
 
   ticked(): void {
-    const { disputes, config } = this.#replica;
+    const { disputes, config } = this.#replicator;
     if (disputes.isInDoubt) this.#start("all", () => this.#compareWithAll(requestTimeoutMs(config)));
   }
 
   /** A snapshot replaces the log, which may be the only copy of a branch. */
   async checkSnapshot({ from, snapshot }: SnapshotMessage): Promise<void> {
-    const verdicts = await this.#compareWithAll(this.#replica.config.electionMs);
-    const isSame = verdicts.get(from) ?? this.#replica.env.now() >= this.#objectsUntil;
+    const verdicts = await this.#compareWithAll(this.#replicator.config.electionMs);
+    const isSame = verdicts.get(from) ?? this.#replicator.env.now() >= this.#objectsUntil;
     if (isSame && !this.#isOutOfOrder(snapshot.metadata)) return;
     throw new SnapshotRefusedError(409, `the log of this member is of another branch: ${ADVICE}`);
   }
 
   /** A peer of this history has called. The only voter has decided every change of the members, unless it was set back. */
   met(peer: bigint): void {
-    const replica = this.#replica;
-    const { machine, memberId, config } = replica;
+    const replicator = this.#replicator;
+    const { machine, memberId, config } = replicator;
     const isOnlyVoter = (): boolean => machine.confState.voters.join() === `${memberId}`;
     if (!isOnlyVoter() || !isHistoryId(this.#known.claim) || peer === memberId) return;
     this.#start(peer, async () => {
-      const report = await askForReport(replica, peer, 0, requestTimeoutMs(config));
+      const report = await askForReport(replicator, peer, 0, requestTimeoutMs(config));
       const isUnexplained = (): boolean => {
         const listed = machine.cluster.member(peer);
         if (listed === undefined) return !machine.cluster.isRemoved(peer);
@@ -66,9 +66,9 @@ export class BranchCheck implements Part {
       };
       if (report?.claim !== this.#known.claim || report.standing !== "has run" || !isUnexplained()) return;
       // The change may be in the log, and not applied yet.
-      await replica.reads.barrier(PATIENT);
+      await replicator.reads.barrier(PATIENT);
       if (!isOnlyVoter() || !isUnexplained()) return;
-      await replica.withdraw(
+      await replicator.withdraw(
         `its log names it as the only voter, but member ${hexId(peer)} has joined the cluster since`,
       );
     });
@@ -76,11 +76,11 @@ export class BranchCheck implements Part {
 
   /** Returns for each peer whether its log agrees with this one, or undefined if that is unknown. */
   async #compareWithAll(timeoutMs: number): Promise<Map<bigint, boolean | undefined>> {
-    const replica = this.#replica;
-    const { cluster, confState } = replica.machine;
+    const replicator = this.#replicator;
+    const { cluster, confState } = replicator.machine;
     const peers = cluster
       .members()
-      .filter(({ id }) => id !== replica.memberId && hasRun(cluster.member(replica.memberId)));
+      .filter(({ id }) => id !== replicator.memberId && hasRun(cluster.member(replicator.memberId)));
     const verdicts = new Map(
       await Promise.all(peers.map(async ({ id }) => [id, await this.#compare(id, timeoutMs)] as const)),
     );
@@ -91,44 +91,44 @@ export class BranchCheck implements Part {
       if ((await this.#compare(rival, timeoutMs)) === false) verdicts.set(id, false);
     }
     const others = confState.voters.filter((id) => verdicts.get(id) === false).map(hexId);
-    if (isMajority(others.length, confState.voters.length) && !replica.isStopping) {
-      await replica.withdraw(`a majority of the voters (${others.join(", ")}) has other entries`);
+    if (isMajority(others.length, confState.voters.length) && !replicator.isStopping) {
+      await replicator.withdraw(`a majority of the voters (${others.join(", ")}) has other entries`);
     }
     return verdicts;
   }
 
   async #compare(peer: bigint, timeoutMs: number): Promise<boolean | undefined> {
-    const replica = this.#replica;
-    const { log } = replica.raft;
-    const around = Math.min(Math.max(log.commit, replica.disputes.index), lastIndex(log));
-    const report = await askForReport(replica, peer, around, timeoutMs);
-    if (report?.claim !== this.#known.claim || replica.isStopping) return undefined;
+    const replicator = this.#replicator;
+    const { log } = replicator.raft;
+    const around = Math.min(Math.max(log.commit, replicator.disputes.index), lastIndex(log));
+    const report = await askForReport(replicator, peer, around, timeoutMs);
+    if (report?.claim !== this.#known.claim || replicator.isStopping) return undefined;
     // Entries that are not applied yet may be replaced while the log is read.
-    const index = replica.machine.appliedIndex;
-    const entries = await sampleLog(replica, this.#wal, Math.min(around, report.index));
+    const index = replicator.machine.appliedIndex;
+    const entries = await sampleLog(replicator, this.#wal, Math.min(around, report.index));
     const { point } = report;
-    const own = point && (await pointOf(replica, this.#wal, point.index));
+    const own = point && (await pointOf(replicator, this.#wal, point.index));
     const byDigest = own?.digest && point?.digest && own.term === point.term ? own.digest === point.digest : undefined;
     const isSame = point && this.#isOutOfOrder(point) ? false : (byDigest ?? compareLogs({ index, entries }, report));
     if (isSame !== false) return isSame;
     this.#log.warn({ "remote-peer-id": hexId(peer), advice: ADVICE }, "the log of a peer differs from this member's");
-    this.#objectsUntil = replica.env.now() + OBJECTION_ELECTIONS * replica.config.electionMs;
+    this.#objectsUntil = replicator.env.now() + OBJECTION_ELECTIONS * replicator.config.electionMs;
     this.met(peer);
     return false;
   }
 
   /** The log of a peer may begin after the end of this one, as after a healing. It can still be compared with that of `other`. */
   async #continues(peer: bigint, other: bigint, timeoutMs: number): Promise<boolean> {
-    const end = lastIndex(this.#replica.raft.log);
-    const first = (await askForReport(this.#replica, peer, end, timeoutMs))?.point;
+    const end = lastIndex(this.#replicator.raft.log);
+    const first = (await askForReport(this.#replicator, peer, end, timeoutMs))?.point;
     if (!first?.digest || first.index < end) return false;
-    const point = (await askForReport(this.#replica, other, first.index, timeoutMs))?.point;
+    const point = (await askForReport(this.#replicator, other, first.index, timeoutMs))?.point;
     return point?.index === first.index && point.term === first.term && point.digest === first.digest;
   }
 
   /** Terms never fall within a log. So a committed entry can show another branch even if the logs do not overlap. */
   #isOutOfOrder({ index, term }: LogPoint): boolean {
-    const { log } = this.#replica.raft;
+    const { log } = this.#replicator.raft;
     const own = termAt(log, log.commit) ?? term;
     return (index >= log.commit && term < own) || (index <= log.commit && term > own);
   }
@@ -137,9 +137,9 @@ export class BranchCheck implements Part {
   #start(key: bigint | "all", check: () => Promise<unknown>): void {
     if (this.#running.has(key) || this.#running.size >= MAX_CHECKS) return;
     this.#running.add(key);
-    this.#replica.scope.after(0, async () => {
+    this.#replicator.scope.after(0, async () => {
       await check().catch((error: unknown) => this.#log.warn({ error: String(error) }, "could not compare logs"));
-      this.#replica.scope.after(this.#replica.config.electionMs, () => this.#running.delete(key));
+      this.#replicator.scope.after(this.#replicator.config.electionMs, () => this.#running.delete(key));
     });
   }
 }

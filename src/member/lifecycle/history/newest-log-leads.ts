@@ -4,9 +4,9 @@ import { hexId } from "../../../api/ids.ts";
 import { stateInResponse } from "../../../datadir/start/join.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { ask } from "../../../peer/question.ts";
-import type { Part } from "../../../replica/part.ts";
-import type { Replica } from "../../../replica/replica.ts";
-import type { Scope } from "../../../replica/scope.ts";
+import type { Part } from "../../../replication/part.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
+import type { Scope } from "../../../replication/scope.ts";
 import { endOfLog, HISTORY } from "./report.ts";
 
 /** The preferred peer may be unable to win, or its disk may hang. So an election is held up for at most this many election timeouts. */
@@ -31,7 +31,7 @@ const isNewer = (a: LogPoint, b: LogPoint): boolean => a.term > b.term || (a.ter
  */
 export class NewestLogLeads implements Part {
   hasSeenLeader = false;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #historyId: string | undefined;
   readonly #scope: Scope;
   readonly #logs = new Map<NodeId, PeerLog>();
@@ -41,12 +41,12 @@ export class NewestLogLeads implements Part {
   readonly #askedDuring = new Map<NodeId, number>();
   #holdsUpSince: number | undefined;
 
-  constructor(replica: Replica, { ahead, history }: MemberData) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, { ahead, history }: MemberData) {
+    this.#replicator = replicator;
     this.#historyId = history.history?.id;
-    this.#scope = replica.scope.child();
+    this.#scope = replicator.scope.child();
     for (const { id, isLearner } of ahead.cluster.members()) {
-      if (!isLearner && id !== replica.memberId) this.#logs.set(id, "pending");
+      if (!isLearner && id !== replicator.memberId) this.#logs.set(id, "pending");
     }
     // Logs without a history id cannot be compared. Of two voters, neither can be outvoted.
     if (this.#historyId === undefined || this.#logs.size < 2) this.#scope.end();
@@ -56,7 +56,7 @@ export class NewestLogLeads implements Part {
     for (const id of this.#logs.keys()) {
       this.#keepAsking(id).catch((error: unknown) => {
         this.#logs.set(id, "absent");
-        this.#replica.log.warn({ "remote-peer-id": hexId(id), error: String(error) }, "could not compare logs");
+        this.#replicator.log.warn({ "remote-peer-id": hexId(id), error: String(error) }, "could not compare logs");
       });
     }
   }
@@ -82,19 +82,19 @@ export class NewestLogLeads implements Part {
       }
       case "MsgPreVoteResp":
       case "MsgVoteResp":
-        return message.reject || this.#supports(this.#replica.memberId, this.#ownEnd);
+        return message.reject || this.#supports(this.#replicator.memberId, this.#ownEnd);
       default:
         return true;
     }
   }
 
   get #ownEnd(): LogPoint {
-    return endOfLog(this.#replica);
+    return endOfLog(this.#replicator);
   }
 
   /** The other members wait for this one, whose own election timeout may be longer than their patience. */
   #campaignIfNewest(asker: NodeId): void {
-    const { memberId, role, raft, config, enqueue } = this.#replica;
+    const { memberId, role, raft, config, enqueue } = this.#replicator;
     // The vote requests of a candidate wait for its disk.
     if (!config.preVote || raft.log.writes.length > 0) return;
     // An election gets one timeout of the peer. It has then failed, for example because a starting voter has held up a vote.
@@ -107,7 +107,7 @@ export class NewestLogLeads implements Part {
   }
 
   #supports(candidate: NodeId, end: LogPoint): boolean {
-    const { env, config, log } = this.#replica;
+    const { env, config, log } = this.#replicator;
     const preferred = this.#preferredTo(candidate, end);
     if (preferred === undefined) return true;
     const fields = { "remote-peer-id": hexId(preferred) };
@@ -129,7 +129,7 @@ export class NewestLogLeads implements Part {
   }
 
   async #keepAsking(id: NodeId): Promise<void> {
-    const { config, machine } = this.#replica;
+    const { config, machine } = this.#replicator;
     for (let round = 0; !this.#scope.hasEnded; round++) {
       // The transport knows a peer only when this member has applied the entry that adds it.
       if (machine.cluster.member(id) !== undefined) this.#logs.set(id, await this.#ask(id));
@@ -140,7 +140,7 @@ export class NewestLogLeads implements Part {
   }
 
   async #ask(id: NodeId): Promise<PeerLog> {
-    const { transport, config, env } = this.#replica;
+    const { transport, config, env } = this.#replicator;
     const askedAt = env.now();
     const outcome = await ask(transport, id, HISTORY, { timeoutMs: config.electionMs });
     if (outcome.kind === "answered") {

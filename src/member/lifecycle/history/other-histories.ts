@@ -1,7 +1,7 @@
 import { hexId } from "../../../api/ids.ts";
 import { HISTORY_ADVICE, historyText } from "../../../datadir/history/history-text.ts";
 import { isHistoryId } from "../../../peer/history-claim.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import type { Report } from "./report.ts";
 
 /** A member of the same history learns the id within this many election timeouts. */
@@ -25,11 +25,11 @@ interface Peer {
 
 /** Keeps track of the peers that claim another history, and tells the operator about them. */
 export class OtherHistories {
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #peers = new Map<bigint, Peer>();
 
-  constructor(replica: Replica) {
-    this.#replica = replica;
+  constructor(replicator: Replicator) {
+    this.#replicator = replicator;
   }
 
   list(): (Summary & { readonly id: bigint })[] {
@@ -39,7 +39,7 @@ export class OtherHistories {
 
   /** Notes that a peer has claimed another history. Returns whether it is time to ask for its report. */
   seen(id: bigint): boolean {
-    const { env, config } = this.#replica;
+    const { env, config } = this.#replicator;
     const now = env.now();
     this.#forgetSilent();
     if (!this.#peers.has(id) && this.#peers.size >= MAX_PEERS) return false;
@@ -56,7 +56,7 @@ export class OtherHistories {
   }
 
   reported(id: bigint, other: Summary, own: Summary): void {
-    const { env, log, config } = this.#replica;
+    const { env, log, config } = this.#replicator;
     const peer = this.#peers.get(id);
     const now = env.now();
     if (peer === undefined) return;
@@ -73,7 +73,7 @@ export class OtherHistories {
   }
 
   #forgetSilent(): void {
-    const now = this.#replica.env.now();
+    const now = this.#replicator.env.now();
     for (const [id, { seenAt }] of this.#peers) if (now > seenAt + FORGET_MS) this.#peers.delete(id);
   }
 }

@@ -9,8 +9,8 @@ import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { answerIn, ask, type Question } from "../../../peer/question.ts";
-import { withAnnounced } from "../../../replica/lost-disk-check.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import { withAnnounced } from "../../../replication/lost-disk-check.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import type { Position } from "../../upkeep/store-comparison.ts";
 
 /** Logs are compared for this many entries before and after the last one that both members have applied. */
@@ -41,19 +41,19 @@ export interface Report extends Position {
   readonly hasSeenLeader?: boolean | undefined;
 }
 
-export function standingOf({ machine: { cluster }, raft }: Replica, id: bigint): Standing {
+export function standingOf({ machine: { cluster }, raft }: Replicator, id: bigint): Standing {
   if (cluster.isRemoved(id)) return "removed";
   const member = withAnnounced(cluster.members(), () => unappliedMarked(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
   return hasRun(member) ? "has run" : "not started";
 }
 
-export function endOfLog({ raft: { log } }: Replica): LogPoint {
+export function endOfLog({ raft: { log } }: Replicator): LogPoint {
   return { term: lastTerm(log), index: lastIndex(log) };
 }
 
 /** Returns the entries around an applied index, as far as the log still has them. */
-export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: number): Promise<Fingerprint[]> {
+export async function sampleLog({ machine, raft }: Replicator, wal: Wal, around: number): Promise<Fingerprint[]> {
   const from = Math.max(around - SPAN, wal.firstIndex);
   const through = Math.min(around + SPAN, machine.appliedIndex);
   const { log } = raft;
@@ -64,7 +64,7 @@ export async function sampleLog({ machine, raft }: Replica, wal: Wal, around: nu
 }
 
 /** Returns undefined if the log does not have this entry. */
-export async function pointOf({ raft: { log } }: Replica, wal: Wal, index: number): Promise<Report["point"]> {
+export async function pointOf({ raft: { log } }: Replicator, wal: Wal, index: number): Promise<Report["point"]> {
   const term = termAt(log, index);
   if (term !== undefined) return { index, term, digest: digestAt(log, index) };
   const entry = index > log.applied ? undefined : (await readIntact(wal, index, index))[0];
@@ -86,7 +86,12 @@ export const HISTORY: Question<Report> = {
 };
 
 /** Returns undefined if the peer does not answer, or knows no histories. */
-export async function askForReport({ transport, memberId }: Replica, peer: bigint, index: number, timeoutMs: number) {
+export async function askForReport(
+  { transport, memberId }: Replicator,
+  peer: bigint,
+  index: number,
+  timeoutMs: number,
+) {
   return answerIn(await ask(transport, peer, HISTORY, { body: Buffer.from(`${memberId} ${index}`), timeoutMs }));
 }
 

@@ -5,7 +5,7 @@ import { historyIdOf } from "../../../archive/objects.ts";
 import { type Overview, openHistories, readOverview } from "../../../archive/overview.ts";
 import { currentSuccessor } from "../../../archive/successor.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
-import { withTimeout } from "../../../replica/timers.ts";
+import { withTimeout } from "../../../replication/timers.ts";
 import type { Succession } from "../decisions/actions.ts";
 import type { LoopDeps } from "../host.ts";
 

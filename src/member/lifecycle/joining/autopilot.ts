@@ -8,8 +8,8 @@ import { requestTimeoutMs } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { JoinConfig } from "../../../config/join.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
-import type { Part } from "../../../replica/part.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Part } from "../../../replication/part.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting } from "../decisions/follow-or-retire.ts";
@@ -73,7 +73,7 @@ export class Autopilot implements Part {
    * a later `member update` of an operator.
    */
   application: Application | undefined;
-  readonly #replica: Replica;
+  readonly #replicator: Replicator;
   readonly #cluster: ClusterKeeper;
   readonly #context: JoinContext;
   readonly #join: JoinConfig;
@@ -83,20 +83,20 @@ export class Autopilot implements Part {
   readonly #quietLog: QuietLog;
   #shrinking: Shrinking | undefined;
 
-  constructor(replica: Replica, cluster: ClusterKeeper, channel: Channel, events: Events) {
-    this.#replica = replica;
+  constructor(replicator: Replicator, cluster: ClusterKeeper, channel: Channel, events: Events) {
+    this.#replicator = replicator;
     this.#cluster = cluster;
-    this.#context = { replica, membership: cluster.membership, channel, ownView: this.view };
+    this.#context = { replicator, membership: cluster.membership, channel, ownView: this.view };
     this.voterChange = new VoterChange(this.#context, cluster.priorities);
-    this.#join = must(replica.config.join, "the flag --join");
+    this.#join = must(replicator.config.join, "the flag --join");
     this.#events = events;
-    this.#quietLog = new QuietLog(replica.env, replica.log);
-    this.application = { memberId: hexId(replica.memberId), limit: 0, mayReplace: false };
+    this.#quietLog = new QuietLog(replicator.env, replicator.log);
+    this.application = { memberId: hexId(replicator.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#becomeReady());
   }
 
   readonly view = (): View => {
-    const { clusterId, memberId, machine, role, raft } = this.#replica;
+    const { clusterId, memberId, machine, role, raft } = this.#replicator;
     const { history } = this.#cluster.history.summary;
     return {
       clusterId: hexId(clusterId),
@@ -119,10 +119,10 @@ export class Autopilot implements Part {
         })),
       surplus: this.#shrinking?.surplus ?? [],
       lastTerm: lastTermOf(raft),
-      lastIndex: this.#replica.status().lastIndex,
+      lastIndex: this.#replicator.status().lastIndex,
       revision: machine.mvcc.currentRevision,
       lagMs: this.#cluster.service.replicaLagMs,
-      isCorrupt: this.#replica.hasReplicaRole ? isNamedCorrupt(this.#replica) : undefined,
+      isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
       promotion: history?.supersedes && history,
     };
   };
@@ -152,37 +152,43 @@ export class Autopilot implements Part {
     const view = this.view();
     if (view.lastIndex !== order.lastIndex || view.leaderId !== undefined) return false;
     // The restart closes all connections, so it is delayed until the command has got its reply.
-    this.#replica.scope.after(this.#replica.config.heartbeatMs, () => this.#events.onForce(order));
+    this.#replicator.scope.after(this.#replicator.config.heartbeatMs, () => this.#events.onForce(order));
     return true;
   }
 
   /** With --cluster-size, an orchestrator may stop several members at once. Resolves when the others can do without this one. */
   async waitForTurn(): Promise<void> {
-    const { env, log, config } = this.#replica;
+    const { env, log, config } = this.#replicator;
     const shrinking = this.#shrinking;
-    if (shrinking !== undefined && !this.#replica.hasReplicaRole && withoutReplicas(this.view().records).length > 1) {
+    if (
+      shrinking !== undefined &&
+      !this.#replicator.hasReplicaRole &&
+      withoutReplicas(this.view().records).length > 1
+    ) {
       const { stopWaitMs } = this.#join;
       const start = env.now();
       const endsAt = () => Math.min(start + stopWaitMs, Math.max(start, shrinking.otherRanAt) + TURN_MS);
       const leftMs = () => Math.max(0, endsAt() - env.now());
       this.phase = "stopping";
       // Other members may be told to stop a moment later. Without this pause, they would still answer that they run.
-      await this.#replica.scope.sleep(Math.min(config.electionMs, leftMs()));
+      await this.#replicator.scope.sleep(Math.min(config.electionMs, leftMs()));
       for (let round = 0; leftMs() > 0 && this.#isMember && (await shrinking.isNeeded()); round++) {
         if (round === 0) log.info({ "at-most-ms": stopWaitMs }, "waiting until the others can do without this member");
-        await this.#replica.scope.sleep(Math.min(config.electionMs / 4, leftMs()));
+        await this.#replicator.scope.sleep(Math.min(config.electionMs / 4, leftMs()));
       }
     }
     this.phase = "stopped";
   }
 
   get #isMember(): boolean {
-    return !this.#replica.scope.hasEnded && !this.#cluster.departure.isLeaving && !this.#replica.withdrawn.aborted;
+    return (
+      !this.#replicator.scope.hasEnded && !this.#cluster.departure.isLeaving && !this.#replicator.withdrawn.aborted
+    );
   }
 
   /** Runs when the member has caught up. Resolves when it is a voter, and has had the time to remove surplus members. */
   async #becomeReady(): Promise<void> {
-    const { env } = this.#replica;
+    const { env } = this.#replicator;
     const { founders, size } = this.#join;
     if (this.phase === "starting") this.phase = "running";
     let waitsUntil = 0;
@@ -197,25 +203,26 @@ export class Autopilot implements Part {
       };
       this.#repeatUntil("could not remove a member beyond --cluster-size yet", shrink).catch(this.#events.onFatal);
     }
-    if (this.#join.asReplica !== this.#replica.hasReplicaRole) {
-      const fields = { "is-replica": this.#replica.hasReplicaRole, advice: "`quorate set-voters` changes roles" };
-      this.#replica.log.info(fields, "this member keeps its role from the member list, whatever --replica says");
+    if (this.#join.asReplica !== this.#replicator.hasReplicaRole) {
+      const fields = { "is-replica": this.#replicator.hasReplicaRole, advice: "`quorate set-voters` changes roles" };
+      this.#replicator.log.info(fields, "this member keeps its role from the member list, whatever --replica says");
     }
     await this.#becomeVoter();
     await this.#repeatUntil("", async () => env.now() >= waitsUntil);
-    if (this.#replica.scope.hasEnded) throw errors.stopped;
+    if (this.#replicator.scope.hasEnded) throw errors.stopped;
   }
 
   async #becomeVoter(): Promise<void> {
-    const replica = this.#replica;
-    const { env, config, log } = replica;
+    const replicator = this.#replicator;
+    const { env, config, log } = replicator;
     let steadySince = env.now();
     let caughtUpAt = steadySince;
     await this.#repeatUntil("could not promote this learner yet", async () => {
-      if (replica.hasReplicaRole || replica.machine.cluster.member(replica.memberId)?.isLearner === false) return true;
-      await replica.reads.barrier(timely(replica));
+      if (replicator.hasReplicaRole || replicator.machine.cluster.member(replicator.memberId)?.isLearner === false)
+        return true;
+      await replicator.reads.barrier(timely(replicator));
       // An operator may have promoted and demoted it meanwhile.
-      if (replica.hasReplicaRole) return true;
+      if (replicator.hasReplicaRole) return true;
       // The learner lags if catching up took more than an election timeout. The other half is the pause between two attempts.
       if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
         steadySince = env.now();
@@ -223,7 +230,7 @@ export class Autopilot implements Part {
       }
       caughtUpAt = env.now();
       if (caughtUpAt - steadySince < STEADY_ELECTIONS * config.electionMs || this.phase !== "running") return false;
-      await this.#cluster.membership.promoteSelf(timely(replica));
+      await this.#cluster.membership.promoteSelf(timely(replicator));
       log.info({}, "this member has kept up, and is now a voter");
       return true;
     });
@@ -235,7 +242,7 @@ export class Autopilot implements Part {
    */
   async #callMissing(): Promise<false> {
     const { records, memberId } = this.view();
-    const { transport } = this.#replica;
+    const { transport } = this.#replicator;
     const isMissing = (id: bigint) =>
       transport.activeSince(id) === undefined || transport.traffic(id)?.hasDialed === false;
     const urls = records.flatMap(({ id, urls }) => (id !== memberId && isMissing(idOf(id)) ? urls : []));
@@ -249,11 +256,11 @@ export class Autopilot implements Part {
   }
 
   async #call(url: string): Promise<void> {
-    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replica.config.electionMs);
+    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replicator.config.electionMs);
     if (reply instanceof NoReply || !this.#isMember) return;
     const { historyId, promotion, memberId, records } = this.view();
     if (!records.some(({ urls }) => urls.includes(url))) return;
-    const { hasReplicaRole, config } = this.#replica;
+    const { hasReplicaRole, config } = this.#replicator;
     const replicaId = hasReplicaRole ? memberId : undefined;
     const action = afterMeeting({ historyId, promotion, replicaId, urls: config.advertisePeerUrls }, reply.from);
     if (action !== undefined) this.#events.onSuperseded(action);
@@ -264,8 +271,8 @@ export class Autopilot implements Part {
    * while the network is down, and the leader sends the new member list to the copy. Returns whether the start is over.
    */
   async #yieldToCopy(): Promise<boolean> {
-    const { electionMs, advertisePeerUrls } = this.#replica.config;
-    await this.#replica.scope.sleep(SLOW_START_ELECTIONS * electionMs);
+    const { electionMs, advertisePeerUrls } = this.#replicator.config;
+    await this.#replicator.scope.sleep(SLOW_START_ELECTIONS * electionMs);
     if (this.phase !== "starting") return true;
     const own = this.view();
     // A member that is not at its listed address meets the other process in `#updateAddress`.
@@ -282,7 +289,7 @@ export class Autopilot implements Part {
    * a peer must first check that the new address can be reached. Returns true when the list has the address.
    */
   async #updateAddress(): Promise<boolean> {
-    const { config } = this.#replica;
+    const { config } = this.#replicator;
     const { channel } = this.#context;
     const view = this.view();
     const record = view.records.find(({ id }) => id === view.memberId);
@@ -302,7 +309,7 @@ export class Autopilot implements Part {
       }
       if (answer.view.memberId !== view.memberId || isAlone) handlers.set(answer.view.memberId, url);
     }
-    for (const [id, url] of handlers) this.#replica.reroute(idOf(id), [url]);
+    for (const [id, url] of handlers) this.#replicator.reroute(idOf(id), [url]);
     const replies = await Promise.all(
       [...handlers.values()].map((url) => channel.ask(url, { applies: true }, requestTimeoutMs(config))),
     );
@@ -313,13 +320,17 @@ export class Autopilot implements Part {
       { "listed-urls": record.urls, reason },
       "the member list does not have the address of this member yet",
     );
-    await this.#replica.scope.sleep(config.electionMs);
+    await this.#replicator.scope.sleep(config.electionMs);
     return false;
   }
 
   /** Repeats `step` until it returns true or the member stops, and logs `failure` if it fails. A removed member skips all steps. */
   async #repeatUntil(failure: string, step: () => Promise<boolean>): Promise<void> {
-    for (; !this.#replica.scope.hasEnded; await this.#replica.scope.sleep(this.#replica.config.electionMs / 2)) {
+    for (
+      ;
+      !this.#replicator.scope.hasEnded;
+      await this.#replicator.scope.sleep(this.#replicator.config.electionMs / 2)
+    ) {
       try {
         if (this.#isMember && (await step())) return;
       } catch (error) {

@@ -3,7 +3,7 @@ import { ApiError } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
 import { memberUrls } from "../../../api/member-urls.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import { whoPreventsReplicas } from "../sites/replica-support.ts";
 import type { Channel } from "./channel.ts";
@@ -13,13 +13,13 @@ import { hasUrls, isSameCluster, KNOWS_NO_REPLICAS, knowsReplicas, presencesIn }
 
 const MAX_APPLICANTS = 16;
 
-export function timely({ env, config }: Replica) {
+export function timely({ env, config }: Replicator) {
   return limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));
 }
 
 /** What the parts of the autopilot share. */
 export interface JoinContext {
-  readonly replica: Replica;
+  readonly replicator: Replicator;
   readonly membership: Membership;
   readonly channel: Channel;
   readonly ownView: () => View;
@@ -27,7 +27,7 @@ export interface JoinContext {
 
 /** Changes the member list for a process that is new, has lost its data, or has a new address. `serving` has the names in progress. */
 export async function handleJoin(context: JoinContext, serving: Set<string>, claimed: Presence): Promise<Verdict> {
-  const { name } = context.replica.config;
+  const { name } = context.replicator.config;
   if (serving.has(claimed.name) || serving.size >= MAX_APPLICANTS) {
     return { refusal: `${name} is busy with an earlier request` };
   }
@@ -51,7 +51,7 @@ export async function handleJoin(context: JoinContext, serving: Set<string>, cla
 }
 
 async function admit(context: JoinContext, applicant: Presence, reachedAt: string[]): Promise<Verdict> {
-  const { replica, membership, channel, ownView } = context;
+  const { replicator, membership, channel, ownView } = context;
   const { name, view, application } = applicant;
   if (application === undefined) return { refusal: "it asks for no record" };
   if (view !== undefined && !isSameCluster(view, ownView())) return { refusal: "it belongs to another cluster" };
@@ -64,9 +64,9 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
     (each) => each.name === former?.name && each.processId !== applicant.processId,
   );
   // If most members have moved, they can commit their new addresses only after they have found each other.
-  if (view !== undefined && former !== undefined && !isHeld) replica.reroute(idOf(former.id), urls);
-  await replica.reads.barrier(timely(replica));
-  const change = decideRecord(ownView().records, applicant, application, replica.config.maxLearners);
+  if (view !== undefined && former !== undefined && !isHeld) replicator.reroute(idOf(former.id), urls);
+  await replicator.reads.barrier(timely(replicator));
+  const change = decideRecord(ownView().records, applicant, application, replicator.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
   if (!knowsReplicas(applicant) && ownView().records.some((record) => record.isReplica || record.roleChanges)) {
     return { refusal: `the cluster uses replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
@@ -77,29 +77,29 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   if (change.kind === "keep") return { recordId: change.record.id };
   if (change.kind !== "add") {
     const record = change.kind === "vacate" ? (former ?? change.record) : change.record;
-    const isConnected = view === undefined && replica.transport.activeSince(idOf(record.id)) !== undefined;
+    const isConnected = view === undefined && replicator.transport.activeSince(idOf(record.id)) !== undefined;
     if (isHeld || isConnected || record.id !== former?.id) {
       return { refusal: `another process is the member ${record.name}, at ${record.urls.join()}` };
     }
     if (change.kind === "vacate") return await vacate(context, change.record, reachedAt);
     const fields = { name, "peer-id": record.id, "former-urls": record.urls, "peer-urls": urls };
     if (change.kind === "move") {
-      await membership.update(idOf(record.id), urls, timely(replica));
-      replica.log.info(fields, "a member has a new address");
+      await membership.update(idOf(record.id), urls, timely(replicator));
+      replicator.log.info(fields, "a member has a new address");
       return { recordId: record.id };
     }
-    await membership.remove(idOf(record.id), timely(replica));
-    replica.log.warn(fields, "removed a member whose name an empty one at another address has taken");
+    await membership.remove(idOf(record.id), timely(replicator));
+    replicator.log.warn(fields, "removed a member whose name an empty one at another address has taken");
   }
-  return { recordId: hexId(await membership.admit(name, urls, isReplica, timely(replica))) };
+  return { recordId: hexId(await membership.admit(name, urls, isReplica, timely(replicator))) };
 }
 
 /** A record needs a URL, so it keeps one that leads nowhere until its member tells the new address. The applicant asks again. */
-async function vacate({ replica, membership }: JoinContext, { id, name, urls }: MemberRecord, taken: string[]) {
+async function vacate({ replicator, membership }: JoinContext, { id, name, urls }: MemberRecord, taken: string[]) {
   const rest = urls.filter((url) => !taken.includes(url));
   if (rest.length === urls.length)
     return { refusal: `one of its peer URLs is that of ${name}, and does not lead to it` };
-  await membership.update(idOf(id), rest.length > 0 ? rest : [`unix://moved-${id}:0`], timely(replica));
-  replica.log.warn({ name, "peer-id": id, "former-urls": urls }, "another member has taken the address of a member");
+  await membership.update(idOf(id), rest.length > 0 ? rest : [`unix://moved-${id}:0`], timely(replicator));
+  replicator.log.warn({ name, "peer-id": id, "former-urls": urls }, "another member has taken the address of a member");
   return { refusal: `its peer URL was that of ${name} until now` };
 }

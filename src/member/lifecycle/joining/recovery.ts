@@ -10,7 +10,7 @@ import { ConfigError } from "../../../config/flag-values.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
 import type { Env } from "../../../platform/env.ts";
-import { sleep } from "../../../replica/timers.ts";
+import { sleep } from "../../../replication/timers.ts";
 import {
   ageText,
   areOnlyReplicasLeft,

@@ -25,7 +25,7 @@ export class Shrinking {
   constructor(context: JoinContext, founders: readonly string[], size: number) {
     this.#context = context;
     this.#size = size;
-    this.surplus = context.replica.hasReplicaRole ? [] : surplusOf(this.#view.records, founders, size);
+    this.surplus = context.replicator.hasReplicaRole ? [] : surplusOf(this.#view.records, founders, size);
   }
 
   /** Notes the phase of a member that has called. That phase counts if this member cannot reach the caller at its URL. */
@@ -33,7 +33,7 @@ export class Shrinking {
     const record = this.#view.records.find(({ id }) => id === view?.memberId);
     // A caller without a leader may be unable to receive, so the others cannot count on it.
     if (record && (view?.leaderId || phase === "stopping"))
-      this.#calls.set(record.id, { at: this.#context.replica.env.now(), phase });
+      this.#calls.set(record.id, { at: this.#context.replicator.env.now(), phase });
   }
 
   /** Returns whether the shrinking is over: the cluster has the wanted size, or all surplus members have left. */
@@ -45,17 +45,17 @@ export class Shrinking {
 
   /** Removes at most one member. Returns true if all remaining surplus members are running, so that none can be removed now. */
   async step(): Promise<boolean> {
-    const { replica, membership } = this.#context;
+    const { replicator, membership } = this.#context;
     const { conditionOf } = await this.#look();
-    await replica.reads.barrier(timely(replica));
+    await replicator.reads.barrier(timely(replicator));
     const view = this.#view;
     const leaving = nextToRemove(view.records, { ...view, size: this.#size }, conditionOf);
     if (leaving === undefined) {
       return view.records.every((record) => !this.surplus.includes(record.id) || conditionOf(record) === "running");
     }
-    await membership.remove(idOf(leaving.id), timely(replica));
+    await membership.remove(idOf(leaving.id), timely(replicator));
     const fields = { name: leaving.name, "peer-id": leaving.id, "cluster-size": this.#size };
-    replica.log.warn(fields, "removed a member beyond --cluster-size");
+    replicator.log.warn(fields, "removed a member beyond --cluster-size");
     return false;
   }
 
@@ -75,7 +75,7 @@ export class Shrinking {
 
   /** Asks the other members, and returns the condition of each. */
   async #look() {
-    const { env, config, transport } = this.#context.replica;
+    const { env, config, transport } = this.#context.replicator;
     const view = this.#view;
     const others = view.records.filter(({ id }) => id !== view.memberId);
     const askedAt = env.now();

@@ -1,4 +1,4 @@
-import type { Replica } from "../../../replica/replica.ts";
+import type { Replicator } from "../../../replication/replicator.ts";
 import type { Channel } from "../joining/channel.ts";
 import { idOf, isPresence, NoReply, type View } from "../joining/messages.ts";
 import { KNOWS_NO_REPLICAS, knowsReplicas, labelOf } from "../joining/presences.ts";
@@ -8,13 +8,13 @@ import { KNOWS_NO_REPLICAS, knowsReplicas, labelOf } from "../joining/presences.
  * --join would not notice a promotion. So all members must answer before the first replica. Later, those that are down are skipped.
  */
 export async function whoPreventsReplicas(context: {
-  readonly replica: Pick<Replica, "transport">;
+  readonly replicator: Pick<Replicator, "transport">;
   readonly channel: Channel;
   readonly ownView: () => View;
 }): Promise<string | undefined> {
   const { records, memberId } = context.ownView();
   const isFirst = !records.some(({ isReplica, roleChanges }) => isReplica || roleChanges);
-  const isConnected = (id: string): boolean => context.replica.transport.activeSince(idOf(id)) !== undefined;
+  const isConnected = (id: string): boolean => context.replicator.transport.activeSince(idOf(id)) !== undefined;
   const asked = records.filter(({ id, isReplica }) => id !== memberId && (isFirst || (!isReplica && isConnected(id))));
   const answers = await context.channel.survey(asked.flatMap(({ urls }) => urls));
   for (const record of asked) {

@@ -1,7 +1,7 @@
 /** `quorate set-voters`: makes the named members the voters, and all other voters replicas. It asks the leader for one step at a time. */
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { Env } from "../../../platform/env.ts";
-import { sleep } from "../../../replica/timers.ts";
+import { sleep } from "../../../replication/timers.ts";
 import { type Channel, memberUrlsOf } from "../joining/channel.ts";
 import { NoReply, type Verdict } from "../joining/messages.ts";
 import {

@@ -20,8 +20,8 @@ export class VoterChange {
 
   /** Makes at most one change towards the voters with these names. */
   async step(names: readonly string[]): Promise<Verdict> {
-    const { replica, ownView } = this.#context;
-    const { config } = replica;
+    const { replicator, ownView } = this.#context;
+    const { config } = replicator;
     if (this.#isBusy) return { refusal: `${config.name} is busy with an earlier step` };
     this.#isBusy = true;
     try {
@@ -41,22 +41,22 @@ export class VoterChange {
 
   /** Commits an entry that changes nothing, and returns its index. In an idle cluster, only this shows whose disk works. */
   async #commitProbe(): Promise<number> {
-    const { replica } = this.#context;
-    await replica.confirmLeadership();
-    await replica.propose({ clusterMemberAttrSet: announcementOf(replica) });
-    return replica.machine.appliedIndex;
+    const { replicator } = this.#context;
+    await replicator.confirmLeadership();
+    await replicator.propose({ clusterMemberAttrSet: announcementOf(replicator) });
+    return replicator.machine.appliedIndex;
   }
 
   /** A member is current if it has the entry at `index` on its disk within an election timeout. */
   async #choose(names: readonly string[], index: number): Promise<RoleChange> {
-    const { replica, ownView } = this.#context;
-    const { env, config } = replica;
+    const { replicator, ownView } = this.#context;
+    const { env, config } = replicator;
     const isCurrent = ({ id }: MemberRecord): boolean =>
-      replica.status().progress.some((each) => each.id === idOf(id) && each.match >= index);
-    for (const end = env.now() + config.electionMs; ; await replica.scope.sleepOrThrow(config.heartbeatMs / 4)) {
+      replicator.status().progress.some((each) => each.id === idOf(id) && each.match >= index);
+    for (const end = env.now() + config.electionMs; ; await replicator.scope.sleepOrThrow(config.heartbeatMs / 4)) {
       const view = ownView();
       // A member may have been removed or renamed meanwhile.
-      const reason = replica.isLeader ? mistakeIn(names, view.records) : `${config.name} no longer leads`;
+      const reason = replicator.isLeader ? mistakeIn(names, view.records) : `${config.name} no longer leads`;
       if (reason !== undefined) return { kind: "wait", reason };
       const change = nextRoleChange(view, names, isCurrent);
       const isSettled = view.records.every((record) => record.isLearner || isCurrent(record));
@@ -65,7 +65,7 @@ export class VoterChange {
   }
 
   async #perform(change: RoleChange, names: readonly string[]): Promise<Verdict> {
-    const { replica, membership, ownView } = this.#context;
+    const { replicator, membership, ownView } = this.#context;
     if (change.kind === "none") return { isComplete: true };
     if (change.kind === "wait") return { refusal: change.reason };
     const id = idOf(change.record.id);
@@ -73,11 +73,11 @@ export class VoterChange {
     switch (change.kind) {
       case "promote": {
         const isExtra = ownView().records.filter(({ isLearner }) => !isLearner).length >= names.length;
-        await membership.promoteHere(id, timely(replica), isExtra);
+        await membership.promoteHere(id, timely(replicator), isExtra);
         return { step: `${name} is a voter.` };
       }
       case "demote":
-        await membership.demote(id, timely(replica));
+        await membership.demote(id, timely(replicator));
         return { step: `${name} is a replica.` };
       case "handOver":
         await this.#priorities.moveBeforeDemotion(id);

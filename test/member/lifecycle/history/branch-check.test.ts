@@ -19,7 +19,7 @@ async function withdraws(digests: Record<number, (number | undefined)[]>, voter?
       body: JSON.stringify({ ...report, voter, point: { ...point, digest } }),
     };
   };
-  const replica = {
+  const replicator = {
     memberId: 1n,
     env: { now: () => 0 },
     log: silent,
@@ -34,11 +34,11 @@ async function withdraws(digests: Record<number, (number | undefined)[]>, voter?
     transport: { request },
     withdraw: vi.fn(),
   };
-  const check = new BranchCheck(replica as never, { firstIndex: 6 } as never, { claim: history.id } as never);
+  const check = new BranchCheck(replicator as never, { firstIndex: 6 } as never, { claim: history.id } as never);
   await expect(check.checkSnapshot({ from: 2n, snapshot: { metadata: point } } as never)).rejects.toThrow(
     "another branch",
   );
-  return replica.withdraw.mock.calls.length > 0;
+  return replicator.withdraw.mock.calls.length > 0;
 }
 
 test("a peer that has the log of a rival counts against this member", async () => {

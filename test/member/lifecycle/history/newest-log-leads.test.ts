@@ -5,9 +5,9 @@ import type { Message } from "../../../../raft/types.ts";
 import type { MemberData } from "../../../../src/datadir/start/member-data.ts";
 import { NewestLogLeads } from "../../../../src/member/lifecycle/history/newest-log-leads.ts";
 import { PeerCallError, type PeerResponse } from "../../../../src/peer/transport.ts";
-import type { Replica } from "../../../../src/replica/replica.ts";
-import { Scope } from "../../../../src/replica/scope.ts";
-import { sleep } from "../../../../src/replica/timers.ts";
+import type { Replicator } from "../../../../src/replication/replicator.ts";
+import { Scope } from "../../../../src/replication/scope.ts";
+import { sleep } from "../../../../src/replication/timers.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { silent } from "../../../support/silent-logger.ts";
 
@@ -19,7 +19,7 @@ type Answer = (env: FakeEnv) => Promise<PeerResponse>;
 async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
   const env = new FakeEnv();
   const cluster = { members: () => [{ id: 1n }, { id: 2n }, { id: 3n }], member: () => ({}) };
-  const replica = {
+  const replicator = {
     env,
     scope: new Scope(env),
     log: silent,
@@ -30,7 +30,7 @@ async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
     transport: { request: (id: bigint) => (id === 2n ? ofCandidate : answer)(env), activeSince: () => undefined },
   };
   const data = { ahead: { cluster }, history: { history } };
-  const part = new NewestLogLeads(replica as unknown as Replica, data as unknown as MemberData);
+  const part = new NewestLogLeads(replicator as unknown as Replicator, data as unknown as MemberData);
   part.start();
   for (let round = 0; round < 3; round++) await env.advance(ELECTION_MS);
   return part.admits({ type: "MsgVote", from: 2n, logTerm: 2, index: 5 } as Message);

@@ -143,9 +143,9 @@ test.for([
   [SILENT, true],
   [new NoReply("unusable", "runs without --join, or is no peer URL"), false],
 ] as const)("if each connected peer %s, a stopping member waits: %s", async ([answer, waits]) => {
-  const replica = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+  const replicator = { env: { now: () => 0 }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
   const channel = { survey: async () => answersOf(answer, answer) };
-  const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
+  const shrinking = new Shrinking({ replicator, channel, ownView: () => member(3).view } as never, [], 3);
   expect(await shrinking.isNeeded()).toBe(waits);
 });
 
@@ -153,9 +153,9 @@ test.for([true, false])(
   "a connected peer whose URL is unreachable delays a stop only if it stops too (%s)",
   async (stops) => {
     let now = 0;
-    const replica = { env: { now: () => now }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+    const replicator = { env: { now: () => now }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
     const channel = { survey: async () => answersOf(member(1), SILENT) };
-    const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
+    const shrinking = new Shrinking({ replicator, channel, ownView: () => member(3).view } as never, [], 3);
     expect(await shrinking.isNeeded()).toBe(true);
     now = 3_000;
     shrinking.heard({ ...member(2, { leaderId: "1" }), phase: stops ? "stopping" : "running" });
@@ -165,13 +165,13 @@ test.for([true, false])(
 
 test("a stopping member counts on a peer that it cannot dial only while that peer calls and has a leader", async () => {
   let now = 0;
-  const replica = {
+  const replicator = {
     env: { now: () => now },
     config: { electionMs: 1_000 },
     transport: { activeSince: () => undefined },
   };
   const channel = { survey: async () => answersOf(member(1), SILENT) };
-  const shrinking = new Shrinking({ replica, channel, ownView: () => member(3).view } as never, [], 3);
+  const shrinking = new Shrinking({ replicator, channel, ownView: () => member(3).view } as never, [], 3);
   shrinking.heard(member(2));
   expect(await shrinking.isNeeded()).toBe(true);
   shrinking.heard(member(2, { leaderId: "1" }));

@@ -9,8 +9,8 @@ import { promised } from "../../src/api/waiter.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { leaseGuard } from "../../src/member/leases/lease-guard.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { type Guard, Proposals } from "../../src/replica/proposals.ts";
-import type { Replica } from "../../src/replica/replica.ts";
+import { type Guard, Proposals } from "../../src/replication/proposals.ts";
+import type { Replicator } from "../../src/replication/replicator.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { Applied } from "../../src/state/machine.ts";
 import { FakeEnv } from "../support/fake-env.ts";
@@ -75,11 +75,11 @@ function answer(result: Applied, to = proposals): void {
 }
 
 test("a command for the leader of one term fails on other members, and in other terms of the same member", async () => {
-  const replica = {
+  const replicator = {
     machine: { leases: new Map() },
     raft: { log: { applied: 0, before: { index: 0 }, entries: [] } },
-  } as unknown as Replica;
-  const calls = [3, 3, 4].map((term) => track(propose(put, PATIENT, leaseGuard(replica, term, []))));
+  } as unknown as Replicator;
+  const calls = [3, 3, 4].map((term) => track(propose(put, PATIENT, leaseGuard(replicator, term, []))));
   const anybody = track(propose(put, PATIENT));
   expect(proposals.takeHeld(30, leading(3))).toHaveLength(1);
   expect(proposals.takeHeld(1_000, { role: "follower", term: 3, leader: 1n })).toHaveLength(1);

@@ -12,7 +12,7 @@ import type { Applied } from "../state/machine.ts";
 
 type LatencyWarningsOptions = Pick<Config, "heartbeatMs" | "slowApplyMs">;
 
-/** Logs and counts what takes a replica too long, in the words of etcd. */
+/** Logs and counts what takes a replicator too long, in the words of etcd. */
 export class LatencyWarnings {
   readonly #env: Env;
   readonly #log: Logger;

@@ -45,7 +45,7 @@ import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { StallDetector } from "./stall-detector.ts";
 import { V2Writes } from "./v2-copies.ts";
 
-export interface ReplicaDeps {
+export interface ReplicatorDeps {
   readonly env: Env;
   readonly log: Logger;
   /** The disk for received snapshots, and how to open a store built from one. Their failures are not fatal. */
@@ -70,7 +70,7 @@ const REPORT_LOSS_MS = 10_000;
  * This member's copy of the replicated state: log, state machine, proposals, reads and the messages to other members.
  * Components that react to the log are parts (part.ts).
  */
-export class Replica {
+export class Replicator {
   readonly config: Config;
   readonly env: Env;
   /** The scope of this incarnation. It ends when the stop begins, before the last writes and flushes. */
@@ -91,7 +91,7 @@ export class Replica {
   readonly enqueue: Node["enqueue"];
   readonly snapshotReceiver: SnapshotReceiver;
   readonly #data: MemberData;
-  readonly #deps: ReplicaDeps;
+  readonly #deps: ReplicatorDeps;
   readonly #warnings: LatencyWarnings;
   readonly #node: Node;
   readonly #snapshotSender: SnapshotSender;
@@ -113,7 +113,13 @@ export class Replica {
   #confirming: { readonly round: Promise<void>; readonly term: number; readonly done: Promise<void> } | undefined;
 
   /** `isCorrupt` returns whether the alarm CORRUPT names this member. Other members must not receive its store. */
-  constructor(config: Config, data: MemberData, deps: ReplicaDeps, transport: PeerTransport, isCorrupt: () => boolean) {
+  constructor(
+    config: Config,
+    data: MemberData,
+    deps: ReplicatorDeps,
+    transport: PeerTransport,
+    isCorrupt: () => boolean,
+  ) {
     const { env, log, observer } = deps;
     const { machine, backend, memberId, wal } = data;
     const { limits, maxRequestBytes, electionMs } = config;
@@ -191,7 +197,7 @@ export class Replica {
     });
   }
 
-  /** Starts the replica. After each applied entry, it notifies the parts in the given order, and the caller last. */
+  /** Starts the replicator. After each applied entry, it notifies the parts in the given order, and the caller last. */
   run(parts: readonly Part[]): void {
     this.#parts = [...parts, this.#v2Writes];
     this.#setPeers();

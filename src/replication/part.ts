@@ -7,7 +7,7 @@ import type { Scope } from "./scope.ts";
 import type { Trouble } from "./stall-detector.ts";
 
 /**
- * A component that reacts to applied entries: watches, leases, upkeep, the cluster. The replica calls its parts in the
+ * A component that reacts to applied entries: watches, leases, upkeep, the cluster. The replicator calls its parts in the
  * order of its list, and then notifies the caller that waits for the entry. Only `stop` may take time.
  */
 export interface Part {
@@ -31,7 +31,7 @@ export interface Part {
   lead?(term: Scope): void;
   /** Called once per heartbeat interval, with what keeps this member from doing the work of a leader. */
   ticked?(trouble: Trouble | undefined): void;
-  /** Called after the end of the replica's scope. Resolves when the part no longer reads the state store. */
+  /** Called after the end of the replicator's scope. Resolves when the part no longer reads the state store. */
   stop?(): void | Promise<void>;
   /** A read of applied entries has met damage. */
   logDamaged?(error: WalDamagedError): void;

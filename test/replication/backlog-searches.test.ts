@@ -5,7 +5,7 @@ import { commitTo, merge } from "../../raft/log.ts";
 import { unappliedMarked } from "../../raft/raft.ts";
 import { ENTRY_NORMAL, type Entry, lazyEntries } from "../../raft/types.ts";
 import { UnappliedChanges } from "../../src/member/leases/unapplied-changes.ts";
-import { isAnnouncement } from "../../src/replica/lost-disk-check.ts";
+import { isAnnouncement } from "../../src/replication/lost-disk-check.ts";
 import { newRaft } from "../raft/setup.ts";
 
 const ANNOUNCEMENT = encode(InternalRaftRequest, {

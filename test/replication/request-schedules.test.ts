@@ -4,8 +4,8 @@ import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { DEFAULT_LIMITS as limits } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { Proposals } from "../../src/replica/proposals.ts";
-import { Reads } from "../../src/replica/reads.ts";
+import { Proposals } from "../../src/replication/proposals.ts";
+import { Reads } from "../../src/replication/reads.ts";
 import { track } from "../member/fakes.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 

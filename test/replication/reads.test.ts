@@ -3,7 +3,7 @@ import { limitsOf, PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { Reads } from "../../src/replica/reads.ts";
+import { Reads } from "../../src/replication/reads.ts";
 import { track } from "../member/fakes.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 

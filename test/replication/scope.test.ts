@@ -1,6 +1,6 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { errors } from "../../src/api/errors.ts";
-import { Scope } from "../../src/replica/scope.ts";
+import { Scope } from "../../src/replication/scope.ts";
 import { PendingTimers } from "../simulator/pending-timers.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 

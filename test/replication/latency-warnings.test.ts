@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { errors } from "../../src/api/errors.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { LatencyWarnings } from "../../src/replica/latency-warnings.ts";
+import { LatencyWarnings } from "../../src/replication/latency-warnings.ts";
 import type { ApplyResult } from "../../src/state/machine.ts";
 import { appliedWith } from "../member/fakes.ts";
 import { FakeEnv } from "../support/fake-env.ts";

@@ -3,9 +3,9 @@ import type { SoftState } from "../../raft/types.ts";
 import { errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import type { PeerTransport } from "../peer/transport.ts";
-import type { Replica } from "./replica.ts";
+import type { Replicator } from "./replicator.ts";
 
-export interface LeadershipDeps extends Pick<Replica, "env" | "scope" | "log" | "memberId" | "raft" | "enqueue"> {
+export interface LeadershipDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId" | "raft" | "enqueue"> {
   readonly transport: Pick<PeerTransport, "activeSince" | "roundTripMs">;
   readonly softState: () => SoftState;
   /** A voter with a higher rank is a better successor. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Raft } from "../../raft/state.ts";
 import type { Message } from "../../raft/types.ts";
-import { ReplicaBatches } from "../../src/replica/replica-batches.ts";
+import { ReplicaBatches } from "../../src/replication/replica-batches.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
 function setUp() {

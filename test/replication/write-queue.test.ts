@@ -7,7 +7,7 @@ import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS, type Limits } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
 import { BYTES_PER_WORK } from "../../src/platform/scheduling/meter.ts";
-import { Proposals } from "../../src/replica/proposals.ts";
+import { Proposals } from "../../src/replication/proposals.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
 /** The window has room for three puts of the default cost, and for twelve in a burst. */

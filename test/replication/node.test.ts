@@ -5,7 +5,7 @@ import { ANONYMOUS } from "../../src/api/caller.ts";
 import { errors } from "../../src/api/errors.ts";
 import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
 import { Observer } from "../../src/platform/metrics/observer.ts";
-import { Node } from "../../src/replica/node.ts";
+import { Node } from "../../src/replication/node.ts";
 import { encodeCommand } from "../../src/state/entry.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
 import type { Backend } from "../../storage/backend.ts";

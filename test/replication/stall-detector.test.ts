@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Env } from "../../src/platform/env.ts";
-import { StallDetector } from "../../src/replica/stall-detector.ts";
+import { StallDetector } from "../../src/replication/stall-detector.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
 function measured() {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { V2Writes } from "../../src/replica/v2-copies.ts";
+import { V2Writes } from "../../src/replication/v2-copies.ts";
 import { readWholeFile } from "../../storage/disk/files.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { v2Request } from "../datadir/etcd-directory.ts";

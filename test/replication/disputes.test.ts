@@ -3,7 +3,7 @@ import { createRaft, disputedIndex, type Raft, step, takeReady } from "../../raf
 import type { Entry, Message } from "../../raft/types.ts";
 import { msgAppDecoder, msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
 import { QuietLog } from "../../src/platform/logging/quiet-log.ts";
-import { Disputes } from "../../src/replica/disputes.ts";
+import { Disputes } from "../../src/replication/disputes.ts";
 import { digestAfter, digestOf, readDigest } from "../../storage/wal/wal-digest.ts";
 import { newRaft } from "../raft/setup.ts";
 import { FakeEnv } from "../support/fake-env.ts";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { LogCutter } from "../../../src/replica/snapshots/log-cutter.ts";
+import { LogCutter } from "../../../src/replication/snapshots/log-cutter.ts";
 
 const APPLIED = { index: 90, term: 2, confState: { voters: [1n], learners: [] } };
 

@@ -4,7 +4,7 @@ import { errors } from "../../api/errors.ts";
 import type { Limits } from "../../config/limits.ts";
 import { OutgoingStore } from "../../datadir/files/store-file.ts";
 import type { Env } from "../../platform/env.ts";
-import type { Replica } from "../replica.ts";
+import type { Replicator } from "../replicator.ts";
 import type { Scope } from "../scope.ts";
 import { ThreadedHash } from "./threaded-hash.ts";
 
@@ -34,7 +34,7 @@ export interface DatabaseFile {
   close(): Promise<void>;
 }
 
-export interface DatabasesDeps extends Pick<Replica, "env" | "scope" | "log" | "observer" | "backend"> {
+export interface DatabasesDeps extends Pick<Replicator, "env" | "scope" | "log" | "observer" | "backend"> {
   readonly limits: Limits;
   readonly machine: { readonly appliedIndex: number };
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Raft } from "../../raft/state.ts";
 import type { Message } from "../../raft/types.ts";
 import type { Env } from "../../src/platform/env.ts";
-import { SpareFollowers } from "../../src/replica/spare-followers.ts";
+import { SpareFollowers } from "../../src/replication/spare-followers.ts";
 
 /** Member 1 leads, and member 2 has acknowledged entry 1 first. */
 function setUp() {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createWindow } from "../../src/replica/window.ts";
+import { createWindow } from "../../src/replication/window.ts";
 
 const MIB = 1 << 20;
 
