@@ -2,7 +2,8 @@ import { createServer } from "node:http";
 import { describe, expect, it } from "vitest";
 import { listenClient } from "../../src/client-port/client-listener.ts";
 import { HELD_MS, withHeldTimers } from "../support/held-timers.ts";
-import { env, openPort, RawClient, recordingLogger, sleep, stillServes, until } from "./rpc/harness.ts";
+import { until } from "../support/until.ts";
+import { env, openPort, RawClient, recordingLogger, sleep, stillServes } from "./rpc/harness.ts";
 
 const get = (path = "/"): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
 

@@ -10,6 +10,7 @@ import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import { createAuthority } from "../support/certificates.ts";
 import { HELD_MS, withHeldTimers } from "../support/held-timers.ts";
 import { createSecured, type Secured, tlsConfigOf } from "../support/secured.ts";
+import { until } from "../support/until.ts";
 import {
   headersFor,
   openPort,
@@ -19,7 +20,6 @@ import {
   RawClient,
   recordingLogger,
   stillServes,
-  until,
 } from "./rpc/harness.ts";
 
 const REJECTED = "rejected connection on client endpoint";

@@ -14,7 +14,8 @@ import type { SnapshotMessage } from "../../src/peer/transport.ts";
 import { SnapshotRefusedError } from "../../src/peer/transport.ts";
 import { etcdBinary } from "../support/etcdctl.ts";
 import { freePort } from "../support/ports.ts";
-import { call, closeMembers, type Member, type MemberOptions, openMember, sleep, until } from "./harness.ts";
+import { until } from "../support/until.ts";
+import { call, closeMembers, type Member, type MemberOptions, openMember, sleep } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
 
 function catchUpFlag(path: string): string {
@@ -120,14 +121,14 @@ describe("a real etcd", () => {
     const log: Entry[] = [];
     const onMessage = (message: Message): void => follow(member, log, message);
     const member = await addLearner({ limits: { probeIntervalMs: 50 }, onMessage });
-    await until(() => log.length > 0, "the log so far");
+    await until("the log so far", () => log.length > 0);
     const before = log.length;
     const puts = 50;
     for (let i = 0; i < puts; i++) {
       const key = Buffer.from(`key-${i}`).toString("base64");
       await gateway("kv/put", { key, value: Buffer.alloc(5_000, i).toString("base64") });
     }
-    await until(() => log.length >= before + puts, "the puts' entries");
+    await until("the puts' entries", () => log.length >= before + puts);
     expect(log.map(({ index }) => index)).toEqual(log.map((_, i) => i + 1));
     for (let i = 0; i < puts; i++) {
       const entry = log[before + i] as Entry;
@@ -140,13 +141,13 @@ describe("a real etcd", () => {
       .map(({ fields }) => fields["stream-reader-type"] ?? `to ${fields["stream-writer-type"]}`);
     expect(new Set(established)).toEqual(new Set(["message", "msgapp", "to message", "to msgapp"]));
     expect(member.transport.activeSince(leader)).toBeDefined();
-    await until(() => member.transport.roundTripMs(leader) !== undefined, "a probe");
+    await until("a probe", () => member.transport.roundTripMs(leader) !== undefined);
     const members = await member.transport.request(leader, { method: "GET", path: "/members", timeoutMs: 60_000 });
     expect(members.headers["x-etcd-cluster-id"]).toBe(cluster.toString(16));
     expect(members.body.toString()).toContain(`"id":${member.id}`);
 
     await gateway("cluster/member/remove", { ID: String(member.id) });
-    await until(() => member.removals.length > 0, "the news of its removal");
+    await until("the news of its removal", () => member.removals.length > 0);
   });
 
   it("sends a snapshot to a learner of Quorate that is too far behind the log", async () => {
@@ -168,7 +169,7 @@ describe("a real etcd", () => {
       },
     });
     const { id } = member;
-    await until(() => snapshots.length === 1, "the snapshot");
+    await until("the snapshot", () => snapshots.length === 1);
 
     const { message, file } = snapshots[0] as (typeof snapshots)[number];
     const { index, term, confState } = message.snapshot.metadata;
@@ -188,7 +189,7 @@ describe("a real etcd", () => {
     const ack: Message = { ...reply, type: "MsgAppResp", index, reject: false, rejectHint: 0, logTerm: 0 };
     member.transport.send([ack]);
     await gateway("kv/put", { key: "eA==", value: "eA==" });
-    await until(() => appends.length > 0, "the log goes on behind it");
+    await until("the log goes on behind it", () => appends.length > 0);
     expect(appends[0]).toMatchObject({ index });
 
     // The leader also accepts a snapshot. It ignores the content and confirms it.

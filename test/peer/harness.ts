@@ -10,6 +10,7 @@ import type { Logger } from "../../src/platform/logging/log.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
 import type { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import { openWithListener } from "./own-listener.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
@@ -151,7 +152,7 @@ export async function connected(...members: readonly Member[]): Promise<void> {
   const wanted = (members.length - 1) * 4;
   const established = (member: Member): number =>
     member.lines.filter(({ msg }) => msg === "established TCP streaming connection with remote peer").length;
-  await until(() => members.every((member) => established(member) >= wanted), "all streams are established");
+  await until("all streams are established", () => members.every((member) => established(member) >= wanted));
 }
 
 /** Resolves when a peer has dialled both streams of this member twice more. It has then handled a refusal of each. */
@@ -164,17 +165,9 @@ export async function redialled({ port }: Member): Promise<void> {
   const dials = (type: string): number => paths.filter((path) => path.startsWith(`/raft/stream/${type}/`)).length;
   subscribe("http.server.request.start", record);
   try {
-    await until(() => dials("message") >= 2 && dials("msgapp") >= 2, "both streams are dialled again");
+    await until("both streams are dialled again", () => dials("message") >= 2 && dials("msgapp") >= 2);
   } finally {
     unsubscribe("http.server.request.start", record);
-  }
-}
-
-export async function until(condition: () => boolean, what: string, timeoutMs = 30_000): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`);
-    await sleep(5);
   }
 }
 

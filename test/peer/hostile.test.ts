@@ -7,19 +7,9 @@ import type { Message } from "../../raft/types.ts";
 import type { PeerLimits } from "../../src/peer/limits.ts";
 import { toWire } from "../../src/peer/message-codec.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
+import { until } from "../support/until.ts";
 import type { Member } from "./harness.ts";
-import {
-  append,
-  call,
-  closeMembers,
-  dialling,
-  heartbeat,
-  openMember,
-  pair,
-  senderHeaders,
-  sleep,
-  until,
-} from "./harness.ts";
+import { append, call, closeMembers, dialling, heartbeat, openMember, pair, senderHeaders, sleep } from "./harness.ts";
 import { connect, drip, requestHead, serveHttp, serveTcp } from "./sockets.ts";
 
 afterEach(closeMembers);
@@ -59,7 +49,7 @@ describe("a member is not harmed by a client that sends", () => {
   ])("%s", async (...[, bytes, limits, status]) => {
     const member = await openMember(1n, { limits: { headerTimeoutMs: 3_600_000, ...limits } });
     const client = connect(member.port, bytes);
-    await until(() => client.ended, "the connection is closed");
+    await until("the connection is closed", () => client.ended);
     if (status !== undefined) expect(client.text).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
     expect(member.received).toEqual([]);
     await alive(member);
@@ -69,7 +59,7 @@ describe("a member is not harmed by a client that sends", () => {
     const member = await openMember(1n, { limits: { headerTimeoutMs: 200 } });
     const loris = connect(member.port, "GET /raft/probing HTTP/1.1\r\nHost: x\r\n");
     drip(() => loris.socket.write("X: y\r\n"));
-    await until(() => loris.ended, "the connection is closed");
+    await until("the connection is closed", () => loris.ended);
     expect(loris.text).toMatch(/^HTTP\/1\.1 408 /);
     await alive(member);
   });
@@ -79,12 +69,12 @@ describe("a member is not harmed by a client that sends", () => {
     const part = "x".repeat(3_000);
     const headers = { ...senderHeaders(2n, 1n), "Content-Length": "4000" };
     const one = connect(member.port, requestHead("POST /raft", { ...headers, Expect: "100-continue" }) + part);
-    await until(() => one.text.includes("100 Continue"), "the first one is read");
+    await until("the first one is read", () => one.text.includes("100 Continue"));
     const two = connect(member.port, requestHead("POST /raft", headers) + part);
-    await until(() => two.ended, "the second one is refused");
+    await until("the second one is refused", () => two.ended);
     expect(two.text).toMatch(/^HTTP\/1\.1 503 /);
     one.socket.end();
-    await until(() => one.ended, "the member closes the first one");
+    await until("the member closes the first one", () => one.ended);
     const third = encode(raftpb.Message, toWire(append(2n, 1n, 0, 1, part.length)));
     expect((await call(member.port, "POST", "/raft", senderHeaders(2n, 1n), third)).status).toBe(204);
   });
@@ -95,7 +85,7 @@ describe("a member is not harmed by a client that sends", () => {
     const sender = connect(member.port, head);
     // Node 26 joins the chunks that arrive together.
     drip(() => sender.socket.write("1\r\nx\r\n"));
-    await until(() => sender.ended, "it is refused");
+    await until("it is refused", () => sender.ended);
     expect(sender.text).toMatch(/^HTTP\/1\.1 503 /);
     await alive(member);
   });
@@ -125,15 +115,15 @@ describe("a member is not harmed by a client that sends", () => {
   it("another stream dial of the same type, which replaces the first stream", async () => {
     const member = await dialling();
     const first = connect(member.port, streamHead("message"));
-    await until(() => first.text.includes("200 OK"), "the first stream");
+    await until("the first stream", () => first.text.includes("200 OK"));
     const second = connect(member.port, streamHead("message"));
-    await until(() => first.ended && second.text.includes("200 OK"), "the second stream instead of the first");
+    await until("the second stream instead of the first", () => first.ended && second.text.includes("200 OK"));
     expect(second.text).toMatch(/Transfer-Encoding: chunked/i);
     member.transport.send([heartbeat(1n, 2n, 6)]);
     const frame = messageEncoder()
       .encode([heartbeat(1n, 2n, 6)])
       .toString("latin1");
-    await until(() => second.text.includes(frame), "the message on the second stream");
+    await until("the message on the second stream", () => second.text.includes(frame));
     expect(member.unreachable).toContain(2n);
   });
 
@@ -141,7 +131,7 @@ describe("a member is not harmed by a client that sends", () => {
     const limits = { writeTimeoutMs: 300, readTimeoutMs: 300, streamQueueBytes: 4_000_000, writeChunkBytes: 1_000_000 };
     const member = await dialling(undefined, { limits });
     const deaf = connect(member.port, streamHead("msgapp"));
-    await until(() => deaf.text.includes("200 OK"), "the stream");
+    await until("the stream", () => deaf.text.includes("200 OK"));
     deaf.socket.pause();
     const before = process.memoryUsage().arrayBuffers;
     const message = append(1n, 2n, 0, 1, 500_000);
@@ -165,7 +155,7 @@ describe("a member is not harmed by a client that sends", () => {
     // The member accepts connections in the order in which they were established.
     await once(oldest.socket, "connect");
     const others = [1, 2, 3].map(() => connect(member.port, ""));
-    await until(() => oldest.ended, "the first is closed");
+    await until("the first is closed", () => oldest.ended);
     expect(others.some(({ ended }) => ended)).toBe(false);
     expect(member.logged("refused a peer connection: too many are open")).toBe(true);
   });
@@ -186,7 +176,7 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
       response.write(Buffer.alloc(64, 0xee));
     });
     const member = await dialling(peer.url);
-    await until(() => peer.dials.length >= 8, "it is dialled again and again");
+    await until("it is dialled again and again", () => peer.dials.length >= 8);
     expect(logs(member, "message length")()).toBe(true);
     expect(logs(member, "unknown frame type 238")()).toBe(true);
     expect(member.received.length).toBeGreaterThan(1);
@@ -199,14 +189,14 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
       response.flushHeaders();
     });
     const member = await dialling(peer.url, { limits: { readTimeoutMs: 150 } });
-    await until(() => member.transport.activeSince(2n) !== undefined, "connected");
-    await until(logs(member, "the peer fell silent"), "dropped");
-    await until(() => peer.dials.length >= 4, "dialled again");
+    await until("connected", () => member.transport.activeSince(2n) !== undefined);
+    await until("dropped", logs(member, "the peer fell silent"));
+    await until("dialled again", () => peer.dials.length >= 4);
   });
 
   it("no response, or no HTTP", async () => {
     const member = await dialling(await serveTcp(() => undefined), { limits: { answerTimeoutMs: 100 } });
-    await until(logs(member, "dial timed out"), "given up");
+    await until("given up", logs(member, "dial timed out"));
     expect(member.transport.activeSince(2n)).toBeUndefined();
   });
 
@@ -220,7 +210,7 @@ describe("a member is not harmed by a peer that it dials and that sends", () => 
       response.end(body);
     });
     const member = await dialling(peer.url);
-    await until(logs(member, error), "the reason in the log");
+    await until("the reason in the log", logs(member, error));
     expect(member.transport.activeSince(2n)).toBeUndefined();
     expect(member.removals).toEqual([]);
   });
@@ -257,6 +247,6 @@ it("G-7: a forwarded proposal is not posted again if its connection breaks after
     { type: "MsgProp", from: 1n, to: 2n, term: 0, entries },
     heartbeat(1n, 2n, 0),
   ]);
-  await until(() => posted.length >= 3, "three requests");
+  await until("three requests", () => posted.length >= 3);
   expect(posted).toEqual(["heartbeat", "proposal", "heartbeat"]);
 });

@@ -3,8 +3,9 @@ import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message } from "../../raft/types.ts";
 import { toWire } from "../../src/peer/message-codec.ts";
+import { until } from "../support/until.ts";
 import type { Answer, Member } from "./harness.ts";
-import { CLUSTER, call, closeMembers, deadUrl, heartbeat, openMember, senderHeaders, until } from "./harness.ts";
+import { CLUSTER, call, closeMembers, deadUrl, heartbeat, openMember, senderHeaders } from "./harness.ts";
 import { unknownSenderRefusals } from "./refusals.ts";
 import { connect, requestHead } from "./sockets.ts";
 
@@ -84,7 +85,7 @@ describe("a member's peer listener", () => {
     for (let id = 0x1000n; id < 0x1020n; id++) await meet(id, dead);
     await meet(last.id, last.url);
     member.transport.send([heartbeat(SELF, first.id, 1), heartbeat(SELF, last.id, 2)]);
-    await until(() => last.received.length === 1, "the last one is known");
+    await until("the last one is known", () => last.received.length === 1);
     expect(first.received).toEqual([]);
   });
 
@@ -118,9 +119,9 @@ describe("a member's peer listener", () => {
   it("keeps the connection of a probe, so that the next one measures only a round trip", async () => {
     const probe = requestHead("GET /raft/probing", {});
     const connection = connect(member.port, probe);
-    await until(() => connection.text.includes('"OK"'), "the first answer");
+    await until("the first answer", () => connection.text.includes('"OK"'));
     connection.socket.write(probe);
-    await until(() => connection.text.split('"OK"').length === 3, "the second answer");
+    await until("the second answer", () => connection.text.split('"OK"').length === 3);
   });
 
   it("serves paths outside /raft, with a limit for the body", async () => {

@@ -5,6 +5,7 @@ import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import { toWire } from "../../src/peer/message-codec.ts";
 import { freePort } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 import {
   append,
   call,
@@ -15,7 +16,6 @@ import {
   openMember,
   senderHeaders,
   sleep,
-  until,
 } from "./harness.ts";
 import { connect, requestHead } from "./sockets.ts";
 
@@ -25,7 +25,7 @@ test("a write outlasts its timeout while the peer is heard, and fails when the p
   const writeTimeoutMs = 1_500;
   const member = await dialling(undefined, { limits: { writeTimeoutMs } });
   const reader = connect(member.port, requestHead("GET /raft/stream/msgapp/2", senderHeaders(2n, 1n)));
-  await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
+  await until("the stream", () => reader.text.endsWith("\r\n\r\n"));
   reader.socket.pause();
   member.transport.send(Array.from({ length: 30 }, (_, i) => append(1n, 2n, i, 1, 1_000_000)));
   const body = encode(raftpb.Message, toWire(heartbeat(2n, 1n, 1)));
@@ -33,7 +33,7 @@ test("a write outlasts its timeout while the peer is heard, and fails when the p
     await call(member.port, "POST", "/raft", senderHeaders(2n, 1n), body);
   }
   expect(member.unreachable).toEqual([]);
-  await until(() => member.unreachable.length > 0, "the write fails");
+  await until("the write fails", () => member.unreachable.length > 0);
 });
 
 test("without a stream, entries are posted one at a time, heartbeats pass them, and a new stream takes them over", async () => {
@@ -47,12 +47,12 @@ test("without a stream, entries are posted one at a time, heartbeats pass them, 
   const leader = await dialling(`http://127.0.0.1:${port}`);
   const appends = Array.from({ length: 8 }, (_, i) => append(1n, 2n, i, 1, 1_000_000));
   leader.transport.send([...appends, heartbeat(1n, 2n, 0)]);
-  await until(() => sizes.length >= 2, "two requests");
+  await until("two requests", () => sizes.length >= 2);
   expect(sizes.map((size) => size > 1_000).sort()).toEqual([false, true]);
 
   const follower = await openMember(2n);
   introduce(leader, follower);
-  await until(() => follower.received.length >= appends.length, "all entries");
+  await until("all entries", () => follower.received.length >= appends.length);
   expect(follower.received.map((message) => "index" in message && message.index)).toEqual([...appends.keys()]);
 });
 
@@ -60,7 +60,7 @@ test("small appends that wait for a POST share it, unless there is a gap between
   const follower = await openMember(2n);
   const leader = await dialling(follower.url);
   leader.transport.send([0, 1, 2, 3, 5].map((index) => append(1n, 2n, index, 1)));
-  await until(() => follower.received.length >= 3, "three requests");
+  await until("three requests", () => follower.received.length >= 3);
   expect(follower.received).toEqual([
     append(1n, 2n, 0, 1),
     { ...append(1n, 2n, 1, 3), commit: 3 },

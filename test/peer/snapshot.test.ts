@@ -7,6 +7,7 @@ import type { Message } from "../../raft/types.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import type { PeerCallbacks, SnapshotMessage } from "../../src/peer/transport.ts";
 import { PeerCallError, SnapshotRefusedError } from "../../src/peer/transport.ts";
+import { until } from "../support/until.ts";
 import type { Member } from "./harness.ts";
 import {
   append,
@@ -21,7 +22,6 @@ import {
   pair,
   senderHeaders,
   sleep,
-  until,
 } from "./harness.ts";
 import { type Connection, chunk, connect, drip, requestHead, serveHttp } from "./sockets.ts";
 
@@ -151,7 +151,7 @@ describe("a snapshot", () => {
     const sent = a.transport.sendSnapshot(2n, { message, file }, NEVER).then(() => {
       isAnswered = true;
     });
-    await until(() => got.ends.length === 1, "all of it is read");
+    await until("all of it is read", () => got.ends.length === 1);
     expect(isAnswered).toBe(false);
     held.open();
     await sent;
@@ -185,17 +185,17 @@ describe("a snapshot", () => {
     const [a, b] = await pair({}, { onSnapshot });
     const before = heldBytes();
     const sent = send(a, 2n, file);
-    await until(() => got.bytes > 10 * MIB, "the receiver stops reading");
+    await until("the receiver stops reading", () => got.bytes > 10 * MIB);
     // The bytes in transfer include those in the kernel's buffers of both sides.
     expect((await atRest(() => state.pulled)) - got.bytes).toBeLessThan(12 * MIB);
     // Memory is released some time after garbage collection.
-    await until(() => heldBytes() - before < 4 * MIB, "nothing else is held");
+    await until("nothing else is held", () => heldBytes() - before < 4 * MIB);
 
     for (let i = 0; i < 100; i++) {
       a.transport.send([append(1n, 2n, i, 1), heartbeat(1n, 2n, i)]);
       b.transport.send([heartbeat(2n, 1n, i)]);
     }
-    await until(() => b.received.length === 200 && a.received.length === 100, "messages while it stands");
+    await until("messages while it stands", () => b.received.length === 200 && a.received.length === 100);
     held.open();
     await sent;
     const hash = createHash("sha256");
@@ -293,11 +293,11 @@ describe("a snapshot that is not accepted", () => {
     const middle = countingFile(endless());
     const abort = new AbortController();
     const sent = expect(send(a, 2n, middle.file, abort.signal)).rejects.toMatchObject(aborted);
-    await until(() => got.bytes > 5 * MIB, "some of it");
+    await until("some of it", () => got.bytes > 5 * MIB);
     abort.abort();
     await sent;
     expect(middle.state.isReleased).toBe(true);
-    await until(() => got.ends.length === 1, "the receiver notices");
+    await until("the receiver notices", () => got.ends.length === 1);
     expect(got.ends[0]).toBe("the connection broke off");
     expect(b.logged("a peer's snapshot broke off")).toBe(true);
 
@@ -305,12 +305,12 @@ describe("a snapshot that is not accepted", () => {
     const whole = expect(send(a, 2n, countingFile([Buffer.from("x")]).file, late.signal)).rejects.toMatchObject(
       aborted,
     );
-    await until(() => got.ends.length === 2, "all of it");
+    await until("all of it", () => got.ends.length === 2);
     late.abort();
     await whole;
     held.open();
     // The receiver may still take the snapshot. Its response is ignored, and the next snapshot arrives.
-    await until(() => b.timers.size === a.timers.size, "it is over");
+    await until("it is over", () => b.timers.size === a.timers.size);
     await send(a, 2n, countingFile([]).file);
     expect(got.ends.slice(1)).toEqual(["whole", "whole"]);
   });
@@ -324,7 +324,7 @@ describe("a snapshot that is not accepted", () => {
     }
     const { file, state } = countingFile(failing());
     await expect(send(a, 2n, file)).rejects.toThrow("the file could not be read: disk says no");
-    await until(() => got.ends.length === 1, "the receiver notices");
+    await until("the receiver notices", () => got.ends.length === 1);
     expect(got.ends).toEqual(["the connection broke off"]);
     expect(state.isReleased).toBe(true);
   });
@@ -336,20 +336,20 @@ describe("a snapshot that is not accepted", () => {
       const { file, state } = countingFile(endless());
       const start = got.messages.length;
       const rejected = expect(send(from, 2n, file)).rejects.toThrow(PeerCallError);
-      await until(() => got.messages.length > start, "it begins");
+      await until("it begins", () => got.messages.length > start);
       return { rejected, isReleased: () => state.isReleased };
     };
 
     const leaving = await begin(a);
     a.transport.setPeers([]);
     await leaving.rejected;
-    await until(() => got.ends.length === 1, "the receiver notices");
+    await until("the receiver notices", () => got.ends.length === 1);
 
     introduce(a, b);
     const closing = await begin(a);
     await a.transport.close();
     await closing.rejected;
-    await until(() => got.ends.length === 2, "the receiver notices");
+    await until("the receiver notices", () => got.ends.length === 2);
     expect(a.timers.size).toBe(0);
 
     const again = await openMember(1n);
@@ -357,7 +357,7 @@ describe("a snapshot that is not accepted", () => {
     const closed = await begin(again);
     await b.transport.close();
     await closed.rejected;
-    await until(() => got.ends.length === 3, "the receiver is told, too");
+    await until("the receiver is told, too", () => got.ends.length === 3);
     expect(b.timers.size).toBe(0);
     expect([leaving, closing, closed].every(({ isReleased }) => isReleased())).toBe(true);
     expect(got.ends).not.toContain("whole");
@@ -403,11 +403,11 @@ describe("a snapshot times out if", () => {
     const b = await openMember(2n, { onSnapshot, limits: { snapshotIdleMs: 100 } });
     const silent = rawPost(b.port, chunked);
     silent.socket.write(chunk(Buffer.concat([frame(), Buffer.alloc(10)])));
-    await until(() => silent.ended, "the connection is closed");
+    await until("the connection is closed", () => silent.ended);
     expect(got.ends).toEqual(["the sender was silent for 100 ms"]);
     expect(silent.text).toBe("");
     const dumb = rawPost(b.port, chunked);
-    await until(() => dumb.ended, "before its message, too");
+    await until("before its message, too", () => dumb.ended);
     expect([dumb.text, got.messages.length]).toEqual(["", 1]);
   });
 
@@ -416,7 +416,7 @@ describe("a snapshot times out if", () => {
     const b = await openMember(2n, { onSnapshot, limits: { snapshotIdleMs: 100 } });
     const sender = rawPost(b.port, chunked);
     sender.socket.write(Buffer.concat([chunk(Buffer.concat([frame(), Buffer.alloc(10)])), Buffer.from(LAST_CHUNK)]));
-    await until(() => sender.text !== "", "the answer");
+    await until("the answer", () => sender.text !== "");
     expect(sender.text).toMatch(/^HTTP\/1\.1 204 /);
     expect(got.ends).toEqual(["whole"]);
   });
@@ -426,7 +426,7 @@ describe("a snapshot times out if", () => {
     const b = await openMember(2n, { onSnapshot, limits: { bodyTimeoutMs: 200 } });
     const slow = rawPost(b.port, chunked);
     drip(() => slow.socket.write(chunk(Buffer.alloc(1))));
-    await until(() => slow.ended, "the connection is closed");
+    await until("the connection is closed", () => slow.ended);
     expect(got.messages).toEqual([]);
   });
 
@@ -446,7 +446,7 @@ describe("a snapshot times out if", () => {
     const [a] = await pair({ limits: { snapshotIdleMs: 150 } }, { onSnapshot });
     const file = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) };
     await expect(send(a, 2n, file)).rejects.toThrow("no data was transferred");
-    await until(() => got.ends.length === 1, "the receiver notices");
+    await until("the receiver notices", () => got.ends.length === 1);
     expect(got.ends).toEqual(["the connection broke off"]);
   });
 
@@ -455,7 +455,7 @@ describe("a snapshot times out if", () => {
     const { got, onSnapshot } = recorder({ afterFile: () => held.opened });
     const [a, b] = await pair({ limits: { snapshotIdleMs: 50 } }, { onSnapshot });
     const patient = send(a, 2n, countingFile([]).file);
-    await until(() => got.ends.length === 1, "all of it");
+    await until("all of it", () => got.ends.length === 1);
     await sleep(300);
     held.open();
     await patient;
@@ -531,7 +531,7 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     const tiny = rawPost(b.port, chunked);
     for (const byte of content) tiny.socket.write(chunk(Buffer.from([byte])));
     tiny.socket.write(LAST_CHUNK);
-    await until(() => tiny.text !== "", "the answer");
+    await until("the answer", () => tiny.text !== "");
     expect(tiny.text).toMatch(/^HTTP\/1\.1 204 /);
     expect([got.ends, got.bytes]).toEqual([["whole"], 10_000]);
     expect(got.messages).toEqual([snapMessage(1n, 2n)]);
@@ -549,10 +549,10 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
       const b = await openMember(2n, { onSnapshot });
       const sender = rawPost(b.port, headers);
       sender.socket.write(body);
-      await until(() => got.bytes > 0, "what there is of the file");
+      await until("what there is of the file", () => got.bytes > 0);
       if (last !== "") sender.socket.write(last);
       sender.socket[farewell]();
-      await until(() => got.ends.length === 1, "the end");
+      await until("the end", () => got.ends.length === 1);
       expect(got.ends).toEqual(["the connection broke off"]);
       expect(sender.text).not.toMatch(/ 204 /);
     }
@@ -564,22 +564,22 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     const b = await openMember(2n, { onSnapshot });
     const first = rawPost(b.port, chunked);
     first.socket.write(chunk(frame()));
-    await until(() => got.messages.length === 1, "the first");
+    await until("the first", () => got.messages.length === 1);
     const busy = { status: 503, text: "another snapshot is being received\n" };
     expect(await post(b, frame(snapMessage(3n, 2n)), senderHeaders(3n, 2n))).toMatchObject(busy);
     expect(first.ended).toBe(false);
 
     const next = rawPost(b.port, chunked);
     next.socket.write(chunk(frame()));
-    await until(() => first.ended && got.messages.length === 2, "the sender's next instead");
+    await until("the sender's next instead", () => first.ended && got.messages.length === 2);
     expect([got.ends, first.text]).toEqual([["its sender has started another snapshot"], ""]);
 
     next.socket.write(LAST_CHUNK);
-    await until(() => got.ends.length === 2, "all of it");
+    await until("all of it", () => got.ends.length === 2);
     expect(got.ends[1]).toBe("whole");
     expect(await post(b, frame())).toMatchObject(busy);
     held.open();
-    await until(() => next.text !== "", "its answer");
+    await until("its answer", () => next.text !== "");
     expect(next.text).toMatch(/^HTTP\/1\.1 204 /);
     expect((await post(b, frame(snapMessage(3n, 2n)), senderHeaders(3n, 2n))).status).toBe(204);
   });
@@ -602,10 +602,10 @@ describe("a member is not harmed by a sender of snapshots that sends", () => {
     });
     const senders = Array.from({ length: 20 }, () => rawPost(b.port, chunked));
     for (const { socket } of senders) socket.write(chunk(frame()));
-    await until(() => senders.filter(({ ended }) => ended).length === 19, "one is left");
+    await until("one is left", () => senders.filter(({ ended }) => ended).length === 19);
     const last = senders.find(({ ended }) => !ended);
     last?.socket.write(LAST_CHUNK);
-    await until(() => last?.text !== "", "its answer");
+    await until("its answer", () => last?.text !== "");
     expect(last?.text).toMatch(/^HTTP\/1\.1 204 /);
     expect([most, got.ends.filter((end) => end === "whole").length]).toEqual([1, 1]);
   });

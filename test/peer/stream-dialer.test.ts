@@ -3,7 +3,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import type { Message } from "../../raft/types.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
-import { append, closeMembers, connected, dialling, heartbeat, type Member, openMember, until } from "./harness.ts";
+import { until } from "../support/until.ts";
+import { append, closeMembers, connected, dialling, heartbeat, type Member, openMember } from "./harness.ts";
 import { chunk, serveTcp } from "./sockets.ts";
 
 afterEach(closeMembers);
@@ -42,7 +43,7 @@ describe("a dialled stream", () => {
   it("is requested once, with all headers that a peer requires", async () => {
     const peer = await fakePeer((socket) => socket.write(HEAD));
     const member = await dialling(peer.url);
-    await until(() => peer.dials.length === 1, "the dial");
+    await until("the dial", () => peer.dials.length === 1);
     const [first, ...fields] = (peer.dials[0] as string).split("\r\n");
     expect(first).toBe("GET /raft/stream/message/1 HTTP/1.1");
     expect(fields).toEqual([
@@ -76,7 +77,7 @@ describe("a dialled stream", () => {
       }
     });
     const member = await dialling(peer.url.replace("127.0.0.1", host));
-    await until(() => member.received.length === 3, "all messages");
+    await until("all messages", () => member.received.length === 3);
     expect(member.received).toEqual(beats);
     expect(member.transport.traffic(2n)?.receivedBytes).toBe(data.length);
     expect(reasons(member)).toEqual([]);
@@ -93,7 +94,7 @@ describe("a dialled stream", () => {
       for (const message of messages) socket.write(framed(message));
     });
     const member = await dialling(peer.url);
-    await until(() => member.received.length === messages.length, "all messages");
+    await until("all messages", () => member.received.length === messages.length);
     expect(messageEncoder().encode(member.received).equals(messageEncoder().encode(messages))).toBe(true);
   });
 
@@ -111,7 +112,7 @@ describe("a dialled stream", () => {
       else socket.write(bytes);
     });
     const member = await dialling(peer.url);
-    await until(() => peer.dials.length >= 2, "it is dialled again");
+    await until("it is dialled again", () => peer.dials.length >= 2);
     expect(reasons(member)[0]).toBe(error);
     expect(member.received.slice(0, 3)).toEqual(beats);
     expect(member.transport.traffic(2n)?.receivedFailures).toBeGreaterThan(0);
@@ -145,7 +146,7 @@ describe("a dialled stream", () => {
   ])("is not established if the response has, or is, %s", async (_, answer, error) => {
     const peer = await fakePeer((socket) => socket.end(answer, "latin1"));
     const member = await dialling(peer.url);
-    await until(() => peer.dials.length >= 2, "it is dialled again");
+    await until("it is dialled again", () => peer.dials.length >= 2);
     expect(reasons(member)[0]).toMatch(error);
     if (typeof error === "string") expect(reasons(member)[0]).toBe(error);
     expect(member.transport.activeSince(2n)).toBeUndefined();
@@ -155,14 +156,14 @@ describe("a dialled stream", () => {
   it("times out if the text of a refusal does not end", async () => {
     const peer = await fakePeer((socket) => socket.write("HTTP/1.1 404 No\r\nContent-Length: 40\r\n\r\nno"));
     const member = await dialling(peer.url, { limits: { answerTimeoutMs: 100 } });
-    await until(() => peer.dials.length >= 2, "it is dialled again");
+    await until("it is dialled again", () => peer.dials.length >= 2);
     expect(reasons(member)[0]).toBe("dial timed out");
   });
 
   it("waits longer for the response of a distant peer than for the connection", async () => {
     const peer = await fakePeer((socket) => void setTimeout(() => socket.write(HEAD), 600));
     const member = await dialling(peer.url, { limits: { dialTimeoutMs: 300 } });
-    await until(() => member.transport.activeSince(2n) !== undefined, "the stream is established");
+    await until("the stream is established", () => member.transport.activeSince(2n) !== undefined);
   });
 
   it("delivers nothing after it was closed, not even messages of the same piece", async () => {
@@ -177,8 +178,8 @@ describe("a dialled stream", () => {
       },
     });
     member.transport.setPeers([{ id: 2n, urls: [peer.url] }]);
-    await until(() => got.length > 0, "a message");
-    await until(() => member.timers.size === 0, "no dial is running or scheduled");
+    await until("a message", () => got.length > 0);
+    await until("no dial is running or scheduled", () => member.timers.size === 0);
     expect(got).toEqual(beats.slice(0, 1));
     expect(peer.dials).toHaveLength(1);
   });
@@ -198,7 +199,7 @@ describe("a dialled stream", () => {
     await connected(reader, writer);
     const sent = Array.from({ length: 150 }, (_, i) => append(2n, 1n, i, 1, 200_000));
     writer.transport.send(sent);
-    await until(() => order.length === sent.length, "all");
+    await until("all", () => order.length === sent.length);
     expect(order).toEqual(sent.map((_, i) => i));
     const bytes = sent.reduce((sum, message) => sum + msgAppEncoder().encode([message]).length, 0);
     expect(writer.transport.traffic(1n)?.sentBytes).toBeGreaterThan(bytes * 0.99);

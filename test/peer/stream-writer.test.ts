@@ -2,8 +2,9 @@ import { afterEach, describe, expect, it } from "vitest";
 import { asChunk, CHUNK_HEAD_BYTES, CHUNK_TAIL_BYTES } from "../../src/peer/chunk-writing.ts";
 import { messageEncoder } from "../../src/peer/message-frames.ts";
 import { msgAppEncoder } from "../../src/peer/msgapp-frames.ts";
+import { until } from "../support/until.ts";
 import type { Member, MemberOptions } from "./harness.ts";
-import { append, call, closeMembers, dialling, heartbeat, senderHeaders, sleep, until } from "./harness.ts";
+import { append, call, closeMembers, dialling, heartbeat, senderHeaders, sleep } from "./harness.ts";
 import { type Connection, chunk, connect, requestHead } from "./sockets.ts";
 
 afterEach(closeMembers);
@@ -15,13 +16,13 @@ const chunkText = (data: Buffer): string => chunk(data).toString("latin1");
 
 async function stream(member: Member, type: "message" | "msgapp"): Promise<Connection> {
   const reader = connect(member.port, head(`/raft/stream/${type}/2`));
-  await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
+  await until("the stream", () => reader.text.endsWith("\r\n\r\n"));
   return reader;
 }
 
 /** Waits until the first bytes of a write have reached a paused reader. */
 function writeBegun({ socket }: Connection): Promise<void> {
-  return until(() => socket.readableLength > 1_000, "the write has begun");
+  return until("the write has begun", () => socket.readableLength > 1_000);
 }
 
 /** A request on a new connection takes several turns, in which both sides handle the earlier events of their sockets. */
@@ -57,9 +58,9 @@ describe("a stream that a peer dialled", () => {
     const encoder = msgAppEncoder();
     const whole = encoder.encode([first]);
     const goesOn = encoder.encode([second]);
-    await until(() => body(appends) !== "" && body(messages) !== "", "the chunks");
+    await until("the chunks", () => body(appends) !== "" && body(messages) !== "");
     member.transport.send([second]);
-    await until(() => body(appends).length >= whole.length + goesOn.length + 10, "the other one");
+    await until("the other one", () => body(appends).length >= whole.length + goesOn.length + 10);
     expect(body(messages)).toBe(chunkText(both));
     expect(body(appends)).toBe(chunkText(whole) + chunkText(goesOn));
     expect(messages.text).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
@@ -70,13 +71,13 @@ describe("a stream that a peer dialled", () => {
   it("contains a chunk for each link heartbeat", async () => {
     const member = await writer({ limits: { readTimeoutMs: 60 } });
     const appends = await stream(member, "msgapp");
-    await until(() => body(appends).length >= 12, "two of them");
+    await until("two of them", () => body(appends).length >= 12);
     expect(body(appends)).toMatch(/^(?:1\r\n\0\r\n)+$/);
   });
 
   it("is refused in HTTP/1.0, which has no chunks", async () => {
     const reader = connect((await writer()).port, head("/raft/stream/message/2", "1.0"));
-    await until(() => reader.ended, "the answer");
+    await until("the answer", () => reader.ended);
     expect(reader.text).toMatch(/^HTTP\/1\.1 505 /);
   });
 
@@ -89,12 +90,12 @@ describe("a stream that a peer dialled", () => {
         }),
     });
     const reader = connect(member.port, head("/members") + head("/raft/stream/message/2"));
-    await until(() => answer !== undefined, "the first request");
+    await until("the first request", () => answer !== undefined);
     member.transport.send([heartbeat(1n, 2n, 1)]);
     await roundTrip(member);
     expect(reader.text).toBe("");
     answer?.();
-    await until(() => reader.text.includes("a connection of its own"), "both answers");
+    await until("both answers", () => reader.text.includes("a connection of its own"));
     expect(reader.text).toMatch(/^HTTP\/1\.1 200 OK\r\n[\s\S]*first[\s\S]*HTTP\/1\.1 400 Bad Request\r\n/);
     expect(losses(member)).toEqual([]);
   });
@@ -102,12 +103,12 @@ describe("a stream that a peer dialled", () => {
   it("may follow a completed request on the same connection", async () => {
     const member = await writer({ handle: async () => ({ status: 200, body: "first" }) });
     const reader = connect(member.port, head("/members"));
-    await until(() => reader.text.includes("first"), "the first answer");
+    await until("the first answer", () => reader.text.includes("first"));
     reader.text = "";
     reader.socket.write(head("/raft/stream/message/2"));
-    await until(() => reader.text.endsWith("\r\n\r\n"), "the stream");
+    await until("the stream", () => reader.text.endsWith("\r\n\r\n"));
     member.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => body(reader) !== "", "the message");
+    await until("the message", () => body(reader) !== "");
     expect(body(reader)).toBe(chunkText(messageEncoder().encode([heartbeat(1n, 2n, 1)])));
   });
 
@@ -117,7 +118,7 @@ describe("a stream that a peer dialled", () => {
     const reader = await stream(member, "message");
     await sleep(1_300);
     member.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => body(reader) !== "", "the message");
+    await until("the message", () => body(reader) !== "");
     expect(reader.ended).toBe(false);
   });
 
@@ -131,10 +132,10 @@ describe("a stream that a peer dialled", () => {
       reader.socket[leave]();
       reader.socket.resume();
       let index = 1;
-      await until(() => {
+      await until(`the end after ${leave}`, () => {
         member.transport.send([append(1n, 2n, index++, 1)]);
         return losses(member).length > 0 && reader.ended;
-      }, `the end after ${leave}`);
+      });
       await roundTrip(member);
       expect(losses(member)).toHaveLength(1);
       await closeMembers();
@@ -150,7 +151,7 @@ describe("a stream that a peer dialled", () => {
     member.transport.send([append(1n, 2n, 1, 1)]);
     await member.transport.close();
     reader.socket.resume();
-    await until(() => reader.ended, "the connection's end");
+    await until("the connection's end", () => reader.ended);
     expect(losses(member)).toEqual([]);
     expect(member.timers.size).toBe(0);
     expect(body(reader)).not.toMatch(/\r\n0\r\n\r\n$/);
@@ -165,7 +166,7 @@ describe("a stream that a peer dialled", () => {
     await writeBegun(reader);
     member.transport.setPeers([]);
     reader.socket.resume();
-    await until(() => body(reader).endsWith("\r\n0\r\n\r\n"), "the end");
+    await until("the end", () => body(reader).endsWith("\r\n0\r\n\r\n"));
     const encoder = msgAppEncoder();
     const wanted = `${sent.map((message) => chunkText(encoder.encode([message]))).join("")}0\r\n\r\n`;
     expect(body(reader) === wanted).toBe(true);

@@ -6,9 +6,10 @@ import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
 import type { TlsConfig } from "../../src/platform/tls/tls-config.ts";
 import { config } from "../config/parse.ts";
 import { type Certificate, CertificateFiles, createAuthority } from "../support/certificates.ts";
+import { until } from "../support/until.ts";
 import { memberTls, memberTlsConfig } from "../tls/member-tls.ts";
 import type { Member } from "./harness.ts";
-import { append, closeMembers, connected, dialling, heartbeat, introduce, openMember, pair, until } from "./harness.ts";
+import { append, closeMembers, connected, dialling, heartbeat, introduce, openMember, pair } from "./harness.ts";
 import { serveTcp } from "./sockets.ts";
 
 // The result must not depend on the DNS server of the machine.
@@ -67,14 +68,14 @@ describe("members that speak TLS with each other", () => {
     introduce(a, b);
     await connected(a, b);
     a.transport.send([heartbeat(1n, 2n, 7), append(1n, 2n, 0, 20, 100_000)]);
-    await until(() => b.received.length === 2, "both messages");
+    await until("both messages", () => b.received.length === 2);
     assert.deepEqual(
       b.received.find(({ type }) => type === "MsgApp"),
       { digest: undefined, ...append(1n, 2n, 0, 20, 100_000) },
     );
     const call = await a.transport.request(2n, { method: "GET", path: "/members", timeoutMs: 30_000 });
     expect(call.body.toString()).toBe("/members");
-    await until(() => a.transport.roundTripMs(2n) !== undefined, "a probe");
+    await until("a probe", () => a.transport.roundTripMs(2n) !== undefined);
     const confState = { voters: [1n, 2n], learners: [] };
     const snapshot = { metadata: { index: 9, term: 5, confState }, data: Buffer.alloc(0) };
     const message = { type: "MsgSnap", from: 1n, to: 2n, term: 5, snapshot } as const;
@@ -106,7 +107,7 @@ describe("members that speak TLS with each other", () => {
     const call = a.transport.request(2n, { method: "POST", path: "/members/promote/3", timeoutMs: 2_000 });
     await expect(call).rejects.toMatchObject({ connected: true });
     accept();
-    await until(() => paths.includes("/members/promote/3"), "the call arrives");
+    await until("the call arrives", () => paths.includes("/members/promote/3"));
   });
 });
 
@@ -120,7 +121,7 @@ describe("a peer port that requires certificates", () => {
       authority.issue("two", "both", -1),
     ];
     for (const options of [{}, ...refused.map(shown)]) expect(await ask(member, options)).not.toContain("HTTP");
-    await until(() => refusals(member).length === 4, "four refusals in the log");
+    await until("four refusals in the log", () => refusals(member).length === 4);
     expect(refusals(member)).toEqual([
       "peer did not return a certificate",
       "the client's certificate is refused: UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
@@ -162,12 +163,10 @@ describe("a peer port that requires certificates", () => {
     expect(refusals(named)).toEqual(['the certificate\'s common name "two" is not allowed']);
     const other = await open(2n, "two");
     introduce(named, other);
-    await until(
-      () =>
-        named.lines.some(
-          ({ fields }) => String(fields["error"]).includes("is not allowed") && "stream-reader-type" in fields,
-        ),
-      "the refusal of the other member's server certificate",
+    await until("the refusal of the other member's server certificate", () =>
+      named.lines.some(
+        ({ fields }) => String(fields["error"]).includes("is not allowed") && "stream-reader-type" in fields,
+      ),
     );
     const places = { names: ["*.example.org"], addresses: ["127.0.0.1"] };
     const hosted = await open(3n, "one", { allowedHostnames: ["a.example.org"] });
@@ -248,11 +247,11 @@ describe("a member that dials with TLS", () => {
     const c = await openMember(3n, { tls: memberTls(own, "one") });
     introduce(a, b, c);
     await until(
-      () => c.transport.activeSince(1n) !== undefined && c.transport.activeSince(2n) !== undefined,
       "new streams",
+      () => c.transport.activeSince(1n) !== undefined && c.transport.activeSince(2n) !== undefined,
     );
     a.transport.send([heartbeat(1n, 2n, 3)]);
-    await until(() => b.received.length === 1, "a message on the old stream");
+    await until("a message on the old stream", () => b.received.length === 1);
     expect(a.lines.filter(({ msg }) => msg.startsWith("lost TCP"))).toEqual([]);
     expect([...refusals(a), ...refusals(b), ...refusals(c)]).toEqual([]);
     own.remove();

@@ -2,6 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Message, NodeId } from "../../raft/types.ts";
 import { PeerCallError } from "../../src/peer/transport.ts";
+import { until } from "../support/until.ts";
 import type { Member } from "./harness.ts";
 import {
   append,
@@ -15,7 +16,6 @@ import {
   pair,
   redialled,
   sleep,
-  until,
 } from "./harness.ts";
 import { connect, serveHttp, serveTcp } from "./sockets.ts";
 
@@ -44,7 +44,7 @@ describe("two members", () => {
       send(b, a, i);
       if (i % 100 === 0) await sleep(0);
     }
-    await until(() => [a, b].every(({ received }) => received.length === rounds * 2), "all messages");
+    await until("all messages", () => [a, b].every(({ received }) => received.length === rounds * 2));
     for (const { received } of [a, b]) {
       expect(commits(received)).toEqual(range(rounds));
       expect(indexes(received)).toEqual(range(rounds).map((i) => i * 2));
@@ -59,10 +59,10 @@ describe("two members", () => {
     const absent = await openMember(2n, { absence: "the member is healing" });
     const member = await dialling(absent.url);
     const reason = "refused with 503: the member is healing";
-    await until(() => member.lines.some(({ fields }) => fields.error === reason), "the reason is logged");
+    await until("the reason is logged", () => member.lines.some(({ fields }) => fields.error === reason));
     for (const count of [1, 2, 3]) {
       member.transport.send([heartbeat(1n, 2n, count)]);
-      await until(() => member.unreachable.length + absent.received.length >= count, "the end of the heartbeat");
+      await until("the end of the heartbeat", () => member.unreachable.length + absent.received.length >= count);
     }
     expect(absent.received).toEqual([]);
     expect(member.logged("peer became active")).toBe(false);
@@ -72,14 +72,14 @@ describe("two members", () => {
   it("detect the end of the other's process, but not a refusal", async () => {
     const [a, b] = await pair();
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => b.received.length === 1, "the heartbeat");
+    await until("the heartbeat", () => b.received.length === 1);
     expect(a.gone).toEqual([]);
     await b.transport.close();
-    await until(() => a.gone.length > 2, "the news");
+    await until("the news", () => a.gone.length > 2);
     expect(new Set(a.gone)).toEqual(new Set([2n]));
     // A member of another cluster now listens there. It refuses the streams, but it is running.
     const back = await openMember(2n, { port: b.port, identity: { clusterId: 99n } });
-    await until(() => a.lines.some(({ fields }) => fields["error"] === "cluster ID mismatch"), "a refusal");
+    await until("a refusal", () => a.lines.some(({ fields }) => fields["error"] === "cluster ID mismatch"));
     const told = a.gone.length;
     await redialled(back);
     expect(a.gone.length).toBe(told);
@@ -91,7 +91,7 @@ describe("two members", () => {
     const from = new Set<string | undefined>();
     const url = await serveTcp((socket) => from.add(socket.remoteAddress));
     await dialling(url, { ownAddress: "127.0.0.2" });
-    await until(() => from.size > 0, "a connection");
+    await until("a connection", () => from.size > 0);
     expect([...from]).toEqual(["127.0.0.2"]);
   });
 
@@ -101,7 +101,7 @@ describe("two members", () => {
     const ack = (index: number, reject = false, term = 5): Message => ({ ...reply, term, index, reject });
     b.transport.send([ack(1), heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(3), ack(4), ack(2)]);
     b.transport.send([heartbeat(2n, 1n, 2)]);
-    await until(() => commits(a.received).includes(2), "a later message on the same stream");
+    await until("a later message on the same stream", () => commits(a.received).includes(2));
     expect(a.received.slice(0, -1)).toEqual([heartbeat(2n, 1n, 1), ack(2, false, 4), ack(9, true), ack(4), ack(2)]);
   });
 
@@ -110,7 +110,7 @@ describe("two members", () => {
     const b = await openMember(2n);
     const before = performance.now();
     introduce(a, b);
-    await until(() => a.transport.activeSince(2n) !== undefined && a.transport.roundTripMs(2n) !== undefined, "active");
+    await until("active", () => a.transport.activeSince(2n) !== undefined && a.transport.roundTripMs(2n) !== undefined);
     expect(a.transport.activeSince(2n)).toBeGreaterThanOrEqual(before);
     expect(a.transport.roundTripMs(2n)).toBeGreaterThan(0);
     expect(a.transport.activeSince(3n)).toBeUndefined();
@@ -120,7 +120,7 @@ describe("two members", () => {
   it("reconnect after one of them has restarted", async () => {
     const [a, b] = await pair();
     await b.transport.close();
-    await until(() => a.transport.activeSince(2n) === undefined, "b is gone");
+    await until("b is gone", () => a.transport.activeSince(2n) === undefined);
     expect(a.unreachable).toContain(2n);
     expect(a.logged("peer became inactive (message send to peer failed)")).toBe(true);
 
@@ -129,10 +129,10 @@ describe("two members", () => {
     const again = await openMember(2n, { port: b.port });
     again.transport.setPeers([{ id: 1n, urls: [a.url] }]);
     await connected(again, a);
-    await until(() => a.transport.activeSince(2n) !== undefined, "b is back");
+    await until("b is back", () => a.transport.activeSince(2n) !== undefined);
     a.transport.send([append(1n, 2n, 4, 1), heartbeat(1n, 2n, 9)]);
     again.transport.send([heartbeat(2n, 1n, 8)]);
-    await until(() => again.received.length === 2 && a.received.length === 1, "messages flow again");
+    await until("messages flow again", () => again.received.length === 2 && a.received.length === 1);
   });
 
   it("use POSTs while there is no stream", async () => {
@@ -140,13 +140,13 @@ describe("two members", () => {
     // Only a knows b. So b refuses a's streams and does not dial, but it accepts a's POSTs and can respond to them.
     const a = await dialling(b.url);
     a.transport.send([heartbeat(1n, 2n, 1), append(1n, 2n, 0, 2)]);
-    await until(() => b.received.length === 2, "two POSTs");
+    await until("two POSTs", () => b.received.length === 2);
     expect([...b.received].sort((x, y) => x.type.localeCompare(y.type))).toEqual([
       append(1n, 2n, 0, 2),
       heartbeat(1n, 2n, 1),
     ]);
     b.transport.send([heartbeat(2n, 1n, 2)]);
-    await until(() => a.received.length === 1, "an answer by pipeline");
+    await until("an answer by pipeline", () => a.received.length === 1);
     expect(a.unreachable).toEqual([]);
   });
 
@@ -161,11 +161,11 @@ describe("two members", () => {
     );
     a.transport.setPeers([{ id: 2n, urls: [proxy] }]);
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => refuse !== undefined, "the POST waits");
+    await until("the POST waits", () => refuse !== undefined);
     b.transport.setPeers([{ id: 1n, urls: [a.url] }]);
     await connected(a, b);
     refuse?.();
-    await until(() => a.unreachable.length > 0, "the loss is reported");
+    await until("the loss is reported", () => a.unreachable.length > 0);
     expect(a.transport.traffic(2n)?.sentFailures).toBe(1);
     expect(a.transport.activeSince(2n)).toBeDefined();
   });
@@ -187,7 +187,7 @@ describe("a message that cannot be sent", () => {
     const messages = range(4_096 + 10).map((i) => heartbeat(1n, 2n, i));
     a.transport.send(messages);
     expect(a.unreachable).toEqual([]);
-    await until(() => b.received.length === 4_096, "as many as the queue holds");
+    await until("as many as the queue holds", () => b.received.length === 4_096);
     expect(commits(b.received)).toEqual(range(4_096));
     expect(a.unreachable).toEqual([2n]);
     expect(a.transport.traffic(2n)?.sentFailures).toBe(10);
@@ -196,8 +196,8 @@ describe("a message that cannot be sent", () => {
   it("is dropped if the queue has too many bytes, but an empty queue accepts any message", async () => {
     const [a, b] = await pair({ limits: { streamQueueBytes: 10_000 } });
     a.transport.send([append(1n, 2n, 0, 1, 50_000), append(1n, 2n, 1, 1, 100), heartbeat(1n, 2n, 3)]);
-    await until(() => b.received.length === 2, "the large one and the other lane's");
-    await until(() => a.unreachable.length === 1, "the report");
+    await until("the large one and the other lane's", () => b.received.length === 2);
+    await until("the report", () => a.unreachable.length === 1);
     expect(indexes(b.received)).toEqual([0]);
   });
 
@@ -228,15 +228,15 @@ describe("a message that cannot be sent", () => {
     a.transport.send(range(200).map((i) => heartbeat(1n, 2n, i)));
     // 4 are in flight and 64 in the queue. The others are dropped at once. Then each failed POST is reported.
     expect(a.transport.traffic(2n)?.sentFailures).toBe(200 - 68);
-    await until(() => a.unreachable.length > 1, "reports of failed POSTs");
-    await until(() => a.transport.traffic(2n)?.sentFailures === 200, "all of them failed");
+    await until("reports of failed POSTs", () => a.unreachable.length > 1);
+    await until("all of them failed", () => a.transport.traffic(2n)?.sentFailures === 200);
     expect(a.transport.activeSince(2n)).toBeUndefined();
   });
 
   it("is dropped without a report if the receiver is unknown", async () => {
     const a = await dialling();
     a.transport.send([heartbeat(1n, 9n, 1), heartbeat(1n, 2n, 1)]);
-    await until(() => a.unreachable.includes(2n), "the report about the later message");
+    await until("the report about the later message", () => a.unreachable.includes(2n));
     expect(a.unreachable).toEqual([2n]);
   });
 
@@ -248,7 +248,7 @@ describe("a message that cannot be sent", () => {
       heartbeat(1n, 2n, 1),
     ]);
     expect(a.unreachable).toEqual([]);
-    await until(() => a.unreachable.length === 1 && b.received.length === 1, "the report, and the other message");
+    await until("the report, and the other message", () => a.unreachable.length === 1 && b.received.length === 1);
     expect(a.unreachable).toEqual([2n]);
     expect(b.received).toEqual([heartbeat(1n, 2n, 1)]);
   });
@@ -259,7 +259,7 @@ describe("a large append", () => {
     const order: string[] = [];
     const [a] = await pair({}, { onMessage: (message) => void order.push(message.type) });
     a.transport.send([append(1n, 2n, 0, 1, 20_000_000), heartbeat(1n, 2n, 1)]);
-    await until(() => order.length === 2, "both");
+    await until("both", () => order.length === 2);
     expect(order).toEqual(["MsgHeartbeat", "MsgApp"]);
   });
 });
@@ -274,16 +274,16 @@ describe("membership", () => {
     expect(b.received).toEqual([]);
     expect(b.transport.activeSince(1n)).toBeUndefined();
     introduce(a, b);
-    await until(() => b.transport.activeSince(1n) !== undefined && a.transport.activeSince(2n) !== undefined, "back");
+    await until("back", () => b.transport.activeSince(1n) !== undefined && a.transport.activeSince(2n) !== undefined);
   });
 
   it("messages to a removed peer are still sent, because they may commit its removal", async () => {
     const [a, b] = await pair();
     a.transport.send([append(1n, 2n, 0, 100, 50_000), heartbeat(1n, 2n, 7)]);
     a.transport.setPeers([]);
-    await until(() => b.received.length === 2, "both lanes");
+    await until("both lanes", () => b.received.length === 2);
     expect(b.received.map(({ type }) => type).sort()).toEqual(["MsgApp", "MsgHeartbeat"]);
-    await until(() => b.transport.activeSince(1n) === undefined, "the streams end");
+    await until("the streams end", () => b.transport.activeSince(1n) === undefined);
     expect([a.unreachable, a.gone]).toEqual([[], []]);
   });
 
@@ -292,7 +292,7 @@ describe("membership", () => {
     b.removedIds.add(1n);
     const a = await dialling(b.url);
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => a.unreachable.length > 0, "the POST is refused");
+    await until("the POST is refused", () => a.unreachable.length > 0);
     await redialled(b);
     expect(a.removals).toHaveLength(1);
     expect(b.received).toEqual([]);
@@ -308,7 +308,7 @@ describe("membership", () => {
     });
     const a = await dialling(proxy);
     a.transport.send([heartbeat(1n, 2n, 1)]);
-    await until(() => refused.size === 2 && a.unreachable.length > 0, "streams and pipeline are refused");
+    await until("streams and pipeline are refused", () => refused.size === 2 && a.unreachable.length > 0);
     await a.transport.close();
     expect(a.removals).toEqual([]);
   });
@@ -316,8 +316,8 @@ describe("membership", () => {
   it("messages for another member or of another sender are dropped", async () => {
     const [a, b] = await pair();
     a.transport.send([heartbeat(3n, 2n, 1), append(3n, 2n, 0, 1), heartbeat(1n, 2n, 7)]);
-    await until(() => b.received.length > 0, "the honest one");
-    await until(() => b.transport.traffic(1n)?.receivedFailures === 2, "the other two are dropped");
+    await until("the honest one", () => b.received.length > 0);
+    await until("the other two are dropped", () => b.transport.traffic(1n)?.receivedFailures === 2);
     expect(b.received).toEqual([heartbeat(1n, 2n, 7)]);
     expect(b.logged("dropped a message that does not belong on this stream")).toBe(true);
   });
@@ -329,7 +329,7 @@ describe("membership", () => {
       { type: "MsgProp", from: 3n, to: 2n, term: 0, entries: [{ type: 0, data: Buffer.from("p") }] },
     ];
     a.transport.send(forwarded);
-    await until(() => b.received.length === 2, "both");
+    await until("both", () => b.received.length === 2);
     expect(b.received).toEqual(forwarded);
   });
 });
@@ -384,19 +384,19 @@ describe("request", () => {
         .request(2n, { method: "POST", path: "/leases", timeoutMs: 60_000, ...(signal !== undefined && { signal }) })
         .then(({ status }) => status);
     const calls = Array.from({ length: 4 }, () => call());
-    await until(() => underWay === 4, "all connections are taken");
+    await until("all connections are taken", () => underWay === 4);
     const givenUp = callers.map(({ signal }) => call(signal));
     calls.push(...Array.from({ length: 40 }, () => call()));
     const before = a.transport.roundTripMs(2n);
-    await until(() => a.transport.roundTripMs(2n) !== before, "a probe is answered meanwhile");
+    await until("a probe is answered meanwhile", () => a.transport.roundTripMs(2n) !== before);
     for (const caller of callers) caller.abort();
     for (const one of givenUp) await expect(one).rejects.toThrow("aborted");
     let answered = 0;
     for (const one of calls) void one.then(() => answered++);
-    await until(() => {
+    await until("all that were not given up are answered", () => {
       for (const resolve of waiting.splice(0)) resolve();
       return answered === 44;
-    }, "all that were not given up are answered");
+    });
     expect(await Promise.all(calls)).toEqual(Array.from({ length: 44 }, () => 200));
     expect(most).toBe(4);
   });
@@ -489,10 +489,10 @@ describe("a blocked event loop", () => {
     await new Promise<void>((resolve) => process.nextTick(resolve));
     const end = performance.now() + 500;
     while (performance.now() < end);
-    await until(() => a.received.length === 2 && b.received.length === 2, "what was said meanwhile");
+    await until("what was said meanwhile", () => a.received.length === 2 && b.received.length === 2);
     // The overdue timers have run by the time a later message arrives.
     a.transport.send([heartbeat(1n, 2n, 2)]);
-    await until(() => b.received.length === 3, "a later message");
+    await until("a later message", () => b.received.length === 3);
     expect([a, b].some((member) => member.logged("lost TCP streaming connection with remote peer"))).toBe(false);
   });
 });
@@ -501,7 +501,7 @@ describe("close", () => {
   it("leaves no sockets, timers or callbacks", async () => {
     const handles = (): string[] =>
       process.getActiveResourcesInfo().filter((name) => /TCP|GetAddrInfo|HTTP/i.test(name));
-    await until(() => handles().length === 0, "earlier tests' sockets are closed");
+    await until("earlier tests' sockets are closed", () => handles().length === 0);
     const [a, b] = await pair();
     a.transport.send([append(1n, 2n, 0, 1, 1_000_000), heartbeat(1n, 2n, 1)]);
     const dead = await deadUrl();
@@ -513,7 +513,7 @@ describe("close", () => {
     expect(handles().length).toBeGreaterThan(0);
     await Promise.all([a.transport.close(), b.transport.close()]);
     const reports = a.unreachable.length;
-    await until(() => handles().length === 0, "handles are closed");
+    await until("handles are closed", () => handles().length === 0);
     expect(a.timers.size).toBe(0);
     expect(b.timers.size).toBe(0);
     a.transport.send([heartbeat(1n, 2n, 1)]);

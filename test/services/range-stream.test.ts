@@ -11,7 +11,7 @@ import { kvService } from "../../src/services/kv.ts";
 import { ReadBudget } from "../../src/services/read-budget.ts";
 import { PAIR_CHARGE_BYTES } from "../../src/state/answer.ts";
 import { type Access, rangeAccess } from "../../src/state/auth/access.ts";
-import { until } from "../peer/harness.ts";
+import { until } from "../support/until.ts";
 import { FakeServer, invoke } from "./fake-server.ts";
 import { FakeCall, serviceOptions } from "./stream-harness.ts";
 
@@ -48,7 +48,7 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  await until(() => budget.heldBytes === 0, "the memory is free");
+  await until("the memory is free", () => budget.heldBytes === 0);
   expect(fake.session.machine.mvcc.oldestPin).toBeUndefined();
 });
 
@@ -61,7 +61,7 @@ function call(request: Partial<RangeRequest>): FakeCall<RangeRequest, RangeStrea
 
 async function answers(request: Partial<RangeRequest>): Promise<RangeResponse[]> {
   const one = call(request);
-  await until(() => one.ended !== undefined, "the end");
+  await until("the end", () => one.ended !== undefined);
   if (one.ended !== "ok") throw one.ended;
   return one.received.map(({ rangeResponse }) => rangeResponse as RangeResponse);
 }
@@ -111,19 +111,19 @@ describe("R-12: RangeStream", () => {
     expect(checks).toEqual([rangeAccess(RangeRequest.create(all))]);
     isAllowed = () => checks.length < 4;
     const one = call(all);
-    await until(() => one.ended !== undefined, "the end");
+    await until("the end", () => one.ended !== undefined);
     expect([one.ended, one.received.length]).toEqual([errors.permissionDenied, 1]);
   });
 
   test("waits for the client, and holds only a few pairs meanwhile", async () => {
     const one = call(all);
     one.room = 1;
-    await until(() => one.received.length === 1, "the first response");
+    await until("the first response", () => one.received.length === 1);
     one.writable = false;
     expect(budget.heldBytes).toBeLessThan(KEYS * PAIR_CHARGE_BYTES + 1_500);
     one.room = Number.POSITIVE_INFINITY;
     one.writable = true;
-    await until(() => one.ended !== undefined, "the end");
+    await until("the end", () => one.ended !== undefined);
     expect(one.ended).toBe("ok");
     expect(one.received.flatMap(({ rangeResponse }) => rangeResponse?.kvs ?? [])).toHaveLength(KEYS);
   });
@@ -131,15 +131,15 @@ describe("R-12: RangeStream", () => {
   test("ends for a client that receives too slowly, for one that has gone, and when the member stops", async () => {
     const slow = call(all);
     slow.room = 1;
-    await until(() => slow.ended !== undefined, "the end");
+    await until("the end", () => slow.ended !== undefined);
     expect(slow.ended).toBe(errors.deadlineExceeded);
     const gone = call(all);
     gone.room = 1;
-    await until(() => gone.received.length === 1, "the first response");
+    await until("the first response", () => gone.received.length === 1);
     gone.cancel();
     const stopped = call(all);
     stopped.room = 1;
-    await until(() => stopped.received.length === 1, "the first response");
+    await until("the first response", () => stopped.received.length === 1);
     stopping.abort();
     expect(stopped.ended).toBe(errors.stopped);
   });

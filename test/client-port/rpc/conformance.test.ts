@@ -11,6 +11,7 @@ import { ApiError, Code, errors } from "../../../src/api/errors.ts";
 import { type AnyHandler, EncodedResponse, IGNORE_REQUESTS, stream, unary } from "../../../src/api/rpc.ts";
 import { rpcDefaults } from "../../../src/client-port/rpc/call-rules.ts";
 import { createSecured, type Secured } from "../../support/secured.ts";
+import { until } from "../../support/until.ts";
 import {
   asIs,
   callRaw,
@@ -24,7 +25,6 @@ import {
   range,
   sleep,
   stillServes,
-  until,
   type Watched,
 } from "./harness.ts";
 import { message } from "./http2/frame-client.ts";

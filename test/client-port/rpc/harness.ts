@@ -23,6 +23,7 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import type { TlsConfig } from "../../../src/platform/tls/tls-config.ts";
 import type { Secured } from "../../support/secured.ts";
+import { until } from "../../support/until.ts";
 
 export interface LogLine {
   readonly level: "debug" | "info" | "warn" | "error";
@@ -243,21 +244,12 @@ export class RawClient {
 
   until(found: (received: Buffer) => boolean): Promise<void> {
     return until(
+      () => `the expected data arrives, after ${JSON.stringify(String(this.received))}`,
       () => found(this.received),
-      60_000,
-      () => JSON.stringify(String(this.received)),
     );
   }
 }
 
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-export async function until(condition: () => boolean, withinMs = 60_000, state = (): string => ""): Promise<void> {
-  const endAt = Date.now() + withinMs;
-  while (!condition()) {
-    if (Date.now() > endAt) throw new Error(`the condition did not come true in time ${state()}`);
-    await sleep(2);
-  }
 }

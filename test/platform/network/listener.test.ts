@@ -8,10 +8,10 @@ import { Listener, type ListenerOptions } from "../../../src/platform/network/li
 import { peek } from "../../../src/platform/network/peek.ts";
 import { canSharePorts } from "../../../src/platform/network/shared-ports.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
-import { until } from "../../client-port/rpc/harness.ts";
 import { freePort } from "../../support/ports.ts";
 import { createSecured } from "../../support/secured.ts";
 import { silent as logger } from "../../support/silent-logger.ts";
+import { until } from "../../support/until.ts";
 
 const secured = createSecured();
 const listeners: Listener[] = [];

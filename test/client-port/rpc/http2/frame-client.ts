@@ -5,7 +5,8 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { AnyHandler } from "../../../../src/api/rpc.ts";
 import { type HeaderList, HpackDecoder } from "../../../../src/client-port/rpc/http2/hpack-decoder.ts";
 import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/client-port/rpc/http2/protocol.ts";
-import { openPort, type PortOptions, until } from "../harness.ts";
+import { until } from "../../../support/until.ts";
+import { openPort, type PortOptions } from "../harness.ts";
 
 export type Fields = readonly (readonly [name: string, value: string])[];
 export type Settings = readonly (readonly [id: number, value: number])[];
@@ -132,7 +133,7 @@ export class FrameClient {
   }
 
   until(condition: () => boolean, withinMs?: number): Promise<void> {
-    return until(condition, withinMs, () => JSON.stringify(this.frames.map(brief)));
+    return until(() => `${condition}, with the frames ${JSON.stringify(this.frames.map(brief))}`, condition, withinMs);
   }
 
   /**

@@ -6,7 +6,8 @@ import { errors } from "../../../../src/api/errors.ts";
 import { ErrorCode, Flag, FrameType, PREFACE, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
 import { createNodeEnv } from "../../../../src/platform/node-env.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
-import { openPort, type PortOptions, sleep, until } from "../harness.ts";
+import { until } from "../../../support/until.ts";
+import { openPort, type PortOptions, sleep } from "../harness.ts";
 import {
   block,
   cancel,

@@ -11,8 +11,9 @@ import { type HeaderList, HpackDecoder } from "../../../../src/client-port/rpc/h
 import { ConnectionError, Flag, FrameType, PREFACE, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
 import { effort } from "../../../support/effort.ts";
 import { createRandom } from "../../../support/random.ts";
+import { until } from "../../../support/until.ts";
 import { openGrpcJsReference } from "../grpc-js-reference.ts";
-import { MAX_RECEIVE_BYTES, openPort, post, sleep, stillServes, until } from "../harness.ts";
+import { MAX_RECEIVE_BYTES, openPort, post, sleep, stillServes } from "../harness.ts";
 import {
   block,
   data,

@@ -10,7 +10,8 @@ import { Http2Stream } from "../../../../src/client-port/rpc/http2/stream.ts";
 import { Budget } from "../../../../src/platform/budget.ts";
 import { HELD_MS, withHeldTimers } from "../../../support/held-timers.ts";
 import { createSecured } from "../../../support/secured.ts";
-import { env, openPort, type Port, type PortOptions, sleep, until } from "../harness.ts";
+import { until } from "../../../support/until.ts";
+import { env, openPort, type Port, type PortOptions, sleep } from "../harness.ts";
 import {
   block,
   cancel,

@@ -4,7 +4,8 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import { unary } from "../../../../src/api/rpc.ts";
 import { ErrorCode, FrameType, Setting } from "../../../../src/client-port/rpc/http2/protocol.ts";
 import type { Timer } from "../../../../src/platform/env.ts";
-import { env, sleep, until } from "../harness.ts";
+import { until } from "../../../support/until.ts";
+import { env, sleep } from "../harness.ts";
 import { connectFrames, data, frame, headers, request, requestBlock, uint32, windowUpdate } from "./frame-client.ts";
 
 const { KVRange, KVPut } = rpcs;
