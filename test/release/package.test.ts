@@ -1,20 +1,10 @@
 import { execFileSync } from "node:child_process";
-import {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
-  unlinkSync,
-} from "node:fs";
+import { copyFileSync, cpSync, existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { expectAcknowledged } from "../support/agreement.ts";
-import { type Cluster, type MemberProcess, root } from "../support/cluster.ts";
+import type { Cluster, MemberProcess } from "../support/cluster.ts";
 import { Load } from "../support/load.ts";
 import { builtRelease } from "../support/released-version.ts";
 import { Machine, type Place, placeOfSample, placesOf, prepared, release, version } from "./machine.ts";
@@ -162,10 +152,11 @@ test("no acknowledged write is lost from a clone to the package, to a newer pack
 /** Installs the older version as its manual says. */
 async function installClone(): Promise<void> {
   const clone = machine.path("/opt/quorate");
-  cpSync(builtRelease(CLONED), clone, { recursive: true, verbatimSymlinks: true });
-  unlinkSync(join(clone, "node_modules"));
+  const built = builtRelease(CLONED);
+  const packages = join(built, "node_modules");
+  cpSync(built, clone, { recursive: true, verbatimSymlinks: true, filter: (path) => path !== packages });
   mkdirSync(join(clone, "node_modules"));
-  machine.share(realpathSync(join(root, "node_modules")), "/opt/quorate/node_modules");
+  machine.share(realpathSync(packages), "/opt/quorate/node_modules");
   copyFileSync(process.execPath, machine.path("/usr/local/bin/node"));
   await machine.run(`ln -s /opt/quorate/bin/quorate /usr/local/bin/quorate
     useradd --system quorate

@@ -14,7 +14,7 @@ import { inspectLevelBackend, openLevelBackend } from "../../storage/store/level
 import { agree } from "../support/agree.ts";
 import { createMemoryBackend } from "../support/memory-backend.ts";
 import { createRandom, type Random } from "../support/random.ts";
-import { extractReleased } from "../support/released-version.ts";
+import { builtRelease } from "../support/released-version.ts";
 import { contentOf, filesIn, noise, readAndClose, temporaryPaths } from "./store-fixtures.ts";
 
 vi.mock("node:fs/promises", { spy: true });
@@ -83,9 +83,7 @@ function observed<T extends object>(target: T, before: () => void): T {
 
 describe("a store of a released version", () => {
   beforeAll(async () => {
-    const [first, second] = [newPath(), newPath()];
-    extractReleased(first, "e6f0186");
-    extractReleased(second, "c73ed26");
+    const [first, second] = [builtRelease("e6f0186"), builtRelease("c73ed26")];
     released.e6f0186 = (await import(join(first, "storage/level-backend.ts"))).openLevelBackend;
     released.c73ed26 = (await import(join(second, "storage/store/level-backend.ts"))).openLevelBackend;
     const { levelFiles, isSplitWithinRow } = await import(join(second, "storage/store/level-manifest.ts"));

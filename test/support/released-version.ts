@@ -1,16 +1,6 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from "node:fs";
-import { join, relative } from "node:path";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 
 /** The commits of all releases, the oldest first. */
 export const RELEASES = ["e6f0186", "c73ed26", "8fa6ea9", "b888c1cc", "132d54b1", "f93a2427"] as const;
@@ -18,9 +8,9 @@ export type Release = (typeof RELEASES)[number];
 export const LAST_RELEASE = RELEASES.at(-1) as Release;
 
 const root = join(import.meta.dirname, "..", "..");
-const BUILDS = join(root, ".tools", "releases");
+const BUILDS = join(root, ".tools", "released");
 
-/** Writes the sources of a release to a directory. Its dependencies are among the packages of the current version. */
+/** Writes the sources of a release to a directory. */
 export function extractReleased(directory: string, release: Release): void {
   const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 1 << 30 });
   if (archive.status !== 0) {
@@ -31,7 +21,6 @@ export function extractReleased(directory: string, release: Release): void {
   }
   mkdirSync(directory, { recursive: true });
   execFileSync("tar", ["-x", "-C", directory], { input: archive.stdout });
-  symlinkSync(relative(realpathSync(directory), join(root, "node_modules")), join(directory, "node_modules"));
 }
 
 /** Returns the command `quorate` of a release. */
@@ -47,6 +36,7 @@ export function builtRelease(release: Release): string {
   const unfinished = mkdtempSync(`${directory}-`);
   try {
     extractReleased(unfinished, release);
+    installPackages(unfinished);
     build(unfinished);
     chmodSync(unfinished, 0o755);
     renameSync(unfinished, directory);
@@ -56,6 +46,12 @@ export function builtRelease(release: Release): string {
     if (!existsSync(directory)) throw error;
   }
   return directory;
+}
+
+/** Installs the versions in the release's own lock file. No release needs an install script. */
+function installPackages(directory: string): void {
+  const options = ["--include=dev", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+  execFileSync("npm", ["ci", ...options], { cwd: directory, stdio: ["ignore", "ignore", "inherit"] });
 }
 
 /** Runs the release's own build without the check of types, which takes most of the time and changes no output. */

@@ -1,16 +1,15 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { extractReleased, LAST_RELEASE } from "../../support/released-version.ts";
-import { BUILD_OPTIONS, ROOT } from "../mutants/bundle.ts";
+import { builtRelease, LAST_RELEASE } from "../../support/released-version.ts";
+import { BUILD_OPTIONS } from "../mutants/bundle.ts";
 
 /**
  * Bundles the adapter of a release, the file in this folder with its name. Imports of `released:` refer to the sources of the
- * release, which are extracted to `directory`. Returns the path of the bundle.
+ * release. Returns the path of the bundle, which is in `directory`.
  */
 export async function bundleReleased(directory: string, release = LAST_RELEASE): Promise<string> {
-  const checkout = join(directory, "released");
-  extractReleased(checkout, release);
+  const checkout = builtRelease(release);
   const resolving: Plugin = {
     name: "released",
     setup(context) {
@@ -21,7 +20,7 @@ export async function bundleReleased(directory: string, release = LAST_RELEASE):
   };
   const outfile = join(directory, "released.cjs");
   const entryPoints = [join(import.meta.dirname, `${release}.mjs`)];
-  const define = { "import.meta.url": JSON.stringify(pathToFileURL(join(ROOT, "package.json")).href) };
+  const define = { "import.meta.url": JSON.stringify(pathToFileURL(join(checkout, "package.json")).href) };
   await build({ ...BUILD_OPTIONS, define, entryPoints, outfile, plugins: [resolving] });
   return outfile;
 }

@@ -1,6 +1,15 @@
-import released from "bcrypt";
+import { createRequire } from "node:module";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type Bcrypt, nativeBcrypt, plainBcrypt } from "../../../src/member/auth/bcrypt.ts";
+import { builtRelease } from "../../support/released-version.ts";
+
+/** The package with which the first release with users has hashed their passwords. */
+const released: {
+  genSaltSync(cost: number, minorVersion: string): string;
+  hashSync(password: string, costOrSalt: number | string): string;
+  compareSync(password: string, hash: string): boolean;
+} = createRequire(join(builtRelease("c73ed26"), "package.json"))("bcrypt");
 
 const COST = 4;
 const LONGEST = "abcdefgh".repeat(9);
