@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { ChannelCredentials } from "@grpc/grpc-js";
+import { rpcs } from "../../proto/generated/services.ts";
 import { ApiClient } from "./client.ts";
 import { freePorts } from "./ports.ts";
 
@@ -153,6 +154,7 @@ export class MemberProcess {
     return this.#exit;
   }
 
+  /** After SIGKILL, the disk may lack writes that other members have acknowledged. See `Cluster.killSynced`. */
   async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<Exit> {
     this.signal(signal);
     return this.exited();
@@ -247,6 +249,20 @@ export class Cluster {
   async restart(members = this.members, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     await Promise.all(members.map((member) => member.kill(signal)));
     await this.start(members);
+  }
+
+  /**
+   * Kills a member whose log has everything that was committed before this call, and records it as committed. That includes
+   * the announcements of all ready members. The cluster needs a majority. No key or revision changes.
+   * The state store may be behind the log, and has compacted rows unless the compaction was `physical`.
+   */
+  async killSynced(member: MemberProcess): Promise<void> {
+    const write = () => this.client(member).unary(rpcs.KVDeleteRange, { key: "a key that no test writes" });
+    // A member answers a write only when its own disk has that entry, and thus all earlier ones.
+    await write();
+    // The commit index reaches the disk with the next entry.
+    await write();
+    await member.kill();
   }
 
   /** Returns the member that every running member reports as leader. `metadata`: of the calls. */

@@ -105,9 +105,8 @@ describe("a member that lost its disk while the others were down", () => {
     const cluster = await startForTest(3);
     const [lagging, lost] = (await cluster.followers()) as [MemberProcess, MemberProcess];
     const kept = await cluster.leader();
-    // After this write, its disk has the entries with which the others have announced their first start.
-    await cluster.client(lagging).put("before", "the lag");
-    await lagging.kill();
+    // Only its log will show that the others have run.
+    await cluster.killSynced(lagging);
     for (let n = 0; n < 50; n++) await cluster.client(lost).put(`acknowledged/${n}`, "yes");
     await lost.kill();
     await kept.kill();

@@ -61,11 +61,8 @@ test("a member that was part of the only majority for a write waits for the othe
   cluster = await startCluster(3, [...FLAGS, "--heal"]);
   const holder = await cluster.leader();
   const [victim, behind] = (await cluster.followers()) as [MemberProcess, MemberProcess];
-  // Only the log of `behind` will show that the victim has run. A write without the victim proves that this log is synced.
-  await victim.kill();
-  await cluster.client(holder).put("earlier", "value");
-  await cluster.start([victim]);
-  await behind.kill();
+  // Only the log of `behind` will show that the victim has run.
+  await cluster.killSynced(behind);
   await cluster.client(holder).put("key", "value");
   await Promise.all([holder.kill(), victim.kill()]);
   await rm(victim.dataDir, { recursive: true });

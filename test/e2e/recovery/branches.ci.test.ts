@@ -20,9 +20,9 @@ test.for(["this version", "b888c1cc"] as const)(
     await Promise.all([former.kill(), setBack.kill()]);
     await cp(setBack.dataDir, copy, { recursive: true });
     await cluster.start([setBack]);
-    // The second write puts the commit index of the first on the disk.
-    for (const key of ["first-branch", "later"]) await cluster.client(odd).put(key, "1");
-    await Promise.all([odd.kill(), setBack.kill()]);
+    await cluster.client(odd).put("first-branch", "1");
+    await cluster.killSynced(odd);
+    await setBack.kill();
     await rm(setBack.dataDir, { recursive: true });
     await rename(copy, setBack.dataDir);
     await cluster.start([former, setBack]);
@@ -32,7 +32,7 @@ test.for(["this version", "b888c1cc"] as const)(
     returning.start();
     await returning.logged("this member withdraws");
     const command = (...words: string[]) => run(quorate, [...words, `--endpoints=${odd.endpoint}`, ...patient]);
-    expect((await command("get", "later")).stderr).toContain(OTHER_BRANCH.message);
+    expect((await command("get", "first-branch")).stderr).toContain(OTHER_BRANCH.message);
     const file = join(cluster.directory, "branch.db");
     expect(await command("snapshot", "save", file)).toMatchObject({ code: 0 });
     expect(new Set((await readFile(file, "latin1")).match(/(first|second)-branch/g))).toEqual(
