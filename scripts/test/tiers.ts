@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { projectFiles } from "../../test/support/project-files.ts";
+import { toolsOf } from "./file-tools.ts";
 import type { Step } from "./steps.ts";
 import { filesOf, matching, TEST_FILES } from "./suite-files.ts";
 import { ALL_CORES, SUITES, type Suite, type Tier } from "./suites.ts";
@@ -60,7 +61,13 @@ function stepsOfSuite(name: string, suite: Suite, files: string[], machine: numb
   const waiting = matching(suite.waiting).filter((file) => files.includes(file));
   // Steps start in order, so those with half a core must be next to each other.
   return [...new Set([...waiting, ...files])].map((file) => {
-    return { name, file, tools, cores: waiting.includes(file) ? 0.5 : cores, command: [...VITEST, file] };
+    return {
+      name,
+      file,
+      tools: toolsOf(file, tools),
+      cores: waiting.includes(file) ? 0.5 : cores,
+      command: [...VITEST, file],
+    };
   });
 }
 
@@ -105,7 +112,9 @@ async function chosenTests(words: readonly string[], machine: number): Promise<S
   const others = folders.reduce((rest, folder) => rest.toSpliced(rest.indexOf(folder), 1), words);
   const command = [...VITEST, ...folders.flatMap(filesNamedBy), ...others] as const;
   const suites = Object.entries(SUITES).filter(([name]) => filesOf(name).some((file) => files.includes(file)));
-  const tools = suites.flatMap(([, suite]) => suite.tools ?? []);
+  const tools = suites.flatMap(([name, suite]) =>
+    filesOf(name).flatMap((file) => (files.includes(file) ? toolsOf(file, suite.tools) : [])),
+  );
   const env = workers(machine, Math.max(...suites.map(([, { cores }]) => cores)));
   return [BUILD, { name: "tests", tools, cores: ALL_CORES, command, env }];
 }
