@@ -180,4 +180,5 @@ export const SAFE: readonly string[] = [
   "candidates-yield-to-a-deaf-member",
   "loser-waits-as-long-as-its-rival",
   "granted-vote-without-the-commit",
+  "campaign-without-pre-vote",
 ];
