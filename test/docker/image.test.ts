@@ -55,7 +55,8 @@ describe("the image", { concurrent: true }, () => {
     const sizes = await docker("image", "inspect", "--format={{.Size}}", image, BASE);
     const [bytes, base] = sizes.split("\n").map(Number) as [number, number];
     console.log(`  image: ${(bytes / 1e6).toFixed(0)} MB, its base with Node: ${(base / 1e6).toFixed(0)} MB`);
-    expect(bytes - base).toBeLessThan(12e6);
+    // The program adds about 12 MB to Node. A second Node or the installed packages would add 100 MB.
+    expect(bytes - base).toBeLessThan(16e6);
   });
 
   test("names its version and its commit", async () => {
