@@ -1,4 +1,5 @@
 import type { ConfState } from "../raft/types.ts";
+import { type MemberRole, roleOf } from "./member-role.ts";
 
 /**
  * Encodes and decodes the values that etcd stores, and sends to peers, as JSON: members, confState and downgrade. Ids
@@ -15,9 +16,7 @@ export interface MemberRecord {
   readonly name: string;
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
-  readonly isLearner: boolean;
-  /** A learner that serves clients, and stays a learner until an operator promotes it. etcd has no such role. */
-  readonly isReplica?: boolean;
+  readonly role: MemberRole;
   /** How often the member has changed between replica and voter. */
   readonly roleChanges?: number;
   /** Its promotion is to be followed by a demotion. Until a voter is demoted or removed, the cluster may have a voter more than --cluster-size. */
@@ -25,8 +24,8 @@ export interface MemberRecord {
 }
 
 /** Grows with each change of a member's role. So it shows which of two records of one member is the later one. */
-export function roleVersion({ isLearner, roleChanges = 0 }: Pick<MemberRecord, "isLearner" | "roleChanges">): number {
-  return 2 * roleChanges + (isLearner ? 0 : 1);
+export function roleVersion({ role, roleChanges = 0 }: Pick<MemberRecord, "role" | "roleChanges">): number {
+  return 2 * roleChanges + (role === "voter" ? 1 : 0);
 }
 
 /** The context of the entry that promotes a member. */
@@ -46,8 +45,8 @@ export interface DowngradeRecord {
 
 export function memberJson(member: MemberRecord): string {
   let out = `{"id":${BigInt.asUintN(64, member.id)},"peerURLs":${list(member.peerURLs)}`;
-  if (member.isLearner) out += `,"isLearner":true`;
-  if (member.isReplica) out += `,"isReplica":true`;
+  if (member.role !== "voter") out += `,"isLearner":true`;
+  if (member.role === "replica") out += `,"isReplica":true`;
   if (member.roleChanges) out += `,"roleChanges":${member.roleChanges}`;
   if (member.isExtra) out += `,"isExtra":true`;
   if (member.name !== "") out += `,"name":${text(member.name)}`;
@@ -90,11 +89,17 @@ export function memberOf(fields: Fields): MemberRecord {
     name: stringOf(fields["name"], "name"),
     peerURLs: stringsOf(fields["peerURLs"], "peerURLs"),
     clientURLs: stringsOf(fields["clientURLs"], "clientURLs"),
-    isLearner: booleanOf(fields["isLearner"], "isLearner"),
-    ...(booleanOf(fields["isReplica"], "isReplica") && { isReplica: true }),
+    role: roleIn(fields),
     ...(booleanOf(fields["isExtra"], "isExtra") && { isExtra: true }),
     ...("roleChanges" in fields && { roleChanges: Number(idOf(fields["roleChanges"], "roleChanges")) }),
   };
+}
+
+function roleIn(fields: Fields): MemberRole {
+  const isLearner = booleanOf(fields["isLearner"], "isLearner");
+  const isReplica = booleanOf(fields["isReplica"], "isReplica");
+  if (isReplica && !isLearner) throw new StoredJsonError("a member has isReplica without isLearner");
+  return roleOf({ isLearner, isReplica });
 }
 
 export function confStateJson(confState: ConfState): string {

@@ -90,7 +90,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^src\/state\//,
-        /^src\/(state|api)\/|\/scheduling\/meter\.ts$|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
+        /^src\/(state|api)\/|\/scheduling\/meter\.ts$|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json|member-role\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
       ),
     ).toEqual([]);
   });

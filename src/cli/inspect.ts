@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
+import { withRoleFlags } from "../../storage/member-role.ts";
 import { inspectLevelBackend } from "../../storage/store/level-backend.ts";
 import { hexId } from "../api/ids.ts";
-import { roleOf } from "../api/member-role.ts";
 import type { EtcdData } from "../datadir/etcd/etcd-data.ts";
 import { type Inspected, inspectMember, type Judgement, judge } from "../datadir/recovery/inspection.ts";
 import { HELP, ownCommand } from "./command-line.ts";
@@ -55,7 +55,11 @@ export const inspect = ownCommand(USAGE, parse, async ({ places, json }, deps) =
 });
 
 function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: Judgement): string {
-  const members = inspected.map(({ log, ...member }) => ({ ...member, log: log && { ...log } }));
+  const members = inspected.map(({ log, ...member }) => ({
+    ...member,
+    members: member.members.map(withRoleFlags),
+    log: log && { ...log },
+  }));
   const plain = { members, best: best?.dataDir ?? null, hasQuorum, remarks };
   return JSON.stringify(plain, (_, value) => (typeof value === "bigint" ? hexId(value) : value), 2);
 }
@@ -76,7 +80,7 @@ function linesOf(inspected: Inspected): string[] {
   if (etcd !== undefined) row("etcd", etcdText(etcd));
   if (memberId !== undefined && clusterId !== undefined) {
     const own = members.find(({ id }) => id === memberId);
-    const kind = own?.isLearner === true ? `, a ${roleOf(own)}` : "";
+    const kind = own !== undefined && own.role !== "voter" ? `, a ${own.role}` : "";
     row("member", `${hexId(memberId)}${own?.name ? ` (${own.name})` : ""}${kind}, cluster ${hexId(clusterId)}`);
   }
   if (history !== undefined) row("history", `${history.id}, ${history.origin} ${history.since}`);
@@ -91,8 +95,8 @@ function linesOf(inspected: Inspected): string[] {
     row("state store", `at entry ${state.appliedIndex} of term ${state.appliedTerm}, revision ${state.revision}`);
   }
   for (const member of members) {
-    const { id, name, peerURLs, isLearner } = member;
-    const about = [name || "(not started)", ...peerURLs, ...(isLearner ? [roleOf(member)] : [])].join(" ");
+    const { id, name, peerURLs, role } = member;
+    const about = [name || "(not started)", ...peerURLs, ...(role !== "voter" ? [role] : [])].join(" ");
     row(id === members[0]?.id ? "members" : "", `${hexId(id)} ${about}`);
   }
   for (const what of damage) row("DAMAGE", what);
@@ -125,7 +129,7 @@ function verdictOf({ best, hasQuorum, hasSeveralHistories }: Judgement): string 
       "--force-new-cluster."
     );
   }
-  if (best.members.some(({ isReplica }) => isReplica)) {
+  if (best.members.some(({ role }) => role === "replica")) {
     return `${most} If no majority of the voters can be recovered, start the remaining members as usual, and run \`quorate force-new-cluster\`.`;
   }
   return `${most} If no other members can be recovered, start this one with --force-new-cluster, and add new members to it.`;

@@ -29,7 +29,7 @@ export function createHealthChecks(server: Server, observer: Observer) {
   };
   const nonLearner: Check = async () => {
     const own = cluster.member(server.memberId);
-    if (own?.isLearner && !own.isReplica) throw new Error("not supported for learner");
+    if (own?.role === "learner") throw new Error("not supported for learner");
   };
   const counted = (type: CheckCounts["type"], checks: Readonly<Record<string, Check>>): ReadonlyMap<string, Check> =>
     new Map(Object.entries(checks).map(([name, check]) => [name, countedCheck(check, observer.checkOf(type, name))]));

@@ -1,6 +1,5 @@
 /** Applies the rules, and sums up their problems. Pure. */
 
-import { roleOf } from "../api/member-role.ts";
 import { NOT_COUNTED } from "../cli/usage/reader.ts";
 import { isSecureUrl } from "../platform/network/address.ts";
 import { archiveHealth } from "./archive-state.ts";
@@ -149,14 +148,16 @@ function stateOf(evidence: Evidence, member: Patient, problems: readonly Problem
   const stateName = wordsFor(member.state) && member.state?.name;
   const named = stateName && ([stateName, stateName === "joining" ? "notice" : "warning"] as const);
   if (!isAlive)
-    return named ?? [member.isStarted ? "unreachable" : "never started", member.isReplica ? "warning" : "critical"];
+    return (
+      named ?? [member.isStarted ? "unreachable" : "never started", member.role === "replica" ? "warning" : "critical"]
+    );
   if (vitals === undefined) return named ?? ["not reachable from here", "warning"];
   const [own] = problems.filter(({ members }) => members.includes(name)).flatMap(({ kind }) => STATES[kind] ?? []);
   if (own !== undefined) return [own, "warning"];
   if (!vitals.hasLeader) return ["has no leader", "warning"];
   if (named !== undefined) return named;
   // A worse problem may hide the finding about the lag.
-  if (member.isReplica && member.metrics !== undefined && !isUpToDate(member)) return ["behind", "warning"];
+  if (member.role === "replica" && member.metrics !== undefined && !isUpToDate(member)) return ["behind", "warning"];
   if (isStalled(evidence, member) || problems.some(({ kind }) => kind === "no-progress"))
     return ["makes no progress", "warning"];
   const look = evidence.survey.looks.find(({ url }) => url === member.address);
@@ -166,9 +167,8 @@ function stateOf(evidence: Evidence, member: Patient, problems: readonly Problem
 }
 
 function healthOf(evidence: Evidence, member: Patient, problems: readonly Problem[]): MemberHealth {
-  const { name, id, vitals, isAlive } = member;
+  const { name, id, role, vitals, isAlive } = member;
   const leads = vitals?.isLeader ?? (isAlive && evidence.answering.some((other) => other.vitals.leaderId === id));
-  const role = roleOf(member);
   const [state, stateSeverity] = stateOf(evidence, member, problems);
   return {
     name,

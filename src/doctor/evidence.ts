@@ -85,10 +85,11 @@ export function evidenceOf(findings: Findings): Evidence {
     before: earlier?.get(member.id),
     isHeard: isHeard(member.id),
   }));
-  const majority = Math.floor(told.filter(({ isLearner }) => !isLearner).length / 2) + 1;
+  const majority = Math.floor(told.filter(({ role }) => role === "voter").length / 2) + 1;
   const isSeen = (member: (typeof told)[number]): boolean => member.vitals !== undefined || member.isHeard === true;
   // A leader needs a majority. If fewer answer here, the fault is in the way from here to them.
-  const isWayClosed = first !== undefined && told.filter((each) => !each.isLearner && isSeen(each)).length < majority;
+  const isWayClosed =
+    first !== undefined && told.filter((each) => each.role === "voter" && isSeen(each)).length < majority;
   const members = told.map((member) => ({
     ...member,
     isAlive: isSeen(member) || (member.isHeard === undefined && member.isStarted && isWayClosed),
@@ -98,8 +99,8 @@ export function evidenceOf(findings: Findings): Evidence {
   return {
     ...findings,
     members,
-    voters: members.filter(({ isLearner }) => !isLearner),
-    replicas: members.filter(({ isReplica }) => isReplica),
+    voters: members.filter(({ role }) => role === "voter"),
+    replicas: members.filter(({ role }) => role === "replica"),
     answering,
     majority,
     leader: answering.find(({ id }) => id === leaderId),
@@ -117,7 +118,7 @@ function stateOf({ members, looks }: Survey, member: SurveyedMember, isHeard: bo
   const listed = members.flatMap(({ clientUrls }) => clientUrls);
   const unlisted = looks.filter(({ url }) => !listed.some((other) => isSamePlace(url, other)));
   const told = unlisted.map((look) => look.failure?.state).find((state) => state?.name === "joining");
-  if (told !== undefined && member.isLearner) return told;
+  if (told !== undefined && member.role !== "voter") return told;
   const uploads = members.flatMap(({ metrics }) => metrics?.series("etcd_network_snapshot_send_inflights_total") ?? []);
   return uploads.some(({ labels, value }) => labels["To"] === id && value > 0) ? { name: "joining" } : undefined;
 }
@@ -160,7 +161,7 @@ export function oldestWithin(
 export function commandOf(
   { options, survey, answering }: Evidence,
   words: readonly string[],
-  at: readonly Patient[] = answering.filter(({ isLearner }) => !isLearner),
+  at: readonly Patient[] = answering.filter(({ role }) => role === "voter"),
 ): string {
   const reached = at.flatMap(({ address }) => address ?? []);
   const urls = reached.length > 0 ? reached : survey.looks.filter(({ isGiven }) => isGiven).map(({ url }) => url);

@@ -1,6 +1,7 @@
 /** Finds the members of a cluster and reads their state. Needs neither a majority nor a login. */
 
 import type { Member } from "../../proto/generated/etcdserverpb.ts";
+import { type MemberRole, roleOf } from "../../storage/member-role.ts";
 import type { Condition } from "../api/condition.ts";
 import { SUPERSEDED } from "../api/data-lost.ts";
 import { hexId } from "../api/ids.ts";
@@ -37,8 +38,7 @@ export interface SurveyedMember extends RoleFigures {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   /** Also true for a replica. */
-  readonly isLearner: boolean;
-  readonly isReplica?: boolean;
+  readonly role: MemberRole;
   /** Promoted replicas have continued without this member. */
   readonly isSuperseded?: boolean;
   /** False if the member was added, and has never joined. */
@@ -167,8 +167,7 @@ export class Surveyor {
       name: member.name || id,
       peerUrls: member.peerURLs,
       clientUrls: member.clientURLs,
-      isLearner: member.isLearner,
-      isReplica: member.isReplica,
+      role: roleOf(member),
       isSuperseded: isSuperseded({ status, metrics }),
       priority: metrics?.get("quorate_leader_priority"),
       lagMs: lagSeconds && Math.round(lagSeconds * 1_000),

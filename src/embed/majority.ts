@@ -34,7 +34,7 @@ export class Majority {
   /** Undefined before a member has read its data. A test can add and remove members. */
   get #voters(): number | undefined {
     const [latest] = this.#connected.map(({ server }) => server.state).sort((a, b) => b.appliedIndex - a.appliedIndex);
-    return latest?.cluster.members().filter(({ isLearner }) => !isLearner).length;
+    return latest?.cluster.members().filter(({ role }) => role === "voter").length;
   }
 
   get #connected(): Member[] {

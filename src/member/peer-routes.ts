@@ -9,6 +9,7 @@ import {
 import { LeaseInternalRequest, LeaseInternalResponse } from "../../proto/generated/leasepb.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { ReceivedFile } from "../../storage/backend.ts";
+import { roleOf } from "../../storage/member-role.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { Credentials } from "../api/caller.ts";
 import { ApiError, errors } from "../api/errors.ts";
@@ -182,7 +183,7 @@ async function promoteAnswer(
   if (id === undefined) return text(404, `member ${decimalId} not found in cluster`);
   try {
     const members = await promote(id, { metadata: (name) => [headers[name]].flat()[0] }, address);
-    const rows = members.map(({ ID, ...member }) => memberJson({ id: ID, ...member }));
+    const rows = members.map(({ ID, ...member }) => memberJson({ id: ID, ...member, role: roleOf(member) }));
     return json(`[${rows.join(",")}]`, { "X-Etcd-Cluster-ID": hexId(clusterId) });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

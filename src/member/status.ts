@@ -23,7 +23,7 @@ export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Re
   const size = backend.size();
   return {
     leader,
-    isLearner: machine.cluster.member(memberId)?.isLearner ?? false,
+    isLearner: (machine.cluster.member(memberId)?.role ?? "voter") !== "voter",
     raftTerm: term,
     raftIndex: commit,
     raftAppliedIndex: machine.appliedIndex,

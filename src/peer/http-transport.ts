@@ -152,7 +152,7 @@ class HttpPeerTransport implements PeerTransport {
       } else peer.urls.update(urls);
     }
     const { streamQueueBytes, replicaQueues } = this.#context.limits;
-    const replicas = peers.filter(({ isReplica }) => isReplica).map(({ id }) => id);
+    const replicas = peers.filter(({ role }) => role === "replica").map(({ id }) => id);
     for (const [id, peer] of this.#peers) {
       const share = replicas.includes(id) ? Math.min(1, replicaQueues / replicas.length) : 1;
       peer.queueBytes = share * streamQueueBytes;

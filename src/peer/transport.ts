@@ -4,7 +4,9 @@
  * Messages may be lost. A receiver may get a message twice, except for a proposal. Messages of one stream keep their order, but a message on
  * another stream or in a POST may overtake them. Nothing that a peer sends makes a method throw or block.
  */
+
 import type { Message, NodeId } from "../../raft/types.ts";
+import type { MemberRole } from "../../storage/member-role.ts";
 import type { Distribution } from "../platform/metrics/distribution.ts";
 
 export interface PeerIdentity {
@@ -27,7 +29,7 @@ export interface PeerHistory {
 export interface PeerAddress {
   readonly id: NodeId;
   readonly urls: readonly string[];
-  readonly isReplica?: boolean | undefined;
+  readonly role?: MemberRole | undefined;
 }
 
 export type HttpHeaders = Readonly<Record<string, string | readonly string[] | undefined>>;

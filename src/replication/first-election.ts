@@ -10,7 +10,7 @@ export function advanceFirstElection(replicator: Replicator): void {
   const startedAt = env.now();
   const check = (): void => {
     if (replicator.isStopping || replicator.role.leader !== 0n || env.now() - startedAt > config.electionMs) return;
-    const voters = machine.cluster.members().filter((member) => !member.isLearner);
+    const voters = machine.cluster.members().filter((member) => member.role === "voter");
     const up = voters.filter((member) => member.id === memberId || transport.activeSince(member.id) !== undefined);
     if (voters.length === 0 || up.length < majority(voters.length)) {
       replicator.scope.after(config.heartbeatMs / 2, check);

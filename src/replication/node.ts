@@ -374,7 +374,7 @@ export class Node {
 
   #isReplica(id: NodeId): boolean {
     const { raft, machine } = this.#deps;
-    return raft.learners.length > 0 && machine.cluster.member(id)?.isReplica === true;
+    return raft.learners.length > 0 && machine.cluster.member(id)?.role === "replica";
   }
 
   #persist(persist: Persist): void {

@@ -47,7 +47,7 @@ export class PeerInbox implements PeerCallbacks {
   admits(from: NodeId): boolean {
     const cluster = this.#cluster;
     if (cluster.member(from) !== undefined) return true;
-    const voters = cluster.members().filter(({ isLearner }) => !isLearner);
+    const voters = cluster.members().filter(({ role }) => role === "voter");
     return !cluster.isRemoved(from) && !(voters.length === 1 && voters[0]?.id === this.#data.memberId);
   }
 

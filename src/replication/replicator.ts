@@ -221,7 +221,7 @@ export class Replicator {
 
   /** Whether the member list names this member as one that serves clients without voting (--replica). */
   get hasReplicaRole(): boolean {
-    return this.machine.cluster.member(this.memberId)?.isReplica === true;
+    return this.machine.cluster.member(this.memberId)?.role === "replica";
   }
 
   get isStopping(): boolean {
@@ -415,9 +415,7 @@ export class Replicator {
       else this.#routes.delete(id);
     }
     peers.delete(this.memberId);
-    this.transport.setPeers(
-      [...peers.values()].map((peer) => ({ ...peer, isReplica: cluster.member(peer.id)?.isReplica })),
-    );
+    this.transport.setPeers([...peers.values()].map((peer) => ({ ...peer, role: cluster.member(peer.id)?.role })));
   }
 }
 

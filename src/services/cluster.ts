@@ -1,9 +1,10 @@
-import { Member } from "../../proto/generated/etcdserverpb.ts";
+import type { Member } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { memberUrls } from "../api/member-urls.ts";
 import { type AnyHandler, unary } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { AS_ROOT } from "../state/auth/access.ts";
+import { listedMember } from "../state/cluster.ts";
 
 export function clusterService(server: Server): AnyHandler[] {
   const { membership } = server;
@@ -29,7 +30,7 @@ export function clusterService(server: Server): AnyHandler[] {
     unary(rpcs.ClusterMemberList, async ({ linearizable }, context) => {
       if (linearizable) await server.readBarrier(context);
       const members = server.state.cluster.members();
-      return responseOf(members.map(({ id: ID, ...member }) => Member.create({ ID, ...member })));
+      return responseOf(members.map(listedMember));
     }),
   ];
 }

@@ -61,7 +61,7 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
   const leaderGuard = new LeaderGuard(server, options);
   const isLearner = (): boolean => {
     const own = server.state.cluster.member(server.memberId);
-    return own?.isLearner === true && !own.isReplica;
+    return own?.role === "learner";
   };
 
   const { unaryRequests, streamRequests } = options.observer ?? {};

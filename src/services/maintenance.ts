@@ -94,7 +94,7 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
 
 /** `etcdctl endpoint health` fails at a member that lists any alarm, so only a replica itself lists its alarms. */
 function concerns({ state, memberId }: Server, { alarm, memberID }: AlarmMember): boolean {
-  if (!state.cluster.member(memberID)?.isReplica) return true;
+  if (state.cluster.member(memberID)?.role !== "replica") return true;
   return state.alarms.list(alarm, memberId).some((each) => each.memberID === memberID);
 }
 

@@ -25,7 +25,7 @@ export const isLocalAlarm = (key: string): boolean => isLocal(decode(AlarmMember
 export function alarmProposal(request: AlarmRequest, cluster: Pick<Cluster, "member">): AlarmRequest {
   const { action, alarm, memberID } = request;
   const isRaised = action === AlarmRequestAlarmAction.ACTIVATE && TYPES.includes(alarm);
-  return isRaised && cluster.member(memberID)?.isReplica ? { ...request, alarm: alarm + LOCAL } : request;
+  return isRaised && cluster.member(memberID)?.role === "replica" ? { ...request, alarm: alarm + LOCAL } : request;
 }
 
 /** The replicated list of alarms. The key of an alarm in the store holds all of its fields. */
@@ -92,7 +92,7 @@ export class AlarmList implements Alarms {
 
   /** The replica was promoted or removed after the proposal, or belongs to the cluster whose backup was restored. */
   #isObsolete({ alarm, memberID }: AlarmMember): boolean {
-    return isLocal(alarm) && !this.#cluster.member(memberID)?.isReplica;
+    return isLocal(alarm) && this.#cluster.member(memberID)?.role !== "replica";
   }
 
   #raise(memberID: bigint, alarm: number): void {

@@ -1,4 +1,4 @@
-import { AlarmType, type InternalRaftRequest, Member, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
+import { AlarmType, type InternalRaftRequest, ResponseHeader } from "../../proto/generated/etcdserverpb.ts";
 import { fail, unreachable } from "../../raft/assert.ts";
 import {
   type ConfChange,
@@ -18,7 +18,7 @@ import { type ApiError, errors } from "../api/errors.ts";
 import { Meter, type Sliced } from "../platform/scheduling/meter.ts";
 import type { AlarmList } from "./alarms.ts";
 import type { AuthState } from "./auth/auth-state.ts";
-import type { ClusterState, MemberChange } from "./cluster.ts";
+import { type ClusterState, listedMember, type MemberChange } from "./cluster.ts";
 import {
   type CommandDefinition,
   done,
@@ -242,7 +242,7 @@ export class Machine implements StateMachine {
   /** Returns all members after the change. The header has no revision, as in etcd. */
   #memberResponse(change: MemberChange): object {
     const header = ResponseHeader.create();
-    const members = this.cluster.members().map(({ id, ...member }) => Member.create({ ID: id, ...member }));
+    const members = this.cluster.members().map(listedMember);
     if (change.kind !== "add") return { header, members };
     return { header, member: members.find(({ ID }) => ID === change.member.id), members };
   }
@@ -251,7 +251,7 @@ export class Machine implements StateMachine {
 function raftChange(change: MemberChange): ConfChange {
   switch (change.kind) {
     case "add":
-      return { kind: change.member.isLearner ? "addLearner" : "addVoter", node: change.member.id };
+      return { kind: change.member.role === "voter" ? "addVoter" : "addLearner", node: change.member.id };
     case "promote":
       return { kind: "addVoter", node: change.id };
     case "demote":

@@ -1,6 +1,8 @@
+import { Member } from "../../proto/generated/etcdserverpb.ts";
 import { type ConfChange, ConfChangeType } from "../../proto/generated/raftpb.ts";
 import { must } from "../../raft/assert.ts";
 import type { Backend } from "../../storage/backend.ts";
+import { type MemberRole, withRoleFlags } from "../../storage/member-role.ts";
 import {
   CLUSTER_VERSION,
   DOWNGRADE,
@@ -24,6 +26,12 @@ import { type ApiError, errors } from "../api/errors.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../api/versions.ts";
 import type { Cluster, ClusterMember } from "./machine.ts";
 import { UnknownCommandError } from "./unknown-command.ts";
+
+const ADDED_ROLES: Readonly<Record<number, MemberRole>> = {
+  [ConfChangeType.ConfChangeAddNode]: "voter",
+  [ConfChangeType.ConfChangeAddLearnerNode]: "learner",
+  [ConfChangeType.ConfChangeAddReplica]: "replica",
+};
 
 /** The effect of a ConfChange entry on the member list, after the entry was found valid. */
 export type MemberChange =
@@ -119,18 +127,19 @@ export class ClusterState implements Cluster {
       case ConfChangeType.ConfChangeAddLearnerNode: {
         const context = parseContext(change);
         if (context === undefined) return unknown(change);
-        const asLearner = change.type !== ConfChangeType.ConfChangeAddNode;
-        const asReplica = change.type === ConfChangeType.ConfChangeAddReplica;
+        const role = ADDED_ROLES[change.type];
         if (context.isPromote) {
           if (known === undefined) return refused(errors.memberNotFound);
-          if (!known.isLearner) return refused(errors.memberNotLearner);
-          return asLearner ? unknown(change) : valid({ kind: "promote", id, isExtra: context.member.isExtra === true });
+          if (known.role === "voter") return refused(errors.memberNotLearner);
+          return role !== "voter"
+            ? unknown(change)
+            : valid({ kind: "promote", id, isExtra: context.member.isExtra === true });
         }
         if (known !== undefined) return refused(errors.memberExists);
         const { member } = context;
-        if (member.isLearner !== asLearner || (member.isReplica ?? false) !== asReplica) return unknown(change);
+        if (member.role !== role) return unknown(change);
         if (this.#isPeerUrlOfOther(id, member.peerURLs)) return refused(errors.peerUrlExists);
-        if (asLearner && !asReplica && this.#learnerCount() >= (context.maxLearners ?? this.#maxLearners))
+        if (role === "learner" && this.#learnerCount() >= (context.maxLearners ?? this.#maxLearners))
           return refused(errors.tooManyLearners);
         return valid({ kind: "add", member });
       }
@@ -138,10 +147,10 @@ export class ClusterState implements Cluster {
       case ConfChangeType.ConfChangeDemote:
         if (known === undefined) return refused(errors.memberNotFound);
         // A cluster without voters could never commit anything again.
-        if (!known.isLearner && this.#voterCount() === 1) return refused(errors.notEnoughStartedMembers);
+        if (known.role === "voter" && this.#voterCount() === 1) return refused(errors.notEnoughStartedMembers);
         if (change.type === ConfChangeType.ConfChangeDemote) return valid({ kind: "demote", id });
         // The removals of a forced cluster have no request id. Those voters will join again.
-        return valid({ kind: "remove", id, endsExtra: !known.isLearner && change.id !== 0n });
+        return valid({ kind: "remove", id, endsExtra: known.role === "voter" && change.id !== 0n });
       case ConfChangeType.ConfChangeUpdateNode: {
         if (known === undefined) return refused(errors.memberNotFound);
         const context = parseContext(change);
@@ -235,7 +244,7 @@ export class ClusterState implements Cluster {
 
   /** Includes the replicas, as in versions that take them for learners. The proposer has added them to the limit. */
   #learnerCount(): number {
-    return this.members().filter((member) => member.isLearner).length;
+    return this.members().filter((member) => member.role !== "voter").length;
   }
 
   #voterCount(): number {
@@ -243,13 +252,18 @@ export class ClusterState implements Cluster {
   }
 }
 
-function promoted({ isReplica, ...member }: ClusterMember): ClusterMember {
-  return { ...member, isLearner: false, ...(isReplica && { roleChanges: (member.roleChanges ?? 0) + 1 }) };
+/** Returns the member as the API lists it. */
+export function listedMember({ id, ...member }: ClusterMember): Member {
+  return Member.create({ ID: id, ...withRoleFlags(member) });
+}
+
+function promoted({ role, ...member }: ClusterMember): ClusterMember {
+  return { ...member, role: "voter", ...(role === "replica" && { roleChanges: (member.roleChanges ?? 0) + 1 }) };
 }
 
 function demoted(member: ClusterMember): ClusterMember {
-  if (member.isReplica) return member;
-  return { ...member, isLearner: true, isReplica: true, roleChanges: (member.roleChanges ?? 0) + 1 };
+  if (member.role === "replica") return member;
+  return { ...member, role: "replica", roleChanges: (member.roleChanges ?? 0) + 1 };
 }
 
 function valid(change: MemberChange): MemberChangePlan {

@@ -7,16 +7,16 @@ import { FakeEnv } from "../support/fake-env.ts";
 const HOUR_MS = 3_600_000;
 
 test.each([
-  ["voters correct", false, HOUR_MS],
-  ["replicas do not correct", true, 0],
-])("the clocks of two %s the time of the leader", async (_, isReplica, correctionMs) => {
+  ["voters correct", "voter", HOUR_MS],
+  ["replicas do not correct", "replica", 0],
+] as const)("the clocks of two %s the time of the leader", async (_, role, correctionMs) => {
   const env = new FakeEnv();
   const report = { time: env.wallClock() + HOUR_MS, ageMs: 0, writers: [], isFit: true, hasKeys: false };
   const replicator = {
     env,
     memberId: 1n,
     config: { electionMs: 1_000 },
-    machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { isReplica }), memberOf(3n, { isReplica })]) },
+    machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { role }), memberOf(3n, { role })]) },
     transport: { request: async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) }) },
   };
   const clock = new ClusterClock({ replicator, problems: new Map() } as unknown as Context);

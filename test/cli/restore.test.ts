@@ -27,7 +27,13 @@ const bytes = await snapshotOf((backend) => {
   backend.put("meta", CONSISTENT_INDEX, encodeUint64(1_000));
   backend.put("meta", TERM, encodeUint64(9));
   backend.put("meta", CONF_STATE, Buffer.from('{"voters":[7],"auto_leave":false}'));
-  const record = { id: 7n, name: "old", peerURLs: ["http://old:1"], clientURLs: ["http://old:2"], isLearner: false };
+  const record = {
+    id: 7n,
+    name: "old",
+    peerURLs: ["http://old:1"],
+    clientURLs: ["http://old:2"],
+    role: "voter" as const,
+  };
   backend.put("members", memberKey(7n), Buffer.from(memberJson(record)));
 });
 

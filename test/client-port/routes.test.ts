@@ -117,7 +117,7 @@ describe("/livez and /readyz", () => {
     expect(await get("/readyz")).toMatchObject({ status: 200 });
     activate(AlarmType.CORRUPT);
     expect((await get("/readyz")).body).toContain("[-]data_corruption failed: alarm activated: CORRUPT\n");
-    fake.members = fake.members.map((member) => ({ ...member, isLearner: true }));
+    fake.members = fake.members.map((member) => ({ ...member, role: "learner" as const }));
     expect((await get("/readyz/non_learner")).body).toBe("[-]non_learner failed: not supported for learner\n\n");
   });
 

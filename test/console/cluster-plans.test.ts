@@ -8,8 +8,8 @@ import { type ClusterState, type MemberState, obstacleOf } from "../../src/conso
 import { forPage } from "../../src/console/page-words.ts";
 
 const DOWN = { isReachable: false, isWorking: false };
-const LEARNER = { isLearner: true };
-const REPLICA = { isLearner: true, isReplica: true };
+const LEARNER = { role: "learner" as const };
+const REPLICA = { role: "replica" as const };
 const added: NewMember = {
   name: "new",
   peerUrl: "http://10.0.0.9:2380",
@@ -26,7 +26,7 @@ function clusterOf(...members: Partial<MemberState>[]): ClusterState {
     peerUrls: [`http://10.0.0.${id}:2380`],
     clientUrls: [`http://10.0.0.${id}:2379`],
     address: undefined,
-    isLearner: false,
+    role: "voter",
     isLeader: id === 1,
     isReachable: true,
     isWorking: true,

@@ -34,11 +34,16 @@ export const member = (id: bigint, isLearner = false): MemberRecord => ({
   name: `m${id}`,
   peerURLs: [`http://${id}`],
   clientURLs: [],
-  isLearner,
+  role: isLearner ? "learner" : "voter",
 });
 
 export function addition(index: number, added: MemberRecord): Entry {
-  return confChange(index, added.isReplica ? 50_000 : added.isLearner ? 3 : 0, added.id, memberJson(added));
+  return confChange(
+    index,
+    added.role === "replica" ? 50_000 : added.role !== "voter" ? 3 : 0,
+    added.id,
+    memberJson(added),
+  );
 }
 
 export function promotion(index: number, id: bigint): Entry {
@@ -99,7 +104,7 @@ export async function writeSnapshot(disk: MemoryDisk, point: LogPoint, entries: 
   const idsOf = (isLearner: boolean): bigint[] =>
     cluster
       .members()
-      .filter((each) => each.isLearner === isLearner)
+      .filter((each) => (each.role === "learner") === isLearner)
       .map(({ id }) => id);
   const metadata = { ...point, confState: { voters: idsOf(false), learners: idsOf(true) } };
   await writeFile(disk, `${SNAP_DIR}/${snapFileName(point)}`, snapFileBytes(cluster, metadata));

@@ -71,7 +71,7 @@ export function diagnose(given: Case): Diagnosis {
     const address = `${host}:${at + 1}`;
     const vitals = vitalsOf(id, NOW, all);
     return {
-      ...{ id, name: `m${at + 1}`, peerUrls: [], clientUrls: [address], isLearner: false, isStarted: true, address },
+      ...{ id, name: `m${at + 1}`, peerUrls: [], clientUrls: [address], role: "voter", isStarted: true, address },
       ...{ failure: undefined, metrics: vitals.measured && new Metrics(""), vitals, ...changed?.[id] },
     };
   });

@@ -217,7 +217,7 @@ test("the same certificate on all members is one problem", () => {
 test("names cannot control a terminal, and commands keep their words", () => {
   const user = "--user=it's $(me) `too`";
   const diagnosis = diagnose({
-    changed: { c: { name: "\x1b[2J\u009b\n\u202ex", isLearner: true } },
+    changed: { c: { name: "\x1b[2J\u009b\n\u202ex", role: "learner" } },
     accessFlags: [user],
   });
   const [{ title, command } = { title: "" }] = diagnosis.problems;
@@ -353,13 +353,13 @@ test("a joining learner is a notice, unless it is stuck", () => {
   const found = ({ problems }: Diagnosis) => problems.map(({ kind, severity }) => `${kind} ${severity}`).join();
   const joining = (changes: Changes, applied = 5) => {
     const vitals = vitalsOf("c", NOW, { state: "joining", measured: { startedAt: NOW - 5_000 }, ...changes });
-    return found(diagnose({ changed: { c: { isLearner: true, vitals } }, history: [sample(1_000, { applied })] }));
+    return found(diagnose({ changed: { c: { role: "learner", vitals } }, history: [sample(1_000, { applied })] }));
   };
   expect(joining({})).toBe("member-joining notice");
   expect(joining({ applied: 5 })).toBe("member-joining warning");
   expect(joining({ measured: { startedAt: NOW - HOUR_MS } })).toBe("member-joining warning");
   expect(joining({ hasLeader: false })).toBe("member-cut-off warning");
-  const added = { isLearner: true, isStarted: false, clientUrls: [], failure: undefined };
+  const added = { role: "learner" as const, isStarted: false, clientUrls: [], failure: undefined };
   expect(found(withAbsent(added))).toBe("member-not-started warning");
   expect(found(withAbsent(added, 'etcd_network_snapshot_send_inflights_total{To="c"} 1'))).toBe(
     "member-joining notice",

@@ -4,7 +4,7 @@ import { mentioned } from "../../src/doctor/survey.ts";
 import { type Case, diagnose, IDS, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual } from "./visit.ts";
 
-const REPLICA = { isLearner: true, isReplica: true, lagMs: 900 };
+const REPLICA = { role: "replica" as const, lagMs: 900 };
 
 /** m1 is the only voter. The changes are those of the replica m3. */
 const withReplica = (changes: object): Case => ({ changed: { b: REPLICA, c: { ...REPLICA, ...changes } } });
@@ -99,7 +99,15 @@ test.each([
 test("a move that has stopped at three voters shows in the founders", () => {
   const members = [..."abcd"].map((id) => ({
     ...SILENT,
-    ...{ id, name: id, peerUrls: [id], clientUrls: [], isLearner: false, isStarted: true, vitals: vitalsOf(id, NOW) },
+    ...{
+      id,
+      name: id,
+      peerUrls: [id],
+      clientUrls: [],
+      role: "voter" as const,
+      isStarted: true,
+      vitals: vitalsOf(id, NOW),
+    },
     metrics: new Metrics(`quorate_setting_info{member="${id}",setting="join",value="a,b,d"} 1`),
     ...(id === "d" && REPLICA),
   }));

@@ -16,7 +16,7 @@ export function gate(): Promise<void> & { open(): void } {
 }
 
 export function memberOf(id: bigint, fields: Partial<ClusterMember> = {}): ClusterMember {
-  return { id, name: `m${id}`, peerURLs: [`http://m${id}:1`], clientURLs: [], isLearner: false, ...fields };
+  return { id, name: `m${id}`, peerURLs: [`http://m${id}:1`], clientURLs: [], role: "voter", ...fields };
 }
 
 export function clusterOf(members: () => readonly ClusterMember[]): Cluster {

@@ -5,7 +5,7 @@ import { createPeerRoutes, type PeerRouteDeps } from "../../src/member/peer-rout
 import type { MemberRecord } from "../../storage/stored-json.ts";
 
 /** One of the first members, which has not announced its client URLs. */
-const SILENT: MemberRecord = { id: 1n, name: "", peerURLs: ["http://m1"], clientURLs: [], isLearner: false };
+const SILENT: MemberRecord = { id: 1n, name: "", peerURLs: ["http://m1"], clientURLs: [], role: "voter" };
 
 /** Returns the status and the body of the response. */
 async function serve(deps: object, method: string, path: string, headers = {}, body = "") {

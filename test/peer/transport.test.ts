@@ -204,9 +204,9 @@ describe("a message that cannot be sent", () => {
   it("is dropped earlier for one of many replicas, until that replica is promoted", async () => {
     const [a, b] = await pair({ limits: { streamQueueBytes: 100_000 } });
     const urls = [`http://127.0.0.1:${b.port}`];
-    const others = [3n, 4n, 5n].map((id) => ({ id, urls, isReplica: true }));
-    for (const isReplica of [true, false]) {
-      a.transport.setPeers([{ id: 2n, urls, isReplica }, ...others]);
+    const others = [3n, 4n, 5n].map((id) => ({ id, urls, role: "replica" as const }));
+    for (const role of ["replica", "voter"] as const) {
+      a.transport.setPeers([{ id: 2n, urls, role }, ...others]);
       a.transport.send(range(2).map((i) => append(1n, 2n, i, 1, 30_000)));
       expect(a.transport.traffic(2n)?.sentFailures).toBe(1);
     }

@@ -26,7 +26,7 @@ export class FakeServer {
   /** The calls of services, in order. */
   readonly asked: string[] = [];
   members: ClusterMember[] = [
-    { id: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], isLearner: false },
+    { id: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], role: "voter" },
   ];
   version: string | undefined = "3.6.0";
   barrierError: ApiError | undefined;

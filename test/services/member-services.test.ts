@@ -26,7 +26,7 @@ const alarm = (action: number, type: number, memberID = MEMBER_ID) => ({ action,
 
 describe("Cluster", () => {
   it("H-3: MemberList is linearizable on request; its header has no revision", async () => {
-    fake.members.push({ id: 5n, name: "", peerURLs: ["http://p2", "http://p3"], clientURLs: [], isLearner: true });
+    fake.members.push({ id: 5n, name: "", peerURLs: ["http://p2", "http://p3"], clientURLs: [], role: "learner" });
     const local = await invoke(clusterService(fake.server), rpcs.ClusterMemberList, {});
     expect(fake.asked).toEqual([]);
     expect(local.header).toEqual(fullHeader(0));
@@ -236,7 +236,7 @@ describe("the checks before every handler (G-12)", () => {
   });
 
   it("let a learner serve only Status and serializable ranges", async () => {
-    fake.members = fake.members.map((member) => ({ ...member, isLearner: true }));
+    fake.members = fake.members.map((member) => ({ ...member, role: "learner" as const }));
     await invoke(guarded, rpcs.MaintenanceStatus);
     await invoke(guarded, rpcs.KVRange, { serializable: true });
     const refused = errors.notSupportedForLearner;
@@ -272,7 +272,7 @@ describe("the checks before every handler (G-12)", () => {
 
   it("apply in the order: cluster version, learner, client API version, store", async () => {
     fake.version = undefined;
-    fake.members = fake.members.map((member) => ({ ...member, isLearner: true }));
+    fake.members = fake.members.map((member) => ({ ...member, role: "learner" as const }));
     fake.isCorrupt = true;
     const metadata = { "client-api-version": "\xff" };
     const call = () => invoke(guarded, rpcs.KVRange, { key: "" }, context(metadata));
@@ -281,7 +281,7 @@ describe("the checks before every handler (G-12)", () => {
     fake.version = "3.6.0";
     await expect(call()).rejects.toBe(errors.notSupportedForLearner);
     expect(openWatch(guarded, metadata).ended).toBe(errors.notSupportedForLearner);
-    fake.members = fake.members.map((member) => ({ ...member, isLearner: false }));
+    fake.members = fake.members.map((member) => ({ ...member, role: "voter" as const }));
     await expect(call()).rejects.toBe(errors.invalidClientApiVersion);
     expect(openWatch(guarded, metadata).ended).toBe(errors.invalidClientApiVersion);
     metadata["client-api-version"] = "3.6";

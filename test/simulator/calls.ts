@@ -1,7 +1,9 @@
 /** The calls whose requests and responses a history records. The clients of chaos rounds use them, too. */
+
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
+import { roleOf } from "../../storage/member-role.ts";
 import type { MembersRequest, Outcome, Request, Response } from "./history.ts";
 import type { CallResult } from "./sim-rpc.ts";
 import * as wire from "./wire.ts";
@@ -101,7 +103,11 @@ export function membersCall(request: Exclude<MembersRequest, { change: "demote" 
 
 /** Its header has no revision (H-3). */
 function membersResponseOf({ members, member }: pb.MemberListResponse & { member?: pb.Member | undefined }): Response {
-  const list = members.map(({ ID, ...rest }) => ({ id: BigInt.asUintN(64, ID), ...rest }));
+  const list = members.map(({ ID, isLearner, isReplica, ...rest }) => ({
+    id: BigInt.asUintN(64, ID),
+    ...rest,
+    role: roleOf({ isLearner, isReplica }),
+  }));
   return { kind: "members", revision: 0, list, added: member && BigInt.asUintN(64, member.ID) };
 }
 

@@ -8,8 +8,10 @@
  * Every record has the simulated time `at` in milliseconds, which is no member's own clock, and `seq`, which increases
  * with every record. "Before" always means a lower `seq`, because many things happen at the same time.
  */
+
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import type * as mvccpb from "../../proto/generated/mvccpb.ts";
+import type { MemberRole } from "../../storage/member-role.ts";
 
 type WithTextValue<Message> = Omit<Message, "value"> & { readonly value: string };
 
@@ -211,9 +213,9 @@ export interface LogEntry {
 }
 
 /** One entry of the member list. */
-export type ListedMember = Omit<pb.Member, "ID" | "isReplica"> & {
+export type ListedMember = Omit<pb.Member, "ID" | "isLearner" | "isReplica"> & {
   readonly id: bigint;
-  readonly isReplica?: boolean | undefined;
+  readonly role: MemberRole;
 };
 
 export type MembersRequest =

@@ -87,7 +87,7 @@ export function tellMembers({ cluster, appliedIndex, appliedTerm }: StateMachine
   const { history, member, life, roster } = observer;
   const records = cluster.members();
   const numbers = (isLearner: boolean): number[] =>
-    records.filter((record) => record.isLearner === isLearner).map(({ id }) => roster.numberOf(id));
+    records.filter((record) => (record.role !== "voter") === isLearner).map(({ id }) => roster.numberOf(id));
   for (const { id, peerURLs } of records) roster.learn(id, hostOf(peerURLs[0] as string));
   const configuration = { index: appliedIndex, voters: numbers(false), learners: numbers(true) };
   history.probe({ member, life, kind: "members", ...configuration, term: appliedTerm, list: records });

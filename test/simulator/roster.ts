@@ -72,7 +72,7 @@ export class Roster {
   }
 
   isReplica(number: number): boolean {
-    return this.newest.records.some(({ id, isReplica }) => isReplica && this.numberOf(id) === number);
+    return this.newest.records.some(({ id, role }) => role === "replica" && this.numberOf(id) === number);
   }
 
   /** The machine has applied a membership, or starts with it. It has either all of the first members or none. */

@@ -6,11 +6,7 @@ import { scratchStore } from "../../storage/store/memory-store.ts";
 import { clusterOf, memberOf } from "../member/fakes.ts";
 
 const { NONE, CORRUPT } = AlarmType;
-const cluster = clusterOf(() => [
-  memberOf(1n),
-  memberOf(2n, { isLearner: true, isReplica: true }),
-  memberOf(3n, { isLearner: true }),
-]);
+const cluster = clusterOf(() => [memberOf(1n), memberOf(2n, { role: "replica" }), memberOf(3n, { role: "learner" })]);
 const storedType = (memberID: bigint): number =>
   alarmProposal({ action: AlarmRequestAlarmAction.ACTIVATE, memberID, alarm: CORRUPT }, cluster).alarm;
 const rows = [[alarmKey(2n, storedType(2n)), ALARM_VALUE]] as const;

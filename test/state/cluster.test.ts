@@ -35,7 +35,7 @@ function expectRefused(applied: Applied, error: unknown): void {
 function names(): string {
   return session.machine.cluster
     .members()
-    .map(({ id, isLearner }) => `${id}${isLearner ? "*" : ""}`)
+    .map(({ id, role }) => `${id}${role !== "voter" ? "*" : ""}`)
     .join(" ");
 }
 
@@ -104,7 +104,7 @@ describe("membership changes", () => {
       name: "l",
       peerURLs: ["http://new:1"],
       clientURLs: ["http://c:1"],
-      isLearner: true,
+      role: "learner" as const,
     });
   });
 
@@ -142,7 +142,7 @@ describe("membership changes", () => {
     add(1n);
     const proposed = (id: bigint, maxLearners: number) => {
       const url = [`http://m${id}:1`];
-      const json = learnerJson({ id, name: "", peerURLs: url, clientURLs: [], isLearner: true }, maxLearners);
+      const json = learnerJson({ id, name: "", peerURLs: url, clientURLs: [], role: "learner" }, maxLearners);
       return session.confChange({ type: Type.ConfChangeAddLearnerNode, nodeId: id, context: Buffer.from(json) });
     };
     expectRefused(proposed(2n, 0), errors.tooManyLearners);

@@ -88,7 +88,7 @@ describe("stored JSON", () => {
       name: "s1",
       peerURLs: ["http://127.0.0.1:42380"],
       clientURLs: ["http://127.0.0.1:42379", "http://[::1]:42379"],
-      isLearner: false,
+      role: "voter" as const,
     };
     const json =
       '{"id":17226440372394466968,"peerURLs":["http://127.0.0.1:42380"],"name":"s1",' +
@@ -98,14 +98,20 @@ describe("stored JSON", () => {
   });
 
   test("N-8: empty fields of a member are left out, as Go does", () => {
-    const learner = { id: 5n, name: "", peerURLs: ["http://a:1"], clientURLs: [], isLearner: true };
+    const learner = { id: 5n, name: "", peerURLs: ["http://a:1"], clientURLs: [], role: "learner" as const };
     expect(memberJson(learner)).toBe('{"id":5,"peerURLs":["http://a:1"],"isLearner":true}');
     expect(parseMemberJson(memberJson(learner))).toEqual(learner);
     expect(parseMemberJson('{"id":5,"peerURLs":null,"isPromote":true}').peerURLs).toEqual([]);
   });
 
   test("strings are escaped as in Go, and digits in them are not changed", () => {
-    const member = { id: 1n, name: 'a<b>&"\\ 12\u2028\t', peerURLs: ["http://a:1"], clientURLs: [], isLearner: false };
+    const member = {
+      id: 1n,
+      name: 'a<b>&"\\ 12\u2028\t',
+      peerURLs: ["http://a:1"],
+      clientURLs: [],
+      role: "voter" as const,
+    };
     const json = memberJson(member);
     expect(json).toContain('"name":"a\\u003cb\\u003e\\u0026\\"\\\\ 12\\u2028\\t"');
     expect(parseMemberJson(json)).toEqual(member);

@@ -37,7 +37,7 @@ export class ClusterClock {
     const askedAt = replicator.env.now();
     if (!isUrgent && askedAt < this.#dueAt) return;
     const reports = (await reportsOfPeers(this.#context)).filter(
-      ({ errorMs, isReplica }) => !isReplica && errorMs < CLOCK_TOLERANCE_MS / 3,
+      ({ errorMs, role }) => role !== "replica" && errorMs < CLOCK_TOLERANCE_MS / 3,
     );
     this.time();
     if (this.#setAt > askedAt) return;
@@ -48,7 +48,7 @@ export class ClusterClock {
     if (common !== undefined) this.#dueAt = askedAt + COMPARE_EVERY_MS;
     const hasPeers = replicator.machine.cluster
       .members()
-      .some(({ id, isReplica }) => id !== replicator.memberId && !isReplica);
+      .some(({ id, role }) => id !== replicator.memberId && role !== "replica");
     if (clocks.length === 1 && hasPeers) return;
     const aheadMs = common ?? clocks.find((clock) => Math.abs(clock) > CLOCK_TOLERANCE_MS) ?? 0;
     const text =

@@ -154,10 +154,10 @@ export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer,
 export async function reportsOfPeers(context: Asker) {
   const { env, machine, memberId } = context.replicator;
   const askedAt = env.now();
-  const one = async ({ id, isReplica = false }: ClusterMember) => {
+  const one = async ({ id, role }: ClusterMember) => {
     const report = id === memberId ? undefined : await reportOf(context, id);
     const errorMs = (env.now() - askedAt) / 2;
-    return report ? [{ ...report, id, isReplica, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
+    return report ? [{ ...report, id, role, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
   };
   return (await Promise.all(machine.cluster.members().map(one))).flat();
 }

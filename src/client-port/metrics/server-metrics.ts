@@ -1,7 +1,6 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST, SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
-import { roleOf } from "../../api/member-role.ts";
 import type { Server } from "../../member/server.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
@@ -84,12 +83,12 @@ function addRoles(page: MetricPage, server: Server): void {
   const { state, memberId } = server;
   page.gauge("quorate_member_info", "The id, the name and the role of each member of the cluster as labels.", () =>
     state.cluster.members().map((member) => ({
-      labels: { server_id: hexId(member.id), name: member.name, role: roleOf(member) },
+      labels: { server_id: hexId(member.id), name: member.name, role: member.role },
       value: 1,
     })),
   );
   page.gauge("quorate_is_replica", "1 if this member is a replica, otherwise 0.", () =>
-    state.cluster.member(memberId)?.isReplica ? 1 : 0,
+    state.cluster.member(memberId)?.role === "replica" ? 1 : 0,
   );
   page.gauge("quorate_leader_priority", "The --leader-priority of this member.", () => server.measure().leaderPriority);
   page.gauge("quorate_replica_lag_seconds", "The age of this replica's state, at most; missing while unknown.", () => {

@@ -89,8 +89,7 @@ function stateOf({ members }: Survey): ClusterState {
     peerUrls: member.peerUrls,
     clientUrls: member.clientUrls,
     address,
-    isLearner: member.isLearner,
-    isReplica: member.isReplica === true,
+    role: member.role,
     isSuperseded: member.isSuperseded === true,
     priority: member.priority,
     lagMs: member.lagMs,
@@ -106,7 +105,7 @@ function stateOf({ members }: Survey): ClusterState {
     quota: vitals?.quota,
   });
   // The alarm of a replica is only in its own status.
-  const replicas = members.filter(({ isReplica }) => isReplica);
+  const replicas = members.filter(({ role }) => role === "replica");
   const active = [
     ...(newest?.alarms ?? []).filter(({ memberId }) => !replicas.some(({ id }) => id === memberId)),
     ...replicas.flatMap(({ id, vitals }) => vitals?.alarms.filter(({ memberId }) => memberId === id) ?? []),

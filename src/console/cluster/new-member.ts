@@ -68,7 +68,7 @@ export const joinOf = (program: NewMember["program"], setup: Setup | undefined):
 /** `members` includes the new one. */
 export function startCommandOf(
   { name, peerUrl, clientUrl, dataDir, program }: NewMember,
-  members: readonly (Pick<MemberState, "id" | "name" | "peerUrls" | "isReplica"> & {
+  members: readonly (Pick<MemberState, "id" | "name" | "peerUrls" | "role"> & {
     readonly quota?: number | undefined;
   })[],
   setup?: Setup,
@@ -76,7 +76,7 @@ export function startCommandOf(
   const join = joinOf(program, setup);
   const isQuorate = program === "quorate";
   const needsToken = join !== undefined && ![...join.split(","), peerUrl].every((url) => url.startsWith("https"));
-  const counted = members.filter(({ isReplica }) => !isReplica);
+  const counted = members.filter(({ role }) => role !== "replica");
   // A member beyond the declared size would remove itself.
   const size = join !== undefined && counted.length <= (setup?.size ?? 0) ? setup?.size : undefined;
   // A joining member recognizes the others by their URLs. Their names only have to differ.

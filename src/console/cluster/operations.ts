@@ -57,7 +57,7 @@ export class Execution {
     switch (operation.kind) {
       case "add": {
         const member = yield* this.#join(operation.added);
-        if (memberOf(this.#state, member).isLearner) yield { kind: "promotable", member };
+        if (memberOf(this.#state, member).role !== "voter") yield { kind: "promotable", member };
         return;
       }
       case "replace":
@@ -107,7 +107,7 @@ export class Execution {
     yield done(`${name} has started and caught up.`);
     if (joinOf(added.program, setup) !== undefined) {
       yield step(`Waiting until ${name} has promoted itself`, `${name} becomes a voter by itself when it keeps up.`);
-      if (await this.#until((state) => !memberOf(state, id).isLearner)) yield done(`${name} has a vote.`);
+      if (await this.#until((state) => memberOf(state, id).role === "voter")) yield done(`${name} has a vote.`);
     }
     return id;
   }
@@ -116,7 +116,7 @@ export class Execution {
     const runs = memberOf(this.#state, old).isReachable;
     if (!runs) yield* this.#remove(old);
     const id = yield* this.#join(added);
-    if (memberOf(this.#state, id).isLearner) yield* this.#promote(id);
+    if (memberOf(this.#state, id).role !== "voter") yield* this.#promote(id);
     if (runs) yield* this.#remove(old);
   }
 
@@ -126,7 +126,7 @@ export class Execution {
     await this.#change({ kind: "promote", member: id }, rpcs.ClusterMemberPromote, { ID: idOf(member) });
     yield done(`${nameOf(member)} has a vote.`);
     yield SETTLING;
-    await this.#until(({ members }) => members.some((each) => each.id === id && !each.isLearner));
+    await this.#until(({ members }) => members.some((each) => each.id === id && each.role === "voter"));
   }
 
   async *#remove(id: string): Work {

@@ -1,6 +1,5 @@
 import * as v from "valibot";
 import { majority } from "../../../raft/quorum.ts";
-import { isOrdinaryLearner, roleOf } from "../../api/member-role.ts";
 import { temporaryLeadText } from "../../cli/etcdctl/leader-priority.ts";
 import { sizeText } from "../../cli/size-text.ts";
 import { isUpToDate, lagText, outranks } from "../../doctor/roles.ts";
@@ -66,7 +65,7 @@ export function planOf(operation: Operation, state: ClusterState): Plan {
 
 /** The facts on which a plan rests. It is carried out only while they are the same. */
 export function factsOf({ members, alarms }: ClusterState): string[] {
-  const roleText = (member: MemberState): string => (member.isLeader ? "the leader" : `a ${roleOf(member)}`);
+  const roleText = (member: MemberState): string => (member.isLeader ? "the leader" : `a ${member.role}`);
   const conditionOf = ({ isWorking, isReachable }: MemberState): string =>
     isWorking ? "works" : isReachable ? "has no leader" : "does not answer";
   return [
@@ -93,7 +92,7 @@ export function memberOf({ members }: ClusterState, id: string): MemberState {
   return member;
 }
 
-const votersOf = (members: readonly MemberState[]): MemberState[] => members.filter(({ isLearner }) => !isLearner);
+const votersOf = (members: readonly MemberState[]): MemberState[] => members.filter(({ role }) => role === "voter");
 const namesOf = (members: readonly MemberState[]): string => members.map(nameOf).join(", ");
 const present = (...texts: readonly (string | false | undefined)[]): string[] =>
   texts.filter((text) => typeof text === "string");
@@ -129,7 +128,7 @@ function addSteps(state: ClusterState, added: NewMember, others: readonly Member
     others.filter((other) => other !== waiting),
   );
   if (mistake !== undefined) throw new Refusal(mistake);
-  if (others.some(({ isReplica }) => isReplica) && joinOf(added.program, state.setup) === undefined) {
+  if (others.some(({ role }) => role === "replica") && joinOf(added.program, state.setup) === undefined) {
     throw new Refusal(
       "A cluster with replicas takes only members of Quorate with --join. Start such a member, and it joins by itself.",
     );
@@ -145,7 +144,7 @@ function addSteps(state: ClusterState, added: NewMember, others: readonly Member
 }
 
 function otherLearners(others: readonly MemberState[], added: NewMember): string[] {
-  const learners = others.filter((other) => isOrdinaryLearner(other) && !uses(other, added.peerUrl));
+  const learners = others.filter((other) => other.role === "learner" && !uses(other, added.peerUrl));
   if (learners.length === 0) return [];
   return [`By default a cluster takes only one learner. Promote or remove ${namesOf(learners)} first.`];
 }
@@ -153,7 +152,8 @@ function otherLearners(others: readonly MemberState[], added: NewMember): string
 function setupWarnings({ members, setup }: ClusterState, added: NewMember, replaced?: MemberState): string[] {
   const leavingFirst = replaced?.isReachable ? undefined : replaced;
   const count =
-    members.filter((member) => !member.isReplica && member !== leavingFirst && !uses(member, added.peerUrl)).length + 1;
+    members.filter((member) => member.role !== "replica" && member !== leavingFirst && !uses(member, added.peerUrl))
+      .length + 1;
   const lacksTls = (url: string, key: "peerUrls" | "clientUrls"): boolean =>
     !url.startsWith("https") && members.flatMap((member) => member[key]).every((own) => own.startsWith("https"));
   return present(
@@ -189,8 +189,9 @@ function add(state: ClusterState, added: NewMember): Plan {
 
 function promote({ members }: ClusterState, member: MemberState): Plan {
   const name = nameOf(member);
-  if (member.isReplica) throw new Refusal(`${name} is a replica. To change the voters, run \`quorate set-voters\`.`);
-  if (!member.isLearner) throw new Refusal(`${name} already has a vote.`);
+  if (member.role === "replica")
+    throw new Refusal(`${name} is a replica. To change the voters, run \`quorate set-voters\`.`);
+  if (member.role === "voter") throw new Refusal(`${name} already has a vote.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work yet. Start it, and wait until it has caught up.`);
   if (behindText(member)) throw new Refusal(`${behindText(member)}. Wait until it has caught up.`);
   const voters = [...votersOf(members), member];
@@ -235,7 +236,7 @@ const clientsWarning = ({ isReachable, clientUrls }: MemberState): string | fals
 function remove(state: ClusterState, member: MemberState): Plan {
   const remaining = votersOf(state.members).filter((voter) => voter !== member);
   if (remaining.length === 0) throw new Refusal(`${nameOf(member)} is the only voter. Add and promote another first.`);
-  const { effects, warnings } = majorityOf(remaining, member.isLearner ? "voter" : "remaining voter");
+  const { effects, warnings } = majorityOf(remaining, member.role !== "voter" ? "voter" : "remaining voter");
   const corrupt = remaining.filter((voter) => isCorrupt(state, voter));
   if (corrupt.length > 0 && remaining.every((voter) => corrupt.includes(voter) || !voter.isWorking)) {
     throw new Refusal(
@@ -255,8 +256,9 @@ function remove(state: ClusterState, member: MemberState): Plan {
  */
 function replace(state: ClusterState, old: MemberState, added: NewMember): Plan {
   const name = nameOf(old);
-  if (old.isReplica) throw new Refusal(`${name} is a replica. Stop it, and start its replacement with the same name.`);
-  if (old.isLearner) throw new Refusal(`${name} is a learner. Remove it, and add a new member.`);
+  if (old.role === "replica")
+    throw new Refusal(`${name} is a replica. Stop it, and start its replacement with the same name.`);
+  if (old.role !== "voter") throw new Refusal(`${name} is a learner. Remove it, and add a new member.`);
   if (isCorrupt(state, old)) throw new Refusal(corruptText(old));
   if (old.isReachable && (old.name === added.name || uses(old, added.peerUrl) || uses(old, added.clientUrl))) {
     throw new Refusal(
@@ -287,8 +289,8 @@ function lead(state: ClusterState, member: MemberState): Plan {
   const { members } = state;
   const name = nameOf(member);
   if (member.isLeader) throw new Refusal(`${name} is the leader already.`);
-  if (member.isReplica) throw new Refusal(`${name} is a replica, which cannot lead. Choose a voter.`);
-  if (member.isLearner) throw new Refusal(`${name} is a learner, which cannot lead. Promote it first.`);
+  if (member.role === "replica") throw new Refusal(`${name} is a replica, which cannot lead. Choose a voter.`);
+  if (member.role !== "voter") throw new Refusal(`${name} is a learner, which cannot lead. Promote it first.`);
   if (!member.isWorking) throw new Refusal(`${name} does not work. Start it, or choose another voter.`);
   // A leader sends its store to members that are new or far behind.
   if (isCorrupt(state, member)) throw new Refusal(`${name} has the alarm CORRUPT. Choose another voter.`);
@@ -332,7 +334,7 @@ function compact({ revision: current, compacted }: ClusterState, revision: numbe
 /** Learners refuse the request. */
 export const defragmentOrderOf = ({ members }: ClusterState): MemberState[] =>
   members
-    .filter((member) => member.isReachable && !isOrdinaryLearner(member))
+    .filter((member) => member.isReachable && member.role !== "learner")
     .sort((a, b) => Number(a.isLeader) - Number(b.isLeader));
 
 function defragment(state: ClusterState): Plan {
@@ -341,7 +343,7 @@ function defragment(state: ClusterState): Plan {
   const voters = votersOf(state.members);
   const down = voters.filter(({ isWorking }) => !isWorking);
   const needed = majority(voters.length);
-  const pausing = order.filter(({ program, isReplica }) => program !== "quorate" && !isReplica);
+  const pausing = order.filter(({ program, role }) => program !== "quorate" && role !== "replica");
   const stops = voters.length - down.length === needed && pausing.some(({ isWorking }) => isWorking);
   if (stops && down.length > 0) {
     throw new Refusal(
@@ -379,7 +381,7 @@ function disarm(state: ClusterState): Plan {
     if (limited < 0.9 * quota) return [];
     return `${nameOf(member)} still has ${sizeText(limited)} with a quota of ${sizeText(quota)}, so NOSPACE will soon return. Delete keys, compact and defragment first.`;
   });
-  const areLocal = alarms.every((alarm) => members.some(({ id, isReplica }) => isReplica && id === alarm.member));
+  const areLocal = alarms.every((alarm) => members.some(({ id, role }) => role === "replica" && id === alarm.member));
   return {
     steps: alarms.map((alarm) => `Disarm ${alarmText(state, alarm)}.`),
     effects: [areLocal ? "The replicas accept all requests again." : "The cluster accepts writes again."],
@@ -409,7 +411,7 @@ function backup(state: ClusterState, member: MemberState): Plan {
       !member.isWorking && `${name} has no leader, so it may lack the latest writes.`,
       member.isWorking && behindText(member) && `${behindText(member)}, which the backup will lack.`,
       // The count of entries is 0 if only replicas answer.
-      member.isReplica && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
+      member.role === "replica" && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
     ),
   };
 }

@@ -1,5 +1,4 @@
 import { majority } from "../../../raft/quorum.ts";
-import { isOrdinaryLearner } from "../../api/member-role.ts";
 import type { RoleFigures } from "../../doctor/roles.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import type { SurveyedMember } from "../../doctor/survey.ts";
@@ -7,10 +6,7 @@ import { counted } from "../../doctor/wording.ts";
 
 /** A member at one moment. Figures are undefined if the member does not tell them. */
 export interface MemberState
-  extends Pick<
-      SurveyedMember,
-      "id" | "peerUrls" | "clientUrls" | "address" | "isLearner" | "isReplica" | "isSuperseded"
-    >,
+  extends Pick<SurveyedMember, "id" | "peerUrls" | "clientUrls" | "address" | "role" | "isSuperseded">,
     RoleFigures {
   /** Empty until the member has started. */
   readonly name: string;
@@ -74,11 +70,11 @@ export function neededText(voters: readonly MemberState[]): string {
 
 /** Says why the members cannot be changed now. */
 export function obstacleOf({ members }: ClusterState): string | undefined {
-  const voters = members.filter(({ isLearner }) => !isLearner);
+  const voters = members.filter(({ role }) => role === "voter");
   if (voters.some(({ isLeader }) => isLeader)) return undefined;
   const reason = "No leader answers, so members cannot be added, replaced or removed.";
   // A learner of etcd keeps the id of a leader that is gone.
-  if (members.some((member) => member.isWorking && !isOrdinaryLearner(member))) {
+  if (members.some((member) => member.isWorking && member.role !== "learner")) {
     return `${reason} A member reports a leader, but the console cannot reach that leader.`;
   }
   const answering = voters.filter(({ isReachable }) => isReachable).length;

@@ -38,7 +38,10 @@ export function clusterOfSnapshot({ data, confState }: SnapshotMembers): KnownCl
   const present = members.filter(({ id }) => confState.voters.includes(id) || confState.learners.includes(id));
   const gone = members.filter((member) => !present.includes(member)).map(({ id }) => id);
   return {
-    members: present.map((member) => ({ ...member, isLearner: confState.learners.includes(member.id) })),
+    members: present.map((member) => ({
+      ...member,
+      role: confState.learners.includes(member.id) ? "learner" : "voter",
+    })),
     removed: [...new Set([...removed, ...gone])],
     version,
   };
@@ -95,7 +98,7 @@ export async function correctMembers(backend: Backend, { data, confState }: Snap
 
 export function confStateOf(members: readonly ClusterMember[]): ConfState {
   return {
-    voters: members.filter(({ isLearner }) => !isLearner).map(({ id }) => id),
-    learners: members.filter(({ isLearner }) => isLearner).map(({ id }) => id),
+    voters: members.filter(({ role }) => role === "voter").map(({ id }) => id),
+    learners: members.filter(({ role }) => role !== "voter").map(({ id }) => id),
   };
 }

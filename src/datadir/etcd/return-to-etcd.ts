@@ -207,7 +207,7 @@ function refuseUnfinishedJoin({ memberId, machine: { cluster } }: MemberData): v
 
 /** etcd would take replicas for learners, and stop at an entry that makes one. It does not read the applied entries. */
 function refuseReplicas({ machine, restored }: MemberData): void {
-  const replicas = machine.cluster.members().filter(({ isReplica }) => isReplica);
+  const replicas = machine.cluster.members().filter(({ role }) => role === "replica");
   if (replicas.length > 0) {
     throw new ReturnError(
       `etcd does not know replicas: start this member with Quorate again, and remove or promote ${replicas.map(({ name }) => name).join(", ")}`,

@@ -32,9 +32,12 @@ export function v2StoreJson(cluster: Cluster, index: number): string {
     ...leaf(path, ""),
     Children: Object.fromEntries(children.map((child) => [posix.basename(child.Path), child])),
   });
-  const members = cluster.members().map(({ id, name, peerURLs, clientURLs, isLearner }) => {
+  const members = cluster.members().map(({ id, name, peerURLs, clientURLs, role }) => {
     const path = `/0/members/${memberKey(id)}`;
-    const raft = leaf(`${path}/raftAttributes`, JSON.stringify({ peerURLs, ...(isLearner && { isLearner }) }));
+    const raft = leaf(
+      `${path}/raftAttributes`,
+      JSON.stringify({ peerURLs, ...(role !== "voter" && { isLearner: true }) }),
+    );
     const attributes = JSON.stringify({ name, ...(clientURLs.length > 0 && { clientURLs }) });
     return directory(path, name === "" ? [raft] : [raft, leaf(`${path}/attributes`, attributes)]);
   });
@@ -62,7 +65,7 @@ export function parseV2Store(json: string) {
       name: stringOf(name, "name"),
       peerURLs: stringsOf(peerURLs, "peerURLs"),
       clientURLs: stringsOf(clientURLs, "clientURLs"),
-      isLearner: isLearner === true,
+      role: isLearner === true ? "learner" : "voter",
     };
   });
   return {

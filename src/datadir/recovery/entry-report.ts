@@ -44,9 +44,9 @@ function restoreCommand(config: Config, data: MemberData, before: number): strin
   const earlier = confChangesIn(restored.entries).filter(({ index }) => index < before);
   // After `quorate force-new-cluster`, the members that the cluster had before the entry are lost.
   const isForced =
-    data.raiseMark !== undefined && data.ahead.cluster.members().filter(({ isReplica }) => !isReplica).length === 1;
+    data.raiseMark !== undefined && data.ahead.cluster.members().filter(({ role }) => role !== "replica").length === 1;
   const cluster = isForced ? data.ahead.cluster : membersAfter(machine.cluster, earlier, config.maxLearners);
-  const voters = cluster.members().filter(({ isLearner }) => !isLearner);
+  const voters = cluster.members().filter(({ role }) => role === "voter");
   const own = voters.find(({ id }) => id === memberId);
   if (own === undefined) return undefined;
   const nameOf = ({ id, name }: typeof own): string =>

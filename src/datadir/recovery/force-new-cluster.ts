@@ -119,7 +119,7 @@ async function removeOthers(
   }
   const former = opened.history.history;
   const supersedes = supersededIds(config, opened, cluster, order);
-  const others = cluster.members().filter(({ id, isReplica }) => id !== memberId && !(isReplica && supersedes));
+  const others = cluster.members().filter(({ id, role }) => id !== memberId && !(role === "replica" && supersedes));
   const end = restored.entries.at(-1) ?? restored.before;
   if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
@@ -133,8 +133,8 @@ async function removeOthers(
   if (startsSegment) await reserveSegment(config, opened);
 
   const term = restored.hardState.term + TERM_LEAP;
-  const context = Buffer.from(promotionJson(memberId, own.isReplica && order?.keepsRoles));
-  const promotion = own.isLearner ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
+  const context = Buffer.from(promotionJson(memberId, own.role === "replica" && order?.keepsRoles));
+  const promotion = own.role !== "voter" ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
@@ -216,14 +216,14 @@ function supersededIds(config: Config, opened: MemberData, cluster: Cluster, ord
   if (order === undefined) return tornEntry(config, opened) && former?.supersedes;
   // At another address, this member may be a copy in a drill, which must not take the replicas of its original.
   const isInPlace = cluster.member(opened.memberId)?.peerURLs.some((url) => config.advertisePeerUrls.includes(url));
-  const usesReplicas = cluster.members().some(({ isReplica, roleChanges }) => isReplica || roleChanges);
+  const usesReplicas = cluster.members().some(({ role, roleChanges }) => role === "replica" || roleChanges);
   if (former === undefined || !isInPlace || !(usesReplicas || former.supersedes)) return undefined;
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
 }
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {
   const [first, ...others] = cluster.members();
-  return others.length === 0 && first?.id === memberId && !first.isLearner;
+  return others.length === 0 && first?.id === memberId && first.role === "voter";
 }
 
 /**
@@ -235,7 +235,7 @@ async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberDa
   const { clusterId, memberId, machine, restored } = opened;
   const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
   const possible = notOutdated(memberships, restored.hardState.commit);
-  const voters = possible.map(({ cluster }) => cluster.members().filter(({ isLearner }) => !isLearner));
+  const voters = possible.map(({ cluster }) => cluster.members().filter(({ role }) => role === "voter"));
   const running = new Set<bigint>();
   const ask = async (id: bigint, url: string): Promise<void> => {
     const found = await askMembers(url, ASK_MS, deps);

@@ -38,7 +38,7 @@ export function foundingOf(config: Config): FirstStart & { readonly memberIds: r
   // SRV records and --join have no names. The entries must be the same on all members, so each one announces its name later.
   const hasNames = config.discovery?.kind !== "srv" && !config.join;
   const additions = members.map(({ id, name, urls }) => {
-    const json = memberJson({ id, name: hasNames ? name : "", peerURLs: urls, clientURLs: [], isLearner: false });
+    const json = memberJson({ id, name: hasNames ? name : "", peerURLs: urls, clientURLs: [], role: "voter" });
     return { type: ConfChangeType.ConfChangeAddNode, nodeId: id, context: Buffer.from(json) };
   });
   const memberIds = members.map(({ id }) => id);

@@ -13,7 +13,7 @@ function podOf(member: Patient) {
 /** `kubectl scale` deletes the last pods, and their names leave the DNS. A pod that waits for a node has no name there either. */
 export const scaledDown: Rule = ({ members, voters, majority }) => {
   const pods = members
-    .filter(({ isReplica }) => !isReplica)
+    .filter(({ role }) => role !== "replica")
     .map(podOf)
     .sort((a, b) => a.ordinal - b.ordinal);
   const owner = pods[0]?.owner;

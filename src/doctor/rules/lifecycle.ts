@@ -20,7 +20,7 @@ function delayOf({ survey, leader }: Evidence, { state, vitals, before }: Patien
 
 export const notServing: Rule = (evidence) =>
   evidence.members.flatMap((member): Finding | [] => {
-    const { name, state, vitals, isLearner, isReplica, isAlive } = member;
+    const { name, state, vitals, role, isAlive } = member;
     const words = wordsFor(state);
     if (state === undefined || words === undefined) return [];
     const isWithdrawn = state.name === "withdrawn";
@@ -28,9 +28,10 @@ export const notServing: Rule = (evidence) =>
     if (isWithdrawn ? vitals?.hasLostData : !evidence.hasLeader || isCutOff(member) || isMoved(member)) return [];
     const delay = delayOf(evidence, member);
     // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
-    const isNew = state.name === "joining" ? isLearner || isAlive : state.name === "starting" && isLearner;
+    const isNew =
+      state.name === "joining" ? role !== "voter" || isAlive : state.name === "starting" && role !== "voter";
     const meaning =
-      isReplica && state.name === "joining" ? "A new replica first gets a copy of the data." : words.meaning;
+      role === "replica" && state.name === "joining" ? "A new replica first gets a copy of the data." : words.meaning;
     return {
       kind: `member-${state.name}`,
       severity: isWithdrawn ? "critical" : isNew && delay === undefined ? "notice" : "warning",
@@ -38,7 +39,7 @@ export const notServing: Rule = (evidence) =>
       meaning: delay === undefined ? meaning : `${meaning} ${delay}`,
       ifIgnored: isWithdrawn
         ? "Clients do not see the writes that only this member has."
-        : `It serves no clients in this state.${isNew ? "" : ` ${isReplica ? WITHOUT_REPLICA : reserveText(evidence)}`}`,
+        : `It serves no clients in this state.${isNew ? "" : ` ${role === "replica" ? WITHOUT_REPLICA : reserveText(evidence)}`}`,
       nextStep: words.nextStep,
       manual: words.manual,
       members: [name],

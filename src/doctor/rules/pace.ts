@@ -58,21 +58,22 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
   );
   const hangs = isWaiting && !hasSynced;
   if (!hangs && ms < SLOW_SYNC_MS) return undefined;
-  const successor = evidence.answering.find(({ isLearner, isHeard, vitals: other, before: then }) => {
+  const successor = evidence.answering.find(({ role, isHeard, vitals: other, before: then }) => {
     const isFast = other.measured !== undefined && meanSyncMs(other.measured, then?.measured, 1) < SLOW_SYNC_MS / 4;
-    return !other.isLeader && !isLearner && isHeard && isFast && other.applied >= (before?.committed ?? 0);
+    return !other.isLeader && role === "voter" && isHeard && isFast && other.applied >= (before?.committed ?? 0);
   });
   const canMove = vitals.isLeader && !hangs && successor !== undefined;
   return {
     kind: "slow-disk",
-    severity: hangs && evidence.voters.length <= 2 && !member.isLearner ? "critical" : "warning",
+    severity: hangs && evidence.voters.length <= 2 && member.role === "voter" ? "critical" : "warning",
     title: hangs ? `The disk of ${name} hangs` : `The disk of ${name} is slow: a write takes ${Math.round(ms)} ms`,
     meaning: hangs
       ? `Entries wait for its log, but no write has ended for seconds.${vitals.measured.quorate ? "" : " With etcd, a network that loses its answers to the leader looks the same."}`
       : "Each change waits for a synced write on a majority of the members. A good disk needs less than 10 ms.",
-    ifIgnored: member.isReplica
-      ? WITHOUT_REPLICA
-      : "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
+    ifIgnored:
+      member.role === "replica"
+        ? WITHOUT_REPLICA
+        : "Requests through this member are slow or time out. If another member fails, all writes wait for this disk.",
     nextStep: `Check the disk of ${name}, and stop other programs that use it. Move the member to a local SSD.${canMove ? ` Until then, let ${successor.name} lead:` : ""}`,
     ...(canMove && { command: commandOf(evidence, ["move-leader", successor.id], [member]) }),
     manual: HALF_ALIVE,
@@ -81,7 +82,7 @@ function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {
 }
 
 /** A lack of memory belongs to the alarm that it has raised. */
-function halfAlive({ name, vitals, isReplica }: Answering): Finding | undefined {
+function halfAlive({ name, vitals, role }: Answering): Finding | undefined {
   const error = vitals.errors.find(({ kind }) => kind !== "out-of-memory");
   if (error === undefined) return undefined;
   const hasResigned = error.kind === "resigned";
@@ -90,9 +91,10 @@ function halfAlive({ name, vitals, isReplica }: Answering): Finding | undefined 
     severity: "warning",
     title: hasResigned ? `${name} ${error.text}` : `${name} reports an error: ${error.text}`,
     meaning: "The member runs, but cannot do its work as it should.",
-    ifIgnored: isReplica
-      ? WITHOUT_REPLICA
-      : "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
+    ifIgnored:
+      role === "replica"
+        ? WITHOUT_REPLICA
+        : "Its own clients wait. If another member fails, the whole cluster becomes as slow as this one.",
     nextStep: `Read the log of ${name}, and check the disk, the processor and the swap of its machine.`,
     manual: HALF_ALIVE,
     members: [name],
@@ -104,7 +106,7 @@ function behind({ answering, leader }: Evidence, member: Answering): Finding | u
   const { name, vitals, before, isHeard } = member;
   if (before === undefined || !vitals.hasLeader || wordsFor(member.state)) return undefined;
   // A distant replica of a busy cluster is always many entries behind, so `staleReplicas` judges it by time.
-  if (member.isReplica && member.metrics !== undefined) return undefined;
+  if (member.role === "replica" && member.metrics !== undefined) return undefined;
   // Then the network is the cause.
   if (leader !== undefined && (isHeard === false || isDisconnected(leader, member))) return undefined;
   const lag = Math.max(...answering.map((other) => other.before?.committed ?? 0)) - vitals.applied;
@@ -117,9 +119,10 @@ function behind({ answering, leader }: Evidence, member: Answering): Finding | u
     meaning: isStuck
       ? "It applies no entries at the moment. It may be loading a snapshot, or defragmenting."
       : "It applies entries, but has not caught up. That is normal for a while after a start.",
-    ifIgnored: member.isReplica
-      ? WITHOUT_REPLICA
-      : "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
+    ifIgnored:
+      member.role === "replica"
+        ? WITHOUT_REPLICA
+        : "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
     nextStep: `If this lasts, read the log of ${name}, and check its network, its disk and its processor.`,
     manual: "capacity.md#sizing",
     members: [name],
@@ -146,7 +149,7 @@ export const waitingForCore: Rule = ({ answering }) =>
 export const frequentElections: Rule = (evidence) => {
   const [worst] = evidence.answering
     // A replica on a bad link loses and finds the same leader without any election.
-    .filter(({ isReplica }) => !isReplica)
+    .filter(({ role }) => role !== "replica")
     .flatMap((member) => {
       const { measured } = member.vitals;
       if (measured?.startedAt === undefined) return [];

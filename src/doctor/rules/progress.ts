@@ -69,7 +69,7 @@ export function missingProgress(evidence: Evidence, known: readonly Problem[]): 
   const causes = known.filter(({ kind }) => CAUSES.test(kind));
   if (causes.some(({ severity }) => severity === "critical")) return [];
   const stalls = members.flatMap((member) => stallOf(evidence, member) ?? []);
-  const ofVoters = stalls.filter(({ member }) => !member.isLearner);
+  const ofVoters = stalls.filter(({ member }) => member.role === "voter");
   const working = voters.filter(({ isAlive }) => isAlive).length - ofVoters.length;
   const commits = leader?.before !== undefined && leader.vitals.committed > leader.before.committed;
   const isLeaderStuck =
@@ -104,9 +104,10 @@ function stalledMember(evidence: Evidence, stall: Stall, known: readonly Problem
     severity: "warning",
     title: behind?.title ?? `${member.name} runs, but makes no progress`,
     ...explanationOf(evidence, [stall]),
-    ifIgnored: member.isReplica
-      ? WITHOUT_REPLICA
-      : "Its clients wait, or are sent to other members. If another member fails, the cluster may stop.",
+    ifIgnored:
+      member.role === "replica"
+        ? WITHOUT_REPLICA
+        : "Its clients wait, or are sent to other members. If another member fails, the cluster may stop.",
     manual: MANUAL,
     members: [member.name],
   };

@@ -1,6 +1,5 @@
 /** Problems of the majority: members that are missing, or that cannot reach each other. */
 
-import { isOrdinaryLearner } from "../../api/member-role.ts";
 import { isSecureUrl } from "../../platform/network/address.ts";
 import { addManual, byJoin, lostMajorityAdvice, replaceAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
@@ -44,7 +43,7 @@ function brokenLinks({ members, leader }: Evidence): (readonly [Patient, Patient
   return alive.flatMap((a, at) => alive.slice(at + 1).flatMap((b) => (isBroken(a, b) ? [[a, b] as const] : [])));
 }
 
-const hasReplica = (link: readonly Patient[]): boolean => link.some(({ isReplica }) => isReplica);
+const hasReplica = (link: readonly Patient[]): boolean => link.some(({ role }) => role === "replica");
 
 /** The word for the members that count for the majority. */
 const votersWord = ({ replicas }: Evidence): string => (replicas.length > 0 ? "voters" : "members");
@@ -122,7 +121,7 @@ export function reserveText({ voters, majority }: Evidence): string {
 export const isSilent = (member: Patient): boolean => !member.isAlive && !wordsFor(member.state) && !isMoved(member);
 
 export const membersDown: Rule = (evidence) => {
-  const members = evidence.members.filter(({ isReplica }) => !isReplica);
+  const members = evidence.members.filter(({ role }) => role !== "replica");
   const down = members.filter((member) => isSilent(member) && member.isStarted);
   if (down.length === 0) return [];
   const isUncertain = down.some(({ isHeard }) => isHeard === undefined);
@@ -132,7 +131,7 @@ export const membersDown: Rule = (evidence) => {
   return {
     kind: "member-down",
     severity: "warning",
-    title: `${down.length} of ${members.length} ${members.some(isOrdinaryLearner) ? "members" : votersWord(evidence)} unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
+    title: `${down.length} of ${members.length} ${members.some(({ role }) => role === "learner") ? "members" : votersWord(evidence)} unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
     nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. ${replaceAdvice(evidence)}`,
@@ -144,12 +143,12 @@ export const membersDown: Rule = (evidence) => {
 export const neverStarted: Rule = (evidence) =>
   evidence.members
     .filter((member) => isSilent(member) && !member.isStarted)
-    .map(({ id, name, peerUrls, isLearner }) => ({
+    .map(({ id, name, peerUrls, role }) => ({
       kind: "member-not-started",
       severity: "warning",
-      title: `The ${isLearner ? "learner" : "member"} ${name} was added, but has never started`,
-      meaning: `The cluster waits for it at ${listed(peerUrls)}.${isLearner ? "" : " It already counts for the majority."}`,
-      ifIgnored: isLearner ? "The cluster may refuse to add another learner." : reserveText(evidence),
+      title: `The ${role !== "voter" ? "learner" : "member"} ${name} was added, but has never started`,
+      meaning: `The cluster waits for it at ${listed(peerUrls)}.${role !== "voter" ? "" : " It already counts for the majority."}`,
+      ifIgnored: role !== "voter" ? "The cluster may refuse to add another learner." : reserveText(evidence),
       nextStep: `${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} If it runs already, its log says what it waits for. If it was added by mistake, remove it:`,
       command: commandOf(evidence, ["member", "remove", id]),
       manual: addManual(evidence),
@@ -160,7 +159,7 @@ export const disconnected: Rule = (evidence) => {
   const cutOff: readonly Patient[] = evidence.answering.filter(isCutOff);
   const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
   const problems = cutOff
-    .filter(({ isReplica }) => !isReplica)
+    .filter(({ role }) => role !== "replica")
     .map(
       ({ name, peerUrls }): Finding => ({
         kind: "member-cut-off",
@@ -199,7 +198,7 @@ export const promotable: Rule = (evidence) => {
   const committed = Math.max(...evidence.answering.map(({ before, vitals }) => (before ?? vitals).committed));
   return evidence.answering
     .filter(({ state }) => wordsFor(state) === undefined)
-    .filter(isOrdinaryLearner)
+    .filter(({ role }) => role === "learner")
     .filter(({ vitals }) => vitals.hasLeader && vitals.applied >= READY_SHARE * committed)
     .map((member) => ({ ...member, ...setupOf(member) }))
     .map(({ id, name, join }) => ({
@@ -222,7 +221,7 @@ export const evenVoters: Rule = (evidence) => {
   const { members, survey } = evidence;
   const { size } = commonSetup(members);
   const { length } = members;
-  if (!survey.isListed || length % 2 === 1 || members.some(({ isLearner, isAlive }) => isLearner || !isAlive))
+  if (!survey.isListed || length % 2 === 1 || members.some(({ role, isAlive }) => role !== "voter" || !isAlive))
     return [];
   return {
     kind: "even-voters",

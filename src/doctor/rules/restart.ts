@@ -46,7 +46,7 @@ export const lostData: Rule = (evidence) => {
     return {
       ...common,
       severity: "warning",
-      ifIgnored: lost.every(({ isReplica }) => isReplica)
+      ifIgnored: lost.every(({ role }) => role === "replica")
         ? WITHOUT_REPLICA
         : `The cluster has only ${counted(left, "working voter")}, and needs ${majority}.`,
       nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}. Otherwise ${healingRestart(lost)}`,

@@ -1,6 +1,5 @@
 /** Problems of replicas, of moves between sites, and of preferred leaders. */
 import { SUPERSEDED_ADVICE } from "../../api/data-lost.ts";
-import { isOrdinaryLearner } from "../../api/member-role.ts";
 import { WITHOUT_REPLICA } from "../advice.ts";
 import { type Evidence, type Finding, isCutOff, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { isUpToDate, lagText, outranks } from "../roles.ts";
@@ -116,7 +115,7 @@ function signOfMove({ voters, replicas, answering }: Evidence): string | undefin
 
 export const unfinishedMove: Rule = (evidence) => {
   const { members, voters, replicas, survey } = evidence;
-  if (replicas.length === 0 || !survey.isListed || members.some(isOrdinaryLearner)) return [];
+  if (replicas.length === 0 || !survey.isListed || members.some(({ role }) => role === "learner")) return [];
   const sign = signOfMove(evidence);
   if (sign === undefined) return [];
   return {

@@ -17,7 +17,7 @@ const HUGE = { unusedBytes: 500e6, oldRevisions: 1_000_000 };
 const KEPT_REVISIONS = 1_000;
 
 const refusedWrites = (full: readonly Answering[]): string =>
-  full.every(({ isReplica }) => isReplica)
+  full.every(({ role }) => role === "replica")
     ? "At 100 %, a replica raises the alarm NOSPACE, which does not stop the other members."
     : "At 100 %, the alarm NOSPACE stops all puts and new leases.";
 
@@ -39,7 +39,7 @@ const above = ({ answering }: Evidence, measure: (vitals: Vitals) => number, lim
 /** Returns the names of the members that have raised an alarm, or undefined if it does not stop the cluster. */
 function raisedBy({ answering, members, replicas, leader }: Evidence, type: string): string[] | undefined {
   // A member that is cut off may still have an alarm that was cleared.
-  const alarms = (leader === undefined ? answering.filter(({ isReplica }) => !isReplica) : [leader])
+  const alarms = (leader === undefined ? answering.filter(({ role }) => role !== "replica") : [leader])
     .flatMap(({ vitals }) => vitals.alarms)
     .filter((alarm) => alarm.type === type && !replicas.some(({ id }) => id === alarm.memberId));
   const ids = new Set(alarms.flatMap(({ memberId }) => memberId ?? []));
@@ -89,7 +89,7 @@ function noSpace(evidence: Evidence): Finding | undefined {
   const members = raisedBy(evidence, "NOSPACE");
   const lacksMemory = ({ vitals }: Answering): boolean =>
     vitals.errors.some(({ kind }) => kind === "out-of-memory") || heapShareOf(vitals) >= 0.9;
-  const answering = evidence.answering.filter(({ isReplica }) => !isReplica);
+  const answering = evidence.answering.filter(({ role }) => role !== "replica");
   const short = answering.find(lacksMemory);
   const fullest = short ?? above({ ...evidence, answering }, shareOf, 0)[0];
   if (members === undefined || fullest === undefined) return undefined;
@@ -168,7 +168,7 @@ function neverCompacted(evidence: Evidence): Finding | undefined {
 
 function fragmented(evidence: Evidence): Finding | undefined {
   const members = above(evidence, (vitals) => unusedOf(vitals) / vitals.size, 0.5).filter(
-    ({ vitals, isLearner }) => !isLearner && (shareOf(vitals) >= NOTABLE || unusedOf(vitals) >= HUGE.unusedBytes),
+    ({ vitals, role }) => role === "voter" && (shareOf(vitals) >= NOTABLE || unusedOf(vitals) >= HUGE.unusedBytes),
   );
   const [worst] = members;
   if (worst === undefined) return undefined;

@@ -1,6 +1,7 @@
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
 import { assert, must } from "../../../raft/assert.ts";
 import type { Entry } from "../../../raft/types.ts";
+import { withRoleFlags } from "../../../storage/member-role.ts";
 import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
 import { parseObject } from "../../../storage/stored-json.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
@@ -136,7 +137,8 @@ export class AuditTrail implements Part {
     const line: AuditLine = { ...source, operation: memberOperationOf(change), outcome: "ok" };
     if (requestId !== 0n) line.id = idText(requestId);
     if (origin !== undefined) origin.isRecorded = true;
-    this.writeRequest(line, { ID: change.nodeId, ...this.#deps.cluster.member(change.nodeId) });
+    const member = this.#deps.cluster.member(change.nodeId);
+    this.writeRequest(line, { ID: change.nodeId, ...(member && withRoleFlags(member)) });
   }
 
   #writeOwn(command: string, outcome: Applied, entry: Entry): void {

@@ -142,7 +142,7 @@ export class ClusterKeeper implements Part {
     const { log, memberId, machine } = this.#replicator;
     const peer = { "local-member-id": hexId(memberId), "peer-id": hexId(change.node) };
     if (change.kind !== "remove") {
-      const role = machine.cluster.member(change.node)?.isReplica && { "is-replica": true };
+      const role = machine.cluster.member(change.node)?.role === "replica" && { "is-replica": true };
       log.info({ ...peer, "is-learner": change.kind === "addLearner", ...role }, "added member");
       return;
     }

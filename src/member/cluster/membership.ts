@@ -1,7 +1,8 @@
-import { type Member, type MemberAddResponse, Member as memberCodec } from "../../../proto/generated/etcdserverpb.ts";
+import type { Member, MemberAddResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { type ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
 import { commitIndex, status } from "../../../raft/raft.ts";
 import type { SoftState } from "../../../raft/types.ts";
+import type { MemberRole } from "../../../storage/member-role.ts";
 import { learnerJson, memberJson, parseMembersJson, promotionJson } from "../../../storage/stored-json.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import type { Credentials } from "../../api/caller.ts";
@@ -14,6 +15,7 @@ import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replication/applied-wait.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
+import { listedMember } from "../../state/cluster.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
 import { refusalOfAdd, refusalOfPromotion, refusalOfRemoval, type View } from "./reconfiguration.ts";
@@ -55,8 +57,7 @@ type Refusal = (view: View) => ApiError | undefined;
 export const PROMOTION: Question<readonly Member[]> = {
   method: "POST",
   path: "/members/promote/",
-  read: ({ body }) =>
-    parseMembersJson(body.toString()).map(({ id: ID, ...rest }) => memberCodec.create({ ID, ...rest })),
+  read: ({ body }) => parseMembersJson(body.toString()).map(listedMember),
 };
 
 /** The errors that a leader may return for PROMOTION. */
@@ -102,7 +103,7 @@ export class Membership {
     return this.#inTurn(limits, async () => {
       const { env } = this.#deps;
       const id = addedMemberIdOf(peerURLs, env.wallClock());
-      const member = { id, name: "", peerURLs, clientURLs: [], isLearner };
+      const member = { id, name: "", peerURLs, clientURLs: [], role: isLearner ? "learner" : "voter" } as const;
       const context = isLearner ? learnerJson(member, this.#learnerLimit) : memberJson(member);
       const { ConfChangeAddNode, ConfChangeAddLearnerNode } = ConfChangeType;
       const type = isLearner ? ConfChangeAddLearnerNode : ConfChangeAddNode;
@@ -111,13 +112,18 @@ export class Membership {
   }
 
   /** Adds a process with --join as a learner or a replica, and returns its id. It is known to run, so no majority is at risk. */
-  admit(name: string, peerURLs: readonly string[], isReplica: boolean, limits: CallLimits): Promise<bigint> {
+  admit(
+    name: string,
+    peerURLs: readonly string[],
+    role: Exclude<MemberRole, "voter">,
+    limits: CallLimits,
+  ): Promise<bigint> {
     return this.#inTurn(limits, async () => {
       const id = addedMemberIdOf(peerURLs, this.#deps.env.wallClock());
-      const member = { id, name, peerURLs, clientURLs: [], isLearner: true, isReplica };
-      const context = isReplica ? memberJson(member) : learnerJson(member, this.#learnerLimit);
-      const type = isReplica ? ConfChangeType.ConfChangeAddReplica : ConfChangeType.ConfChangeAddLearnerNode;
-      if (isReplica && this.#replicaCount >= MAX_REPLICAS) throw errors.tooManyLearners;
+      const member = { id, name, peerURLs, clientURLs: [], role };
+      const context = role === "replica" ? memberJson(member) : learnerJson(member, this.#learnerLimit);
+      const type = role === "replica" ? ConfChangeType.ConfChangeAddReplica : ConfChangeType.ConfChangeAddLearnerNode;
+      if (role === "replica" && this.#replicaCount >= MAX_REPLICAS) throw errors.tooManyLearners;
       await this.#change(type, id, context, limits, () => undefined);
       return id;
     });
@@ -145,7 +151,7 @@ export class Membership {
 
   update(id: bigint, peerURLs: readonly string[], limits: CallLimits): Promise<readonly Member[]> {
     return this.#inTurn(limits, async () => {
-      const context = memberJson({ id, name: "", peerURLs, clientURLs: [], isLearner: false });
+      const context = memberJson({ id, name: "", peerURLs, clientURLs: [], role: "voter" });
       return (await this.#change(ConfChangeType.ConfChangeUpdateNode, id, context, limits, () => undefined)).members;
     });
   }
@@ -189,7 +195,7 @@ export class Membership {
   }
 
   get #replicaCount(): number {
-    return this.#deps.cluster.members().filter(({ isReplica }) => isReplica).length;
+    return this.#deps.cluster.members().filter(({ role }) => role === "replica").length;
   }
 
   /** The state machine counts replicas as learners, but --max-learners does not. */
@@ -202,7 +208,7 @@ export class Membership {
       const { raft, appliedIndex } = this.#deps;
       await waitUntilApplied(this.#deps, commitIndex(raft), appliedIndex);
       this.#checkProgress(id);
-      if (this.#deps.cluster.member(id)?.isReplica && this.#deps.hasAlarm(id)) throw REPLICA_HAS_ALARM;
+      if (this.#deps.cluster.member(id)?.role === "replica" && this.#deps.hasAlarm(id)) throw REPLICA_HAS_ALARM;
       return await this.#proposePromotion(id, limits, isExtra);
     });
   }

@@ -32,7 +32,7 @@ export function refusalOfAdd({ members, isActive }: View, asLearner: boolean): A
 /** Does not refuse an unknown id, which is refused when the change is applied. */
 export function refusalOfRemoval({ members, isActive, isReachable }: View, id: bigint): ApiError | undefined {
   const voters = votersOf(members);
-  if (members.some((member) => member.id === id && member.isLearner)) return undefined;
+  if (members.some((member) => member.id === id && member.role !== "voter")) return undefined;
   const remaining = voters.filter((voter) => voter.id !== id);
   if (remaining.filter(isStarted).length < majority(remaining.length)) return errors.notEnoughStartedMembers;
   // The current majority does not depend on a member that is down.
@@ -49,7 +49,7 @@ export function refusalOfPromotion({ members }: View): ApiError | undefined {
 }
 
 function votersOf(members: readonly ClusterMember[]): readonly ClusterMember[] {
-  return members.filter(({ isLearner }) => !isLearner);
+  return members.filter(({ role }) => role === "voter");
 }
 
 /** A member announces its name after its first start. */

@@ -184,7 +184,7 @@ export class CorruptionCheck {
   get #peers(): readonly ClusterMember[] {
     const { cluster, memberId, transport } = this.#deps;
     const others = cluster.members().filter(({ id }) => id !== memberId);
-    return others.filter(({ id, isReplica }) => !isReplica || transport.activeSince(id) !== undefined);
+    return others.filter(({ id, role }) => role !== "replica" || transport.activeSince(id) !== undefined);
   }
 
   #noteChecked(revision: number): void {
@@ -201,7 +201,7 @@ export class CorruptionCheck {
   /** Returns the last comparison, and the members whose stores were wrong twice. */
   async #askTwice(revision: number, isFresh: boolean, timeoutMs: number): Promise<[Comparison, readonly Blame[]]> {
     const first = await this.#ask(revision, isFresh, timeoutMs);
-    const members = this.#deps.cluster.members().filter(({ isReplica }) => !isReplica).length;
+    const members = this.#deps.cluster.members().filter(({ role }) => role !== "replica").length;
     const suspects = blamed(first.answers, members);
     if (suspects.length === 0) return [first, []];
     // A member that has not finished a compaction may correctly have another hash now. The delay gives it time to finish.
@@ -221,22 +221,22 @@ export class CorruptionCheck {
     const { env, cluster, memberId, position, hashKv } = this.#deps;
     const startedAt = env.now();
     const own = await hashKv(revision, isFresh).finally(() => (this.#hashingMs += env.now() - startedAt));
-    const isReplica = cluster.member(memberId)?.isReplica;
+    const role = cluster.member(memberId)?.role;
     const before = position();
     const replies = await Promise.all(
-      this.#peers.map(async ({ id, isReplica }): Promise<Answer> => {
+      this.#peers.map(async ({ id, role }): Promise<Answer> => {
         const reply = await this.#replyOf(id, revision, isFresh, timeoutMs, before);
         const { hash } = reply;
         const isComparable =
           hash?.compactRevision === own.compactRevision && (hash.hashRevision ?? revision) === revision;
         const content = contentOf(reply, before, position());
-        return { ...reply, id, isReplica, hash: isComparable ? hash.hash : undefined, content };
+        return { ...reply, id, role, hash: isComparable ? hash.hash : undefined, content };
       }),
     );
     const answers: Answer[] = [
       {
         id: memberId,
-        isReplica,
+        role,
         hash: own.hash,
         revision: before.revision,
         position: before,
@@ -245,7 +245,7 @@ export class CorruptionCheck {
       ...replies,
     ];
     const isUnanimous = answers
-      .filter((each) => !each.isReplica || each.hash !== undefined)
+      .filter((each) => each.role !== "replica" || each.hash !== undefined)
       .every(({ hash, content }) => hash === own.hash && content !== "more" && content !== "fewer");
     return { answers, isUnanimous };
   }

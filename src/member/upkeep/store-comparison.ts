@@ -1,6 +1,7 @@
 /** Decides from the answers of the members which stores are wrong (N-13). corruption-check.ts collects the answers. */
 
 import { NONE } from "../../../raft/types.ts";
+import type { MemberRole } from "../../../storage/member-role.ts";
 import type { StateMachine } from "../../state/machine.ts";
 
 /** How far a member has got. The revision at an entry is the same on all members, and never decreases. */
@@ -33,7 +34,7 @@ export function hasMoreRevisions(a: Position, b: Position): boolean {
 
 export interface Answer {
   readonly id: bigint;
-  readonly isReplica?: boolean | undefined;
+  readonly role?: MemberRole | undefined;
   /** Undefined if it cannot be compared with the hash of the member that asks. */
   readonly hash: number | undefined;
   /** The current revision of the member, if it has said so. */
@@ -63,26 +64,26 @@ export interface Blame {
 export function blamed(answers: readonly Answer[], members: number): readonly Blame[] {
   const [own] = answers;
   if (own === undefined) return [];
-  const deciding = answers.filter(({ isReplica }) => !isReplica);
+  const deciding = answers.filter(({ role }) => role !== "replica");
   const differs = ({ hash, content }: Answer): boolean =>
     content === "more" || content === "fewer" || (hash !== undefined && hash !== own.hash);
   const ifMajority = ({ id, hash }: Answer, others: readonly Answer[]): Blame[] =>
     2 * others.length > members ? [{ id, hash, others, fuller: [] }] : [];
   if (members === 1 && isOnlyVoterInDoubt(answers))
     return [{ id: NONE, hash: own.hash, others: answers.slice(1), fuller: [] }];
-  if (own.isReplica) return ifMajority(own, deciding.filter(differs));
+  if (own.role === "replica") return ifMajority(own, deciding.filter(differs));
 
   const blames = blamedAmong(deciding, members);
   if (blames.some(({ id }) => id === NONE)) return blames;
   const agreeing = deciding.filter((each) => each.hash !== undefined && !differs(each));
-  const replicas = answers.filter((each) => each.isReplica && differs(each));
+  const replicas = answers.filter((each) => each.role === "replica" && differs(each));
   return [...blames, ...replicas.flatMap((replica) => ifMajority(replica, agreeing))];
 }
 
 /** If several replicas agree and none agrees with the only voter, its store is probably the wrong one, and must not replace theirs. */
 function isOnlyVoterInDoubt(answers: readonly Answer[]): boolean {
-  const ofVoter = answers.find(({ isReplica }) => !isReplica)?.hash;
-  const ofReplicas = answers.flatMap(({ isReplica, hash }) => (isReplica && hash !== undefined ? hash : []));
+  const ofVoter = answers.find(({ role }) => role !== "replica")?.hash;
+  const ofReplicas = answers.flatMap(({ role, hash }) => (role === "replica" && hash !== undefined ? hash : []));
   return ofVoter !== undefined && !ofReplicas.includes(ofVoter) && new Set(ofReplicas).size < ofReplicas.length;
 }
 

@@ -76,7 +76,7 @@ export class SnapshotSender {
   }
 
   #isReplica(id: NodeId): boolean {
-    return this.#deps.machine.cluster.member(id)?.isReplica === true;
+    return this.#deps.machine.cluster.member(id)?.role === "replica";
   }
 
   /** Starts to send a snapshot. Must be called between the apply of two entries. Never throws; `report` gets the result. */

@@ -64,7 +64,7 @@ async function adopted(from = machine): Promise<unknown> {
   const { restored, memberId, clusterId, machine: replicated } = data;
   const { hardState, applied, confState, entries: later } = restored;
   await release(data);
-  const members = replicated.cluster.members().map(({ id, isLearner }) => `${id}${isLearner ? " learner" : ""}`);
+  const members = replicated.cluster.members().map(({ id, role }) => `${id}${role !== "voter" ? " learner" : ""}`);
   return {
     ids: [memberId, clusterId],
     hardState,

@@ -123,7 +123,7 @@ describe("refuses without a change", () => {
   });
 
   test("a cluster with a replica or with an entry that adds one, until the replica is removed", async () => {
-    const replica = { ...memberRecord(5n), name: "far", isLearner: true, isReplica: true };
+    const replica = { ...memberRecord(5n), name: "far", role: "replica" as const };
     const entries = [version("3.5.0"), addition(0, replica)];
     expect(await refusal(await stoppedMember(entries, 0))).toContain("remove or promote far");
     expect(await refusal(await stoppedMember(entries, 1))).toContain("entry 3 makes one");

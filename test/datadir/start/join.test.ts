@@ -8,9 +8,15 @@ import { configWith, Machine } from "../machine.ts";
 import { startData } from "../start-data.ts";
 
 /** A running cluster of a and b. Member 3 at c:1 was added to it and starts as c. */
-const A = { id: 1n, name: "a", peerURLs: ["http://a:1"], clientURLs: ["http://a:2"], isLearner: false };
-const B = { id: 2n, name: "b", peerURLs: ["http://b:1", "http://b:9"], clientURLs: ["http://b:2"], isLearner: false };
-const C = { id: 0xffffffffffffffffn, name: "", peerURLs: ["http://c:1"], clientURLs: [], isLearner: true };
+const A = { id: 1n, name: "a", peerURLs: ["http://a:1"], clientURLs: ["http://a:2"], role: "voter" as const };
+const B = {
+  id: 2n,
+  name: "b",
+  peerURLs: ["http://b:1", "http://b:9"],
+  clientURLs: ["http://b:2"],
+  role: "voter" as const,
+};
+const C = { id: 0xffffffffffffffffn, name: "", peerURLs: ["http://c:1"], clientURLs: [], role: "learner" as const };
 
 type Say = (path: string) => PeerResponse | undefined;
 let peers: Map<string, Say>;
@@ -129,8 +135,8 @@ describe("a member cannot join with", () => {
   });
 
   test("the id of a member that has already run", async () => {
-    for (const isLearner of [true, false]) {
-      peers.set("http://a:1", member([A, B, { ...C, isLearner, name: "c", clientURLs: ["http://c:2"] }]));
+    for (const role of ["learner", "voter"] as const) {
+      peers.set("http://a:1", member([A, B, { ...C, role, name: "c", clientURLs: ["http://c:2"] }]));
       await expect(joinCluster(configOf(ALL), deps)).rejects.toThrow("has already been bootstrapped");
     }
   });

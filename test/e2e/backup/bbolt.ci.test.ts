@@ -184,7 +184,7 @@ describe("Quorate's file", () => {
     const keyPermission = { permType: 0, key: "a", rangeEnd: "b" };
     const role = { name: Buffer.from("reader"), keyPermission: [keyPermission] };
     backend.put("authRoles", roleKey("reader"), encode(authpb.Role, role));
-    const record = { id: 1n, name: "gone", peerURLs: ["http://127.0.0.1:1"], clientURLs: [], isLearner: false };
+    const record = { id: 1n, name: "gone", peerURLs: ["http://127.0.0.1:1"], clientURLs: [], role: "voter" as const };
     backend.put("members", memberKey(1n), Buffer.from(memberJson(record)));
     backend.put("members_removed", memberKey(2n), REMOVED_MEMBER);
     backend.put("alarm", alarmKey(1n, AlarmType.NOSPACE), ALARM_VALUE);

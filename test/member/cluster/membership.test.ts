@@ -42,7 +42,7 @@ beforeEach(() => {
   raft = newRaft({ confState: { voters: [1n, 2n, 3n], learners: [4n] } }, { preVote: false, checkQuorum: false });
   soft = { role: "follower", term: 1, leader: 2n };
   applied = 0;
-  members = [1n, 2n, 3n, 4n].map((id) => memberOf(id, { isLearner: id === 4n }));
+  members = [1n, 2n, 3n, 4n].map((id) => memberOf(id, { role: id === 4n ? "learner" : "voter" }));
   activeSince = new Map([2n, 3n, 4n].map((id) => [id, -10_000]));
   proposed = [];
   requests = [];

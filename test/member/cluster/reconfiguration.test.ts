@@ -17,7 +17,7 @@ function view(letters: string): View {
   const of = (id: bigint): string | undefined => letters[Number(id) - 1];
   return {
     members: [...letters].map((letter, at) =>
-      memberOf(BigInt(at + 1), { isLearner: letter === "L", ...(letter === "N" && { name: "" }) }),
+      memberOf(BigInt(at + 1), { role: letter === "L" ? "learner" : "voter", ...(letter === "N" && { name: "" }) }),
     ),
     isActive: (id) => of(id) === "A" || of(id) === "L",
     isReachable: (id) => ["A", "U", "L"].includes(of(id) ?? ""),

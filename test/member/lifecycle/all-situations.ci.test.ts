@@ -31,7 +31,7 @@ interface Case extends Situation {
 
 const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
 const isReplica = ({ ids, members = [] }: Finding): boolean =>
-  members.some((each) => each.id === ids?.nodeID && each.isReplica);
+  members.some((each) => each.id === ids?.nodeID && each.role === "replica");
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
   config.archive !== undefined && (join?.own.archive !== "empty" || peers.some((peer) => peer.includes("archive")));
 

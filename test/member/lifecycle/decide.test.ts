@@ -89,7 +89,7 @@ describe("m1 with --join and without usable data", () => {
 });
 
 describe("the only voter of its data", () => {
-  const learner = running(2, { members: [record(1), { ...record(2), isLearner: true }] });
+  const learner = running(2, { members: [record(1), { ...record(2), role: "learner" as const }] });
   const finding = { ...disks["only voter"], latestMembers: learner.list.members };
 
   test("runs beside its learner, and is an older copy if that has become a voter", () => {

@@ -17,7 +17,7 @@ import {
   url,
 } from "./situations.ts";
 
-const replica = (n: number) => ({ ...record(n), isLearner: true, isReplica: true });
+const replica = (n: number) => ({ ...record(n), role: "replica" as const });
 
 function promoted(n: number, options: Parameters<typeof running>[1], superseded = HISTORY): Peer {
   const peer = running(n, { claim: OTHER_HISTORY, ...options });

@@ -1,9 +1,11 @@
 /** Builds the inputs of `decide` for one of three founders. */
+
 import { clusterIdOf, hexId, memberIdOf } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/config/config.ts";
 import type { Situation } from "../../../src/member/lifecycle/decisions/actions.ts";
 import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
 import { type Answer, isPresence, NoReply, type Presence } from "../../../src/member/lifecycle/joining/messages.ts";
+import type { MemberRole } from "../../../storage/member-role.ts";
 import { configWith } from "../../datadir/machine.ts";
 
 export const FOUNDERS = [1, 2, 3];
@@ -18,7 +20,7 @@ export const record = (n: number) => ({
   name: `m${n}`,
   peerURLs: [url(n)],
   clientURLs: ["x"],
-  isLearner: false,
+  role: "voter" as MemberRole,
 });
 export const unstarted = (n: number) => ({ ...record(n), name: "", clientURLs: [] as string[] });
 

@@ -56,7 +56,9 @@ function start(times: { checkMs?: number; compactionCheckMs?: number }): Corrupt
     scope,
     log,
     memberId: 1n,
-    cluster: clusterOf(() => [...hashes.keys()].map((id) => memberOf(id, { isReplica: id === REPLICA }))),
+    cluster: clusterOf(() =>
+      [...hashes.keys()].map((id) => memberOf(id, { role: id === REPLICA ? "replica" : "voter" })),
+    ),
     alarms: { list: () => alarms, isActive: () => alarms.length > 0 },
     transport: {
       activeSince: (id) => (hashes.get(id)?.(0, false) instanceof Error ? undefined : 0),

@@ -15,7 +15,7 @@ test.each([
   const answers = stores.split(" ").map(
     ([role, hash], place): Answer => ({
       id: BigInt(place + 1),
-      isReplica: role === "r",
+      role: role === "r" ? ("replica" as const) : ("voter" as const),
       hash: hash === "?" ? undefined : Number(hash),
       revision: undefined,
       position: undefined,
@@ -30,6 +30,8 @@ test.for([
   [[1, 1, 2], [3n]],
 ] as const)("the hashes %j of an only voter and two replicas", ([hashes, expected]) => {
   const rest = { revision: 5, position: undefined, content: "same or unknown" } as const;
-  const answers = hashes.map((hash, at) => ({ ...rest, id: BigInt(at + 1), isReplica: at > 0, hash }));
+  const answers = hashes.map(
+    (hash, at) => ({ ...rest, id: BigInt(at + 1), role: at > 0 ? "replica" : "voter", hash }) as const,
+  );
   expect(blamed(answers, 1).map(({ id }) => id)).toEqual(expected);
 });

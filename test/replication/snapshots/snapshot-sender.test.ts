@@ -61,7 +61,7 @@ beforeEach(() => {
       cluster: {
         members: () => [],
         removed: () => [],
-        member: (id: bigint) => ({ isReplica: REPLICAS.includes(id) }),
+        member: (id: bigint) => ({ role: REPLICAS.includes(id) ? "replica" : "voter" }),
       } as unknown as Cluster,
     },
     transport: {

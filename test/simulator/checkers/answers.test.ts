@@ -12,7 +12,7 @@ let cluster: FakeCluster;
 beforeEach(() => {
   cluster = new FakeCluster();
   for (const member of [1, 2]) cluster.probe({ member, life: 1, ...STARTED });
-  const list = [1n, 2n].map((id) => ({ id, name: `m${id}`, peerURLs: [], clientURLs: [], isLearner: false }));
+  const list = [1n, 2n].map((id) => ({ id, name: `m${id}`, peerURLs: [], clientURLs: [], role: "voter" as const }));
   cluster.probe({ member: 1, life: 1, kind: "members", index: 0.5, term: 1, voters: [1, 2], learners: [], list });
 });
 

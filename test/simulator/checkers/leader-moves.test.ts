@@ -27,7 +27,7 @@ test.each([
     name: "",
     peerURLs: [peerUrl(n)],
     clientURLs: [],
-    isLearner: n === 4,
+    role: n === 4 ? ("learner" as const) : ("voter" as const),
   }));
   cluster.probe({ member: 1, life: 1, kind: "members", index: 5, term: 2, voters: [1, 2, 3], learners: [4], list });
   cluster.probe({ member: 1, life: 1, kind: "leader", term: 2 });

@@ -8,7 +8,7 @@ const row = (number: number, isLearner = false): ListedMember => ({
   name: `m${number}`,
   peerURLs: [`http://m${number}`],
   clientURLs: [],
-  isLearner,
+  role: isLearner ? "learner" : "voter",
 });
 
 /** A member list that changes, and clients that request it. */
@@ -20,7 +20,7 @@ class Stage {
   now(...list: readonly ListedMember[]): this {
     const term = this.#index === 0 ? 1 : 2;
     const numbers = (isLearner: boolean): number[] =>
-      list.filter((member) => member.isLearner === isLearner).map(({ id }) => Number(id));
+      list.filter((member) => (member.role === "learner") === isLearner).map(({ id }) => Number(id));
     const configuration = { voters: numbers(false), learners: numbers(true), list };
     const entry = { index: ++this.#index, term, hash: 0 };
     this.history.probe({ member: 1, life: 1, kind: "applied", entry, command: undefined, revision: 1 });

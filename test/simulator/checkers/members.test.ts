@@ -82,7 +82,7 @@ const members = (index: number, voters: readonly number[], learners: readonly nu
   term,
   voters,
   learners,
-  list: [{ id: 1n, name: "", peerURLs: [], clientURLs: [], isLearner: false }],
+  list: [{ id: 1n, name: "", peerURLs: [], clientURLs: [], role: "voter" as const }],
 });
 const voted = (term: number, vote: number): Body => ({ kind: "voted", term, vote });
 const change = (index: number, term: number): LogEntry => ({ ...e(index, term), isChange: true });

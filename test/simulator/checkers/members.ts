@@ -138,16 +138,16 @@ function changesOf(steps: readonly MembersStep[]): readonly Done[] {
 
 function changeOf(id: bigint, before: ListedMember | undefined, now: ListedMember): Change | undefined {
   const peerURL = now.peerURLs.join();
-  if (before === undefined) return { kind: "members", change: "add", peerURL, isLearner: now.isLearner };
-  if (before.isLearner && !now.isLearner) return { kind: "members", change: "promote", id };
-  if (!before.isReplica && now.isReplica) return { kind: "members", change: "demote", id };
+  if (before === undefined) return { kind: "members", change: "add", peerURL, isLearner: now.role !== "voter" };
+  if (before.role !== "voter" && now.role === "voter") return { kind: "members", change: "promote", id };
+  if (before.role !== "replica" && now.role === "replica") return { kind: "members", change: "demote", id };
   if (before.peerURLs.join() !== peerURL) return { kind: "members", change: "update", id, peerURL };
   return undefined;
 }
 
 function textOf(list: readonly ListedMember[]): string {
-  const rows = list.map(({ id, name, peerURLs, clientURLs, isLearner, isReplica = false }) =>
-    [id, name, peerURLs.join(), clientURLs.join(), isLearner, isReplica].join("|"),
+  const rows = list.map(({ id, name, peerURLs, clientURLs, role }) =>
+    [id, name, peerURLs.join(), clientURLs.join(), role].join("|"),
   );
   return rows.join(";");
 }

@@ -61,8 +61,8 @@ function listOf({ process }: Pod): string | undefined {
   const members = process?.server?.state.cluster.members();
   return members
     ?.map(
-      ({ name, peerURLs, isLearner, isReplica }) =>
-        `${name}=${peerURLs}${isReplica ? " (replica)" : isLearner ? " (learner)" : ""}`,
+      ({ name, peerURLs, role }) =>
+        `${name}=${peerURLs}${role === "replica" ? " (replica)" : role !== "voter" ? " (learner)" : ""}`,
     )
     .sort()
     .join();

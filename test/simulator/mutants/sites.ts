@@ -12,8 +12,8 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
   {
     name: "a-replica-joins-as-a-learner",
     file: "src/member/lifecycle/joining/join-handler.ts",
-    from: `membership.admit(name, urls, isReplica,`,
-    to: `membership.admit(name, urls, false,`,
+    from: `membership.admit(name, urls, role,`,
+    to: `membership.admit(name, urls, role && "learner",`,
     why: "A member with --replica promotes itself, and votes.",
     seenBy: ["members", "liveness"],
     scenario: [SCHEDULES, "a forgotten or leftover --replica"],

@@ -47,7 +47,7 @@ test("a voter that has missed its demotion does not make the only voter withdraw
     await sleep(SETTLED_MS);
     only.process?.end("kill");
     await sleep(SETTLED_MS);
-    expect(absent.process?.applied?.cluster.member(id ?? 0n)?.isLearner).toBe(false);
+    expect(absent.process?.applied?.cluster.member(id ?? 0n)?.role).toBe("voter");
     expect(only.process?.state).toBe("serving");
     network.loses = undefined;
     await converge(stage, "the return of the demoted voter", [only]);
@@ -207,7 +207,7 @@ test("two replicas leave room for the one learner that --max-learners allows", (
     expect(voter.process?.config.maxLearners).toBe(1);
     scale(stage, 3);
     await until(stage, "there are three voters", () => {
-      expect(membersAt(voter).filter(({ isLearner, isReplica }) => isLearner && !isReplica).length).toBeLessThan(2);
-      return membersAt(voter).filter(({ isLearner }) => !isLearner).length === 3;
+      expect(membersAt(voter).filter(({ role }) => role !== "voter" && role !== "replica").length).toBeLessThan(2);
+      return membersAt(voter).filter(({ role }) => role === "voter").length === 3;
     });
   }));

@@ -20,7 +20,7 @@ export async function assignVerification(tools: Tools): Promise<void> {
   const after = tools.state.verified?.through.index ?? bases.at(-2)?.index ?? 0;
   const fit = (await reportsOfPeers(tools)).filter(({ id, isFit }) => isFit && id !== upkeep.suspect);
   // A replica may be slow or far from the archive, and the pruning waits for the verification.
-  fit.sort((a, b) => Number(a.isReplica) - Number(b.isReplica));
+  fit.sort((a, b) => Number(a.role === "replica") - Number(b.role === "replica"));
   const verifier = (fit.find(({ hasKeys }) => hasKeys) ?? fit[0])?.id ?? memberId;
   const task = { id: randomHex(env), verifier: hexId(verifier), after, through, kept: upkeep.expired?.kept };
   const newestBase = must(bases.at(-1), "a history with an end has a base").path;

@@ -1,6 +1,5 @@
 import "./cluster.css";
 import { useState } from "preact/hooks";
-import { isOrdinaryLearner, roleOf } from "../../../api/member-role.ts";
 import { sizeText } from "../../../cli/size-text.ts";
 import { hasPriorities, isUpToDate, lagText } from "../../../doctor/roles.ts";
 import {
@@ -46,7 +45,7 @@ export function ClusterPage() {
 
 function Overview({ state, choose }: { readonly state: ClusterState; readonly choose: (choice: Choice) => void }) {
   const { members, alarms, revision, compacted } = state;
-  const voters = members.filter(({ isLearner }) => !isLearner);
+  const voters = members.filter(({ role }) => role === "voter");
   const working = voters.filter(({ isWorking }) => isWorking);
   const obstacle = obstacleOf(state);
   const button = (kind: Choice["kind"], label: string) => <Button label={label} onClick={() => choose({ kind })} />;
@@ -127,7 +126,7 @@ const columnsOf = (members: readonly MemberState[]): Column<MemberState>[] => [
 const actionsColumn = (choose: (choice: Choice) => void): Column<MemberState> => ({
   title: "Actions",
   cell: (member) => {
-    const { isLearner, isLeader, isWorking, name } = member;
+    const { role, isLeader, isWorking, name } = member;
     const action = (kind: Choice["kind"], label: string) => (
       <Button
         label={`${label}…`}
@@ -139,9 +138,9 @@ const actionsColumn = (choose: (choice: Choice) => void): Column<MemberState> =>
     return (
       <div class="actions">
         {name === "" && action("add", "Start")}
-        {isOrdinaryLearner(member) && name !== "" && action("promote", "Promote")}
-        {!isLearner && !isLeader && isWorking && action("lead", "Make leader")}
-        {!isLearner && action("replace", "Replace")}
+        {member.role === "learner" && name !== "" && action("promote", "Promote")}
+        {role === "voter" && !isLeader && isWorking && action("lead", "Make leader")}
+        {role === "voter" && action("replace", "Replace")}
         {action("remove", "Remove")}
       </div>
     );
@@ -155,8 +154,8 @@ function Version({ program, version }: MemberState) {
 
 /** A replica shows the age of its state. A count of entries would be 0 at a site that is cut off as a whole. */
 function Lag(member: MemberState) {
-  const { isReplica, lag, lagMs } = member;
-  if (isReplica) return lagMs === undefined ? UNKNOWN : lagText(member);
+  const { role, lag, lagMs } = member;
+  if (role === "replica") return lagMs === undefined ? UNKNOWN : lagText(member);
   return lag === undefined ? UNKNOWN : entriesText(lag);
 }
 
@@ -165,20 +164,20 @@ function problemOf(member: MemberState): string | undefined {
   if (!member.isReachable) return "no answer";
   if (member.isSuperseded) return "superseded";
   if (!member.isWorking) return "no leader";
-  if (!member.isReplica || isUpToDate(member)) return undefined;
+  if (member.role !== "replica" || isUpToDate(member)) return undefined;
   return member.lagMs === undefined ? "lag unknown" : "behind";
 }
 
 function Role(member: MemberState) {
-  const { isLeader, isLearner, isWorking } = member;
+  const { isLeader, role, isWorking } = member;
   const problem = problemOf(member);
   return (
     <span class="row">
       <span class={`badge ${isLeader ? "notice" : ""}`}>
-        {isLeader ? "leader" : isWorking && !isLearner ? "follower" : roleOf(member)}
+        {isLeader ? "leader" : isWorking && role === "voter" ? "follower" : member.role}
       </span>
-      {problem && <span class={`badge ${isLearner ? "warning" : "critical"}`}>{problem}</span>}
-      {isOrdinaryLearner(member) && hasCaughtUp(member) && <span class="badge ok">caught up</span>}
+      {problem && <span class={`badge ${role !== "voter" ? "warning" : "critical"}`}>{problem}</span>}
+      {member.role === "learner" && hasCaughtUp(member) && <span class="badge ok">caught up</span>}
     </span>
   );
 }

@@ -1,5 +1,4 @@
 import { useState } from "preact/hooks";
-import { isOrdinaryLearner } from "../../../api/member-role.ts";
 import type { NewMember } from "../../cluster/new-member.ts";
 import type { Operation } from "../../cluster/plans.ts";
 import { type ClusterState, type MemberState, nameOf } from "../../cluster/state.ts";
@@ -103,7 +102,7 @@ function CompactForm({ state, onClose }: Props) {
 }
 
 function BackupForm({ state, onClose }: Props) {
-  const sources = state.members.filter((member) => !isOrdinaryLearner(member));
+  const sources = state.members.filter((member) => member.role !== "learner");
   const rank = ({ isLeader, isReachable, applied = 0 }: MemberState): number =>
     isLeader ? Number.MAX_SAFE_INTEGER : isReachable ? applied : -1;
   const [member, setMember] = useState(sources.toSorted((a, b) => rank(b) - rank(a))[0]?.id ?? "");

@@ -42,7 +42,7 @@ export function withSuccessor(situation: Situation): Action | undefined {
   const running = runningMembers(join?.answers);
   const listed = running.filter(({ url }) => known.some(({ peerURLs }) => peerURLs.includes(url)));
   if (finding.kind === "intact") {
-    const isReplica = known.some((each) => each.id === finding.ids.nodeID && each.isReplica);
+    const isReplica = known.some((each) => each.id === finding.ids.nodeID && each.role === "replica");
     const replicaId = isReplica ? hexId(finding.ids.nodeID) : undefined;
     return listed.flatMap((member) => afterMeeting({ ...own, replicaId }, member) ?? [])[0];
   }

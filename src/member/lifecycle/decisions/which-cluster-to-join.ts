@@ -79,8 +79,8 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
 function enterAsSecondVoter({ config, finding, survey }: Situation, own: Presence, url: string): Action | undefined {
   const { own: added, clusterId = 0n, members = [] } = survey.lists.find((list) => list.url === url) ?? {};
   const isFounder = own.urls.some((each) => memberIdOf([each], config.initialClusterToken) === added?.id);
-  const isOneOfTwo = members.filter(({ isReplica }) => !isReplica).length === 2;
-  const isSecondVoter = added?.name === "" && !added.isLearner && !hasRun(added) && !isFounder && isOneOfTwo;
+  const isOneOfTwo = members.filter(({ role }) => role !== "replica").length === 2;
+  const isSecondVoter = added?.name === "" && added.role === "voter" && !hasRun(added) && !isFounder && isOneOfTwo;
   if (!isSecondVoter || finding.kind !== "empty" || config.join?.asReplica) return undefined;
   return { kind: "enter", start: { memberId: added.id, clusterId, entries: [], joined: members } };
 }

@@ -61,7 +61,10 @@ export class BranchCheck implements Part {
         const listed = machine.cluster.member(peer);
         if (listed === undefined) return !machine.cluster.isRemoved(peer);
         // A peer that has missed its demotion also calls itself a voter.
-        const claimed = { isLearner: report?.voter !== hexId(peer), roleChanges: report?.roleChanges ?? 0 };
+        const claimed = {
+          role: report?.voter === hexId(peer) ? "voter" : "learner",
+          roleChanges: report?.roleChanges ?? 0,
+        } as const;
         return roleVersion(claimed) > roleVersion(listed);
       };
       if (report?.claim !== this.#known.claim || report.standing !== "has run" || !isUnexplained()) return;

@@ -45,8 +45,8 @@ export class NewestLogLeads implements Part {
     this.#replicator = replicator;
     this.#historyId = history.history?.id;
     this.#scope = replicator.scope.child();
-    for (const { id, isLearner } of ahead.cluster.members()) {
-      if (!isLearner && id !== replicator.memberId) this.#logs.set(id, "pending");
+    for (const { id, role } of ahead.cluster.members()) {
+      if (role === "voter" && id !== replicator.memberId) this.#logs.set(id, "pending");
     }
     // Logs without a history id cannot be compared. Of two voters, neither can be outvoted.
     if (this.#historyId === undefined || this.#logs.size < 2) this.#scope.end();

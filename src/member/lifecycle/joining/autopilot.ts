@@ -106,17 +106,14 @@ export class Autopilot implements Part {
         role.leader === NONE || hasSilentLeader(raft) || this.#cluster.departure.isLeaving
           ? undefined
           : hexId(role.leader),
-      records: machine.cluster
-        .members()
-        .map(({ id, name, peerURLs: urls, isLearner, isReplica, roleChanges, isExtra }) => ({
-          id: hexId(id),
-          name,
-          urls,
-          isLearner,
-          isReplica,
-          roleChanges,
-          isExtra,
-        })),
+      records: machine.cluster.members().map(({ id, name, peerURLs: urls, role, roleChanges, isExtra }) => ({
+        id: hexId(id),
+        name,
+        urls,
+        role,
+        roleChanges,
+        isExtra,
+      })),
       surplus: this.#shrinking?.surplus ?? [],
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replicator.status().lastIndex,
@@ -218,7 +215,7 @@ export class Autopilot implements Part {
     let steadySince = env.now();
     let caughtUpAt = steadySince;
     await this.#repeatUntil("could not promote this learner yet", async () => {
-      if (replicator.hasReplicaRole || replicator.machine.cluster.member(replicator.memberId)?.isLearner === false)
+      if (replicator.hasReplicaRole || replicator.machine.cluster.member(replicator.memberId)?.role === "voter")
         return true;
       await replicator.reads.barrier(timely(replicator));
       // An operator may have promoted and demoted it meanwhile.

@@ -68,11 +68,15 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   await replicator.reads.barrier(timely(replicator));
   const change = decideRecord(ownView().records, applicant, application, replicator.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
-  if (!knowsReplicas(applicant) && ownView().records.some((record) => record.isReplica || record.roleChanges)) {
+  if (
+    !knowsReplicas(applicant) &&
+    ownView().records.some((record) => record.role === "replica" || record.roleChanges)
+  ) {
     return { refusal: `the cluster uses replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
   }
-  const isReplica = (change.kind === "add" ? application.asReplica : change.record.isReplica) === true;
-  const refusal = isReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;
+  const asReplica = change.kind === "add" ? application.asReplica : change.record.role === "replica";
+  const role = asReplica ? "replica" : "learner";
+  const refusal = asReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;
   if (refusal !== undefined) return { refusal };
   if (change.kind === "keep") return { recordId: change.record.id };
   if (change.kind !== "add") {
@@ -91,7 +95,7 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
     await membership.remove(idOf(record.id), timely(replicator));
     replicator.log.warn(fields, "removed a member whose name an empty one at another address has taken");
   }
-  return { recordId: hexId(await membership.admit(name, urls, isReplica, timely(replicator))) };
+  return { recordId: hexId(await membership.admit(name, urls, role, timely(replicator))) };
 }
 
 /** A record needs a URL, so it keeps one that leads nowhere until its member tells the new address. The applicant asks again. */

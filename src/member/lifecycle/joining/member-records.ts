@@ -15,7 +15,7 @@ export type RecordChange =
 const refuse = (reason: string): RecordChange => ({ kind: "refuse", reason });
 
 /** The members that count for --cluster-size. */
-export const withoutReplicas = (records: readonly MemberRecord[]) => records.filter(({ isReplica }) => !isReplica);
+export const withoutReplicas = (records: readonly MemberRecord[]) => records.filter(({ role }) => role !== "replica");
 
 /** --cluster-size allows one more voter during `quorate set-voters`, and while a replica stands in for voters that lost their data. */
 const extraIn = (records: readonly MemberRecord[]): number => (records.some(({ isExtra }) => isExtra) ? 1 : 0);
@@ -46,7 +46,7 @@ export function decideRecord(
     return refuse(`the member ${name} has another address, ${namesake.urls.join()}, and may only be restarting`);
   }
   // A replacement has the role of the member that it replaces, whatever its settings say.
-  if (namesake?.isReplica) return { kind: "replace", record: namesake };
+  if (namesake?.role === "replica") return { kind: "replace", record: namesake };
   const counted = withoutReplicas(records);
   if (namesake === undefined && asReplica) {
     if (limit === 0) return refuse("it was removed from the cluster: stop it, or restart it to join again");
@@ -60,7 +60,7 @@ export function decideRecord(
         : `it was removed from the cluster: stop it, or start it with --cluster-size ${counted.length + 1} to join again`,
     );
   }
-  const learners = counted.filter((record) => record.isLearner && record !== namesake);
+  const learners = counted.filter((record) => record.role !== "voter" && record !== namesake);
   if (learners.length >= maxLearners) {
     const first = learners.map((record) => `${labelOf(record)} (${record.id})`).join(", ");
     return refuse(`--max-learners is ${maxLearners}${first && `, and ${first} must first be promoted or removed`}`);
@@ -91,7 +91,7 @@ export type ConditionOf = (record: MemberRecord) => Condition;
 const isUp = (condition: Condition): boolean => ["running", "stopping", "slow"].includes(condition);
 
 function hasMajority(records: readonly MemberRecord[], counts: (record: MemberRecord) => boolean): boolean {
-  const voters = records.filter(({ isLearner }) => !isLearner);
+  const voters = records.filter(({ role }) => role === "voter");
   return voters.filter(counts).length >= majority(voters.length);
 }
 
@@ -102,7 +102,7 @@ export function nextToRemove(
   conditionOf: ConditionOf,
 ): MemberRecord | undefined {
   const kept = records.filter(({ id }) => !own.surplus.includes(id));
-  if (records.length <= own.size || kept.some(({ isLearner }) => isLearner)) return undefined;
+  if (records.length <= own.size || kept.some(({ role }) => role !== "voter")) return undefined;
   if (!hasMajority(kept, (record) => conditionOf(record) === "running")) return undefined;
   const surplus = own.surplus.flatMap((id) => records.filter((record) => record.id === id));
   const candidates = [
@@ -120,12 +120,12 @@ export function isNeeded(
   isSurplus: boolean,
   conditionOf: ConditionOf,
 ): boolean {
-  const [first, ...others] = records.filter(({ isLearner }) => !isLearner).sort(byName);
+  const [first, ...others] = records.filter(({ role }) => role === "voter").sort(byName);
   // The first of two voters may return with the size 1, and then needs the second one for the removal.
   if (first && others.length === 1 && others[0] === own && conditionOf(first) !== "running") return true;
   if (!hasMajority(records, (record) => record === own || isUp(conditionOf(record)))) return false;
   if (isSurplus) return true;
-  if (own.isLearner || !hasMajority(records, (record) => record !== own)) return false;
+  if (own.role !== "voter" || !hasMajority(records, (record) => record !== own)) return false;
   const stays = (record: MemberRecord): boolean =>
     conditionOf(record) === "running" || (conditionOf(record) === "stopping" && byName(own, record) < 0);
   return !hasMajority(records, (record) => record !== own && stays(record));

@@ -1,4 +1,5 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
+import type { MemberRole } from "../../../../storage/member-role.ts";
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
@@ -10,8 +11,7 @@ export interface MemberRecord {
   readonly id: string;
   readonly name: string;
   readonly urls: readonly string[];
-  readonly isLearner: boolean;
-  readonly isReplica?: boolean | undefined;
+  readonly role: MemberRole;
   readonly roleChanges?: number | undefined;
   readonly isExtra?: boolean | undefined;
 }
@@ -189,8 +189,7 @@ const presence = shape<Presence>({
           id,
           name: text,
           urls: list(text),
-          isLearner: flag,
-          isReplica: optional(flag),
+          role: text,
           roleChanges: optional(count),
           isExtra: optional(flag),
         }),

@@ -51,7 +51,7 @@ export function runningMembers(answers: Answers = new Map()): Running[] {
 
 /** Whether the member list of this process names it as a replica. */
 export const isReplica = ({ view }: Presence): boolean =>
-  view?.records.some((record) => record.id === view.memberId && record.isReplica) === true;
+  view?.records.some((record) => record.id === view.memberId && record.role === "replica") === true;
 
 /** The founding entries alone do not count. */
 export const hasMemberData = ({ phase, application }: Presence): boolean =>
@@ -169,7 +169,7 @@ export function leaderlessText(url: string, view: View, answers: Answers): strin
 export function attendanceOf(view: View, answers: Answers): Record<"running" | "lost" | "silent", MemberRecord[]> {
   const presences = presencesIn(answers);
   const attendance: ReturnType<typeof attendanceOf> = { running: [], lost: [], silent: [] };
-  for (const record of view.records.filter(({ isLearner }) => !isLearner)) {
+  for (const record of view.records.filter(({ role }) => role === "voter")) {
     const isRunning = presences.some(
       (each) => each.view?.memberId === record.id && each.phase !== "empty" && isSameCluster(each.view, view),
     );

@@ -41,10 +41,10 @@ export function nextRoleChange(
   isCurrent: (record: MemberRecord) => boolean,
 ): RoleChange {
   const wanted = names.flatMap((name) => records.filter((record) => record.name === name));
-  const voters = records.filter(({ isLearner }) => !isLearner);
+  const voters = records.filter(({ role }) => role === "voter");
   const leaving = voters.filter((record) => !wanted.includes(record));
-  const arriving = wanted.find(({ isLearner }) => isLearner);
-  const learner = withoutReplicas(records).find(({ isLearner }) => isLearner);
+  const arriving = wanted.find(({ role }) => role !== "voter");
+  const learner = withoutReplicas(records).find(({ role }) => role !== "voter");
   if (learner !== undefined) return wait(`${labelOf(learner)} is still a learner: let it join, or remove it`);
   if (arriving === undefined && leaving.length === 0) return { kind: "none" };
   const behind = wanted.filter((record) => !isCurrent(record));

@@ -15,7 +15,7 @@ export const CUT_OFF_WARNING =
   "A site that is only cut off goes on serving its clients, and its writes and locks then conflict with those of the new cluster. " +
   "It stops by itself only when it reaches the new cluster, so you have to stop it";
 
-export const hasReplicas = ({ records }: View): boolean => records.some((record) => record.isReplica);
+export const hasReplicas = ({ records }: View): boolean => records.some((record) => record.role === "replica");
 
 /** The replicas that have not said whether they have data. One of them may have the latest log. */
 export function silentReplicas({ records }: View, answers: Answers): MemberRecord[] {
@@ -23,7 +23,7 @@ export function silentReplicas({ records }: View, answers: Answers): MemberRecor
     presencesIn(answers).some(({ view, urls, phase }) =>
       view ? view.memberId === record.id : isAt(record, urls) && phase !== "starting",
     );
-  return records.filter((record) => record.isReplica && !hasAnswered(record));
+  return records.filter((record) => record.role === "replica" && !hasAnswered(record));
 }
 
 /** Whether all replicas have answered, and no other member with data. A member that has accepted the connection may only be slow. */
@@ -45,7 +45,7 @@ export function newVoters(
   named: readonly string[] | undefined,
 ): readonly string[] | string | undefined {
   const { records, memberId } = chosen.view;
-  const staying = records.filter((record) => record.isReplica || record.id === memberId);
+  const staying = records.filter((record) => record.role === "replica" || record.id === memberId);
   const silent = silentReplicas(chosen.view, answers);
   const present = staying.filter((record) => !silent.includes(record));
   const names = present.map(({ name }) => name).sort();

@@ -13,9 +13,11 @@ export async function whoPreventsReplicas(context: {
   readonly ownView: () => View;
 }): Promise<string | undefined> {
   const { records, memberId } = context.ownView();
-  const isFirst = !records.some(({ isReplica, roleChanges }) => isReplica || roleChanges);
+  const isFirst = !records.some(({ role, roleChanges }) => role === "replica" || roleChanges);
   const isConnected = (id: string): boolean => context.replicator.transport.activeSince(idOf(id)) !== undefined;
-  const asked = records.filter(({ id, isReplica }) => id !== memberId && (isFirst || (!isReplica && isConnected(id))));
+  const asked = records.filter(
+    ({ id, role }) => id !== memberId && (isFirst || (role !== "replica" && isConnected(id))),
+  );
   const answers = await context.channel.survey(asked.flatMap(({ urls }) => urls));
   for (const record of asked) {
     const replies = record.urls.map((url) => answers.get(url));

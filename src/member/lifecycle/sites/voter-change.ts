@@ -28,7 +28,7 @@ export class VoterChange {
       const index = await this.#commitProbe();
       const mistake = mistakeIn(names, ownView().records, config.join?.size);
       if (mistake !== undefined) return { refusal: mistake, isFinal: true };
-      const demotes = ownView().records.some(({ name, isLearner }) => !isLearner && !names.includes(name));
+      const demotes = ownView().records.some(({ name, role }) => role === "voter" && !names.includes(name));
       const refusal = demotes ? await whoPreventsReplicas(this.#context) : undefined;
       return refusal === undefined ? await this.#perform(await this.#choose(names, index), names) : { refusal };
     } catch (error) {
@@ -59,7 +59,7 @@ export class VoterChange {
       const reason = replicator.isLeader ? mistakeIn(names, view.records) : `${config.name} no longer leads`;
       if (reason !== undefined) return { kind: "wait", reason };
       const change = nextRoleChange(view, names, isCurrent);
-      const isSettled = view.records.every((record) => record.isLearner || isCurrent(record));
+      const isSettled = view.records.every((record) => record.role !== "voter" || isCurrent(record));
       if ((change.kind !== "wait" && isSettled) || env.now() >= end) return change;
     }
   }
@@ -72,7 +72,7 @@ export class VoterChange {
     const name = labelOf(change.record);
     switch (change.kind) {
       case "promote": {
-        const isExtra = ownView().records.filter(({ isLearner }) => !isLearner).length >= names.length;
+        const isExtra = ownView().records.filter(({ role }) => role === "voter").length >= names.length;
         await membership.promoteHere(id, timely(replicator), isExtra);
         return { step: `${name} is a voter.` };
       }

@@ -53,10 +53,15 @@ test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...fr
 );
 
 test("member records travel as `seats` and `seatId`, which version 0.3.0 sends and expects", async () => {
-  const records = [{ id: "a", name: ',"records":,"seats":{"recordId":{"seatId":', urls: [URL], isLearner: false }];
+  const records = [
+    { id: "a", name: ',"records":,"seats":{"recordId":{"seatId":', urls: [URL], role: "voter" as const },
+  ];
   const rest = { clusterId: "c", memberId: "a", surplus: [], lastTerm: 2, lastIndex: 9 };
   const reply = { recordId: "a", from: { ...from, view: { ...rest, records } } };
-  const onWire = { seatId: "a", from: { ...from, view: { ...rest, seats: records } } };
+  const onWire = {
+    seatId: "a",
+    from: { ...from, view: { ...rest, seats: records.map(({ role, ...seat }) => ({ ...seat, isLearner: false })) } },
+  };
   const jsonOf = (body: unknown) => JSON.parse(`${body}`.slice(64));
   const asReleased = async (request: Buffer): Promise<PeerResponse> => {
     expect(jsonOf(request).from).toEqual(onWire.from);

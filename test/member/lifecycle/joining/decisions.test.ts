@@ -25,7 +25,7 @@ const record = (n: number, more: Partial<MemberRecord> = {}): MemberRecord => ({
   id: `${n}`,
   name: `m${n}`,
   urls: [url(n)],
-  isLearner: false,
+  role: "voter",
   ...more,
 });
 const records = (count: number) => Array.from({ length: count }, (_, place) => record(place + 1));
@@ -68,7 +68,7 @@ test.for<[string, string, number, Partial<Application>, MemberRecord[]?]>([
   ["add", "m4", 4, {}],
   ["refuse", "m4", 4, { limit: 3 }],
   ["add", "m4", 4, { memberId: "9", limit: 4 }],
-  ["refuse", "m4", 4, {}, [record(1), record(2, { isLearner: true })]],
+  ["refuse", "m4", 4, {}, [record(1), record(2, { role: "learner" })]],
 ])("%s: %s at address %i with %j", ([kind, name, address, application, listed = records(3)]) => {
   expect(decideRecord(listed, { name, urls: [url(address)] }, { mayReplace: false, ...application }, 1).kind).toBe(
     kind,
@@ -217,7 +217,7 @@ test("a member yields only to a running copy of itself whose address the member 
 });
 
 test("a recovery continues with a corrupt replica only if no other member has data", () => {
-  const listed = [record(1), ...[2, 3].map((n) => record(n, { isLearner: true, isReplica: true }))];
+  const listed = [record(1), ...[2, 3].map((n) => record(n, { role: "replica" }))];
   const corrupt = member(2, { records: listed, lastIndex: 99, isCorrupt: true });
   const intact = member(3, { records: listed });
   expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact), true)).toThrow("also the alarm CORRUPT");
@@ -225,12 +225,7 @@ test("a recovery continues with a corrupt replica only if no other member has da
 });
 
 test("a recovery during a move never advises to stop intact voters in favour of a corrupt replica", () => {
-  const records = [
-    record(1),
-    record(2, { roleChanges: 1 }),
-    record(3),
-    record(4, { isLearner: true, isReplica: true }),
-  ];
+  const records = [record(1), record(2, { roleChanges: 1 }), record(3), record(4, { role: "replica" })];
   const voters = [2, 3].map((n) => member(n, { records }));
   const choose = (isCorrupt: boolean) => () =>
     chooseSurvivor(answersOf(empty(1), ...voters, member(4, { records, lastIndex: 99, isCorrupt })), true);

@@ -6,7 +6,12 @@ import { recover } from "../../../../src/member/lifecycle/joining/recovery.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 
 const urls = ["http://m1:2380"];
-const records = ["1", "2", "3"].map((id) => ({ id, name: `m${id}`, urls: id === "1" ? urls : [], isLearner: false }));
+const records = ["1", "2", "3"].map((id) => ({
+  id,
+  name: `m${id}`,
+  urls: id === "1" ? urls : [],
+  role: "voter" as const,
+}));
 const VIEW: View = { clusterId: "c", historyId: "a", memberId: "1", records, surplus: [], lastTerm: 2, lastIndex: 9 };
 
 interface Survivor {

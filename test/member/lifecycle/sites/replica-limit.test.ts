@@ -3,7 +3,7 @@ import { decideRecord } from "../../../../src/member/lifecycle/joining/member-re
 import type { MemberRecord } from "../../../../src/member/lifecycle/joining/messages.ts";
 import { mistakeIn, nextRoleChange } from "../../../../src/member/lifecycle/sites/next-role-change.ts";
 
-const role = (isReplica: boolean) => ({ isLearner: isReplica, isReplica });
+const role = (isReplica: boolean) => ({ role: isReplica ? "replica" : "voter" }) as const;
 
 /** The voters are m1, m2 and m3. */
 function withReplicas(count: number): MemberRecord[] {
@@ -36,7 +36,7 @@ test.for<[number, string[]]>([
     if (change.kind === "none" || change.kind === "wait") break;
     if (change.kind === "handOver") view.memberId = change.record.id;
     else Object.assign(change.record, role(change.kind === "demote"));
-    expect(view.records.filter(({ isReplica }) => isReplica).length).toBeLessThanOrEqual(16);
+    expect(view.records.filter(({ role }) => role === "replica").length).toBeLessThanOrEqual(16);
   }
-  expect(view.records.filter(({ isLearner }) => !isLearner).map(({ name }) => name)).toEqual(names);
+  expect(view.records.filter(({ role }) => role === "voter").map(({ name }) => name)).toEqual(names);
 });
