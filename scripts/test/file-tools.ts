@@ -6,6 +6,7 @@ import type { Tool } from "../install/tools.ts";
 const TESTS = join(import.meta.dirname, "../../test/");
 /** It only finds the programs of etcd. The names that a test imports from it show which of them the test runs. */
 const FINDER = join(TESTS, "support/etcdctl.ts");
+const COMMENT_LINE = /^ *(\/\/|\/?\*).*/gm;
 
 /** How code names the tools that are slow to install. The commands in a page of the manual may run etcdctl and age. */
 const SIGNS: Partial<Record<Tool, RegExp>> = {
@@ -21,24 +22,32 @@ const SIGNS: Partial<Record<Tool, RegExp>> = {
   vault: /\bvault\b/,
 };
 
-/** The code of the file and of all files in test/ that it refers to, also indirectly, without lines of comments. */
-function codeOf(file: string): string[] {
-  const paths = new Set([join(TESTS, "..", file)]);
-  const texts: string[] = [];
-  for (const path of paths) {
-    const text = readFileSync(path, "utf8").replace(/^ *(\/\/|\/?\*).*/gm, "");
-    texts.push(text);
-    for (const [, name = ""] of text.matchAll(/"([\w./-]+\.(?:ts|mjs|sh|py))"/g)) {
-      const next = join(dirname(path), name);
-      if (next.startsWith(TESTS) && next !== FINDER && existsSync(next)) paths.add(next);
-    }
-  }
-  return texts;
+interface Source {
+  readonly tools: readonly string[];
+  /** The files in test/ that it imports or runs. */
+  readonly helpers: readonly string[];
 }
 
-/** Leaves out the slow tools that the file's code does not name. */
+const sources = new Map<string, Source>();
+
+function readSource(path: string): Source {
+  const code = readFileSync(path, "utf8").replace(COMMENT_LINE, "");
+  const named = [...code.matchAll(/"([\w./-]+\.(?:ts|mjs|sh|py))"/g)].map(([, name = ""]) => join(dirname(path), name));
+  return {
+    tools: Object.entries(SIGNS).flatMap(([tool, sign]) => (sign.test(code) ? tool : [])),
+    helpers: named.filter((helper) => helper.startsWith(TESTS) && helper !== FINDER && existsSync(helper)),
+  };
+}
+
+/** Leaves out the slow tools that neither the file nor its direct and indirect helpers name. */
 export function toolsOf(file: string, ofSuite: readonly Tool[] = []): Tool[] {
-  if (ofSuite.length === 0) return [];
-  const code = codeOf(file).join("\n");
-  return ofSuite.filter((tool) => SIGNS[tool]?.test(code) ?? true);
+  const paths = new Set([join(TESTS, "..", file)]);
+  const named: string[] = [];
+  for (const path of paths) {
+    const source = sources.get(path) ?? readSource(path);
+    sources.set(path, source);
+    named.push(...source.tools);
+    for (const helper of source.helpers) paths.add(helper);
+  }
+  return ofSuite.filter((tool) => !(tool in SIGNS) || named.includes(tool));
 }

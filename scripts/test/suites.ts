@@ -11,6 +11,7 @@ export interface Suite {
   readonly rest?: string;
   /** Replaces vitest. FILES, CORES and MINUTES stand for those of the suite, and SCRIPTS for all shell scripts. */
   readonly command?: string;
+  /** A file gets a slow tool of this list only if its code names the tool (file-tools.ts). */
   readonly tools?: readonly Tool[];
   /** How many cores the command, or each file, keeps busy. */
   readonly cores: number;
@@ -37,8 +38,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   tools: {
     tier: "ci",
     files: [
-      "{bench,chaos,cli,client,console,datadir,doctor,embed,explore,oracle,patroni,scripts,stress}/*",
+      "{bench,chaos,embed,explore,oracle,patroni,scripts,stress}/*",
       "simulator/*/*",
+      // These are too slow for `npm test`, which has the rest of their folders.
+      "cli/{adopt,data-commands,etcdctl/channel,restore}",
+      "client/{balancer,fake-timers,opening-limit,recipes/recipes,request-queue}",
+      "console/command",
+      "datadir/{etcd/adoption,etcd/return-to-etcd,files/install,recovery/force-new-cluster,repair/rebuild}",
     ],
     cores: 1,
     isUnit: true,

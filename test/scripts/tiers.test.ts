@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SHIPPED_NODE_VERSION } from "../../scripts/install/tools.ts";
+import { toolsOf } from "../../scripts/test/file-tools.ts";
 import { filesOf, matching, SHARING } from "../../scripts/test/suite-files.ts";
 import { ISOLATED, SUITES } from "../../scripts/test/suites.ts";
 import { type Command, stepsOf } from "../../scripts/test/tiers.ts";
@@ -51,6 +52,26 @@ test("chosen files get the tools of their suite, and flags alone choose the unit
   expect((await last("quick", "test/console/keys"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
   expect((await last("quick", "--maxWorkers", "1"))?.name).toBe("unit");
   await expect(steps("quick", "./test/raft", "test/nope")).rejects.toThrow('no test file has "test/nope"');
+});
+
+test.each([
+  ["e2e/replication/crash.ci", []],
+  ["e2e/migration/mixed.ci", ["etcd"]],
+  ["e2e/api/websocket.ci", ["newer etcd"]],
+  ["kubernetes/chart.ci", ["helm"]],
+  ["archive/disaster.ci", ["etcd", "minio"]],
+])("%s gets only the slow tools that it or its helpers use", async (name, expected) => {
+  for (const command of ["quick", "ci"] as const) {
+    const step = await last(command, `test/${name}.test.ts`);
+    expect(step?.tools?.filter((tool) => /etcd|helm|minio/.test(tool))).toEqual(expected);
+  }
+});
+
+test("each slow tool of a suite reaches one of its files", () => {
+  for (const [name, { command, tools = [] }] of Object.entries(SUITES)) {
+    if (command !== undefined) continue;
+    expect(new Set(filesOf(name).flatMap((file) => toolsOf(file, tools))), name).toEqual(new Set(tools));
+  }
 });
 
 test("a folder stands for its own unit tests, which need no tool", async () => {
