@@ -8,9 +8,10 @@ import { memberDirOf } from "../datadir/files/state-files.ts";
 import { peerAccess } from "../node-host.ts";
 import { createProgress } from "../platform/logging/progress.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
+import { outgoingTls } from "../platform/tls/outgoing.ts";
 import { TlsFiles } from "../platform/tls/tls-files.ts";
 import { reportAdoption } from "./adoption-report.ts";
-import { ACCESS_FLAGS, accessOf } from "./cluster-access.ts";
+import { ACCESS_FLAGS, clientFlagsOf, openSession } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { refuseRunning } from "./etcd-directory.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
@@ -39,24 +40,30 @@ ${examplesOf(["adopt"])}
   --cacert            CA bundle (PEM) for https:// endpoints and peer URLs
   --cert, --key       client certificate (PEM) for them, and its private key
   --help              print this and exit
+
+  For --endpoints, ETCDCTL_USER, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY
+  stand in for flags that are not given.
 `;
 
-export const adopt = ownCommand(USAGE, parse, async ({ isBack, config, access }, deps) => {
+export const adopt = ownCommand(USAGE, parse, async ({ isBack, config, endpoints, clientFlags, peerTls }, deps) => {
+  const { session, readAccess } = openSession(clientFlags, deps);
   try {
     if (isBack) {
       await goBack(config, deps);
       return 0;
     }
-    const tls = new TlsFiles(access.tls, createProgress(deps.err, deps.now).log);
+    const tls = new TlsFiles(peerTls, createProgress(deps.err, deps.now).log);
     const { client: secureContext } = tls.current();
     const untimely = await whyUntimely(secureContext);
     if (untimely !== undefined) deps.err(`warning: ${untimely}\n`);
     const { askPeer } = peerAccess(config, createNodeEnv(), tls);
-    const cluster = access.endpoints.length === 0 ? undefined : { ...access, secureContext };
+    const cluster = endpoints && { endpoints, session, access: await readAccess() };
     return (await reportAdoption(config, cluster, askPeer, deps)) ? 0 : 1;
   } catch (error) {
     deps.err(`${isBack ? "Not returned" : "Error"}: ${messageOf(error)}\n`);
     return 1;
+  } finally {
+    session.close();
   }
 });
 
@@ -77,7 +84,14 @@ function parse(args: string[]) {
   }
   const config = configOf({ ...flags, "data-dir": dataDir });
   if (back !== undefined && endpoints !== undefined) throw new Error("--endpoints is only useful with --check");
-  return { isBack: back !== undefined, config, access: accessOf({ endpoints, user, cacert, cert, key }) };
+  const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
+  return {
+    isBack: back !== undefined,
+    config,
+    endpoints: endpoints?.split(",").map((endpoint) => endpoint.trim()),
+    clientFlags: clientFlagsOf({ user, cacert, cert, key }),
+    peerTls: outgoingTls({ trustedCa: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }),
+  };
 }
 
 async function goBack(config: Config, deps: SubcommandDeps): Promise<void> {

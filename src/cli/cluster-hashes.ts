@@ -1,17 +1,14 @@
 /** Compares the keys and their history on all running members of a cluster, as a client. */
 
-import type { Client } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
-import { grpcErrorText } from "../client/channel.ts";
-import { callUnary, openGrpcClient } from "../client/grpc-client.ts";
-import type { User } from "../client/login.ts";
-import type { TlsContext } from "../platform/tls/tls-context.ts";
+import type { Connection } from "../client/connection.ts";
+import type { Endpoint } from "../client/endpoint.ts";
 import { loginAdvice } from "./cluster-access.ts";
+import { messageOf } from "./etcdctl/failure.ts";
+import type { Access, Session } from "./etcdctl/session.ts";
 
-const ANSWER_MS = 10_000;
 /** Hashing a large store takes long. */
 const HASH_MS = 120_000;
-const KEEPALIVE = { keepaliveMs: 10_000, keepaliveTimeoutMs: 10_000 };
 
 export interface KeyHash {
   readonly member: string;
@@ -30,69 +27,60 @@ export interface ClusterHashes {
 
 export interface ClusterAccess {
   readonly endpoints: readonly string[];
-  readonly secureContext: TlsContext;
-  /** Only needed while authentication is enabled. */
-  readonly user: User | undefined;
+  readonly session: Session;
+  readonly access: Access;
 }
 
 interface Target {
   readonly member: string;
-  readonly client: Client;
+  readonly connection: Connection;
+  readonly endpoint: Endpoint;
 }
 
 /**
  * Asks all members for their hash at the latest revision that all of them have, and that is not after `latest`. Rejects if
  * no endpoint responds.
  */
-export async function hashesOfCluster(access: ClusterAccess, latest: number): Promise<ClusterHashes> {
-  const clients: Client[] = [];
-  const open = (endpoint: string): Client => {
-    const client = openGrpcClient(endpoint, { secureContext: access.secureContext, ...KEEPALIVE });
-    clients.push(client);
-    return client;
+export async function hashesOfCluster(cluster: ClusterAccess, latest: number): Promise<ClusterHashes> {
+  const { session, access } = cluster;
+  const { clusterId, members } = await firstAnswer(cluster);
+  const failures: string[] = [];
+  /** Leaves out the members that fail. */
+  const askEach = async <Answer>(targets: readonly Target[], ask: (target: Target) => Promise<Answer>) => {
+    const answers = targets.map(async (target) => {
+      try {
+        return [{ ...target, ...(await ask(target)) }];
+      } catch (error) {
+        failures.push(`${target.member}: ${messageOf(error)}`);
+        return [];
+      }
+    });
+    return (await Promise.all(answers)).flat();
   };
-  try {
-    const { clusterId, token, members } = await firstAnswer(access, open);
-    const failures: string[] = [];
-    /** Leaves out the members that fail. */
-    const askEach = async <Answer>(targets: readonly Target[], ask: (client: Client) => Promise<Answer>) => {
-      const answers = targets.map(async ({ member, client }) => {
-        try {
-          return [{ member, client, ...(await ask(client)) }];
-        } catch (error) {
-          failures.push(`${member}: ${grpcErrorText(error)}`);
-          return [];
-        }
-      });
-      return (await Promise.all(answers)).flat();
-    };
-    const started = members.map(({ name, url }) => ({ member: `${name} (${url})`, client: open(url) }));
-    const running = await askEach(started, (client) =>
-      callUnary(client, rpcs.MaintenanceStatus, {}, { timeoutMs: ANSWER_MS, token }),
-    );
-    const revision = Math.min(latest, ...running.map(({ header }) => header?.revision ?? 0));
-    const hashes = await askEach(running, (client) =>
-      callUnary(client, rpcs.MaintenanceHashKV, { revision }, { timeoutMs: HASH_MS, token }),
-    );
-    return { clusterId, revision, hashes, failures };
-  } finally {
-    for (const client of clients) client.close();
-  }
+  const started = await Promise.all(
+    members.map(async ({ name, url }) => ({ member: `${name} (${url})`, ...(await session.openMember(url, access)) })),
+  );
+  const running = await askEach(started, ({ connection, endpoint }) =>
+    connection.callAt(endpoint, rpcs.MaintenanceStatus, {}),
+  );
+  const revision = Math.min(latest, ...running.map(({ header }) => header?.revision ?? 0));
+  const hashes = await askEach(running, ({ connection, endpoint }) =>
+    connection.callAt(endpoint, rpcs.MaintenanceHashKV, { revision }, { timeoutMs: HASH_MS }),
+  );
+  return { clusterId, revision, hashes, failures };
 }
 
-/** Returns the login, and what the cluster says about itself, from the first endpoint that responds. */
-async function firstAnswer({ endpoints, user }: ClusterAccess, open: (endpoint: string) => Client) {
+/** Returns what the cluster says about itself, from the first endpoint that responds. */
+async function firstAnswer({ endpoints, session, access }: ClusterAccess) {
   const failures: string[] = [];
-  for (const endpoint of endpoints) {
-    const options = { timeoutMs: ANSWER_MS };
+  for (const address of endpoints) {
     try {
-      const client = open(endpoint);
-      const token = user && (await callUnary(client, rpcs.AuthAuthenticate, user, options)).token;
-      const { header, members } = await callUnary(client, rpcs.ClusterMemberList, {}, { ...options, token });
+      const { connection, endpoint } = await session.openMember(address, access);
+      const { header, members } = await connection.callAt(endpoint, rpcs.ClusterMemberList, {});
       const started = members.flatMap(({ name, clientURLs: [url] }) => (url === undefined ? [] : [{ name, url }]));
-      return { clusterId: header?.clusterId ?? 0n, token, members: started };
+      return { clusterId: header?.clusterId ?? 0n, members: started };
     } catch (error) {
-      failures.push(`${endpoint}: ${grpcErrorText(error)}`);
+      failures.push(`${address}: ${messageOf(error)}`);
     }
   }
   const why = failures.join("; ");

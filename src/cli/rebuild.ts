@@ -4,15 +4,10 @@ import { hexId } from "../api/ids.ts";
 import { refuseEtcdData } from "../datadir/etcd/etcd-refusal.ts";
 import { changeAsOwner } from "../datadir/files/run-by-root.ts";
 import { type Rebuilt, rebuildState } from "../datadir/repair/rebuild.ts";
-import { createProgress } from "../platform/logging/progress.ts";
-import { ACCESS_FLAGS, checkAccessFlags, loginAdvice } from "./cluster-access.ts";
+import { ACCESS_FLAGS, clientFlagsOf, loginAdvice, openSession } from "./cluster-access.ts";
 import { configOf, HELP, ownCommand, TEXT } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { messageOf } from "./etcdctl/failure.ts";
-import { Flags, readEnvironment } from "./etcdctl/flags.ts";
-import { globalFlags } from "./etcdctl/global-flags.ts";
-import { Input } from "./etcdctl/input.ts";
-import { accessOf, Session } from "./etcdctl/session.ts";
 import { whyUntimely } from "./own-certificate.ts";
 import { openSource } from "./rebuild-source.ts";
 
@@ -39,15 +34,10 @@ ${examplesOf(["rebuild"])}
   that are not given.
 `;
 
-/** A cluster that needs a repair may be slow, so these are longer than for other commands. */
-const TIME_LIMITS = { "command-timeout": "10s", "keepalive-timeout": "10s" };
-
 export const rebuild = ownCommand(USAGE, parse, async ({ endpoints, clientFlags, discardsOwnData, flags }, deps) => {
-  const sessionDeps = { input: new Input(() => process.stdin, deps.out), log: createProgress(deps.err, deps.now).log };
-  const session = new Session(clientFlags, sessionDeps);
+  const { session, readAccess } = openSession(clientFlags, deps);
   try {
-    // Only the scheme of an endpoint turns on TLS.
-    const access = { ...(await accessOf(clientFlags, sessionDeps, "")), isSecure: false };
+    const access = await readAccess();
     const untimely = await whyUntimely(await access.secureContext());
     const warn = (text: string): void => deps.err(`warning: ${text}\n`);
     if (untimely !== undefined) warn(untimely);
@@ -85,22 +75,8 @@ function parse(args: string[]) {
   if (flags["data-dir"] === undefined || endpoints === undefined) {
     throw new Error("--data-dir and --endpoints are required");
   }
-  checkAccessFlags({ user, cert, key });
-  const clientFlags = clientFlagsOf({ user, cacert, cert, key, ...TIME_LIMITS });
+  const clientFlags = clientFlagsOf({ user, cacert, cert, key });
   return { endpoints: endpoints.split(",").map((endpoint) => endpoint.trim()), clientFlags, discardsOwnData, flags };
-}
-
-/** Credentials that the command line lacks come from the environment. */
-function clientFlagsOf(given: Readonly<Record<string, string | undefined>>): Flags {
-  const flags = new Flags(globalFlags);
-  for (const flag of globalFlags) {
-    const value = given[flag.name];
-    if (value !== undefined) flags.set(flag, value);
-  }
-  const login = flags.isGiven("user") ? [] : ["user", "password", "auth-jwt-token"];
-  const credentials = globalFlags.filter(({ name }) => ["cacert", "cert", "key", ...login].includes(name));
-  readEnvironment(flags, credentials);
-  return flags;
 }
 
 function resultOf({ memberId, from, point, startsAnew, aside }: Rebuilt): string {

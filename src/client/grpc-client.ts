@@ -1,9 +1,7 @@
 import { isIP } from "node:net";
-import { type ChannelOptions, type Client, Metadata } from "@grpc/grpc-js";
-import { decode, encode } from "../../proto/codec.ts";
-import { READS_REFUSALS } from "../api/errors.ts";
+import type { ChannelOptions, Client } from "@grpc/grpc-js";
 import { type Address, parseAddress } from "../platform/network/address.ts";
-import type { ChannelSettings, UnaryRpc } from "./channel.ts";
+import type { ChannelSettings } from "./channel.ts";
 import { DialingClient } from "./dialing-client.ts";
 import { proxyFor } from "./proxy.ts";
 import { SocketCredentials } from "./socket-credentials.ts";
@@ -42,36 +40,6 @@ export function hostNameOf(endpoint: string): string | undefined {
   const { target } = routeTo(endpoint, parseAddress(endpoint));
   const [, host] = /^(?:dns:)?([^:/[]+):\d+$/.exec(target) ?? [];
   return host === undefined || isIP(host) !== 0 ? undefined : host;
-}
-
-/** Rejects with the ServiceError of the call. `token` is that of a login. */
-export function callUnary<Request, Response>(
-  client: Client,
-  { path, request, response }: UnaryRpc<Request, Response>,
-  message: Partial<Request>,
-  { timeoutMs, token }: { readonly timeoutMs: number; readonly token?: string | undefined },
-): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(
-      path,
-      (given: Request) => encode(request, given),
-      (bytes: Buffer) => decode(response, bytes),
-      request.create(message),
-      metadataOf(token),
-      { deadline: Date.now() + timeoutMs },
-      (error, answer) => {
-        if (error !== null) reject(error);
-        else resolve(answer as Response);
-      },
-    );
-  });
-}
-
-function metadataOf(token: string | undefined): Metadata {
-  const metadata = new Metadata();
-  metadata.set(READS_REFUSALS, "true");
-  if (token !== undefined) metadata.set("token", token);
-  return metadata;
 }
 
 /** Returns where grpc-js connects to, and for a proxy the options with which it opens a tunnel to the endpoint. */

@@ -1,9 +1,10 @@
-import { type Client, status } from "@grpc/grpc-js";
-import { decode } from "../../../proto/codec.ts";
+import { type Client, Metadata, status } from "@grpc/grpc-js";
+import { decode, encode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { READS_REFUSALS } from "../../api/errors.ts";
 import { grpcErrorText, type UnaryRpc } from "../../client/channel.ts";
-import { callUnary, openGrpcClient } from "../../client/grpc-client.ts";
+import { openGrpcClient } from "../../client/grpc-client.ts";
 import { tlsFlags } from "../../client/tls-causes.ts";
 import type { RegistryConfig } from "../../config/discovery.ts";
 import { type Registry, type RegistryPair, RegistryRefusal } from "../../datadir/discovery/registry.ts";
@@ -92,6 +93,36 @@ export class GrpcRegistry implements Registry {
       throw error;
     }
   }
+}
+
+/** Rejects with the ServiceError of the call. `token` is that of a login. */
+function callUnary<Request, Response>(
+  client: Client,
+  { path, request, response }: UnaryRpc<Request, Response>,
+  message: Partial<Request>,
+  { timeoutMs, token }: { readonly timeoutMs: number; readonly token?: string | undefined },
+): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(
+      path,
+      (given: Request) => encode(request, given),
+      (bytes: Buffer) => decode(response, bytes),
+      request.create(message),
+      metadataOf(token),
+      { deadline: Date.now() + timeoutMs },
+      (error, answer) => {
+        if (error !== null) reject(error);
+        else resolve(answer as Response);
+      },
+    );
+  });
+}
+
+function metadataOf(token: string | undefined): Metadata {
+  const metadata = new Metadata();
+  metadata.set(READS_REFUSALS, "true");
+  if (token !== undefined) metadata.set("token", token);
+  return metadata;
 }
 
 /** Keys have one character per byte. */
