@@ -383,6 +383,6 @@ export function checkInitialCluster(config: Config): void {
 }
 
 /** The timeout of a client's request: 5 seconds and two election timeouts, as in etcd. */
-export function requestTimeoutMs(config: Config): number {
+export function requestTimeoutMs(config: Pick<Config, "electionMs">): number {
   return 5_000 + 2 * config.electionMs;
 }

@@ -39,9 +39,7 @@ const defaults = {
   corruptAskAgainMs: 3_000,
   /** Delay before the leader asks again for the hash of a member that has not applied the revision yet. */
   hashRetryMs: 250,
-  /** Timeout of a request for a member's hash. Hashing a large store takes long. */
-  hashTimeoutMs: 120_000,
-  /** The same for the comparison before a member serves clients. Other members may be down at that time. */
+  /** Timeout of a request for a member's hash in the comparison before a member serves clients. Other members may be down at that time. */
   initialCheckMs: 30_000,
   /** The smallest write window (src/replication/write-window.ts). It holds 400 small puts, or two of 1 MiB. */
   writeWindowCost: 1_088 << 10,

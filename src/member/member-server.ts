@@ -3,6 +3,7 @@ import { mvccValues, wouldWait } from "../../storage/mvcc-values.ts";
 import { withLimits } from "../api/call-limits.ts";
 import { promised } from "../api/waiter.ts";
 import type { Archiver } from "../archive/member/archiver.ts";
+import type { KnownPeers } from "../replication/known-peers.ts";
 import type { Part } from "../replication/part.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
@@ -32,7 +33,8 @@ export interface MemberParts {
   readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
   readonly restart: RestartCheck;
-  readonly settings: SettingsCheck | undefined;
+  readonly peers: KnownPeers;
+  readonly settings: SettingsCheck;
   readonly roles: RoleListeners;
 }
 

@@ -11,6 +11,7 @@ import type { ArchiverDeps, ReplayRoom } from "../archive/member/context.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
+import { sharedSettings } from "../config/shared-settings.ts";
 import { refuseLostDisk } from "../datadir/start/join.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
 import { ask } from "../peer/question.ts";
@@ -19,6 +20,7 @@ import type { Env } from "../platform/env.ts";
 import type { AuditOutput } from "../platform/logging/audit-line.ts";
 import { QuietLog } from "../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../platform/token-signer.ts";
+import { KnownPeers } from "../replication/known-peers.ts";
 import { LostDiskCheck } from "../replication/lost-disk-check.ts";
 import type { Part } from "../replication/part.ts";
 import { PeerInbox } from "../replication/peer-inbox.ts";
@@ -64,7 +66,7 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   readonly passwords: Passwords;
   readonly auditLog?: AuditOutput | undefined;
   readonly entryDeaths?: Part | undefined;
-  /** Without it, the member neither tells nor compares settings. */
+  /** The default has the settings of the configuration, without certificate authorities. */
   readonly sharedSettings?: SettingsCheck["own"];
   /** That of `config.archive`. */
   readonly archive?: Archive | undefined;
@@ -166,7 +168,8 @@ function createParts(
   const copies = createCopies(replicator, upkeep, deps);
   const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replicator, deps);
-  const settings = deps.sharedSettings && new SettingsCheck(replicator, deps.sharedSettings);
+  const peers = new KnownPeers(replicator);
+  const settings = new SettingsCheck(replicator, peers, deps.sharedSettings ?? (() => sharedSettings(config)));
   const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
   const archiver =
@@ -174,6 +177,7 @@ function createParts(
       ? new Archiver(replicator, {
           archive: deps.archive,
           settings: config.archive,
+          peers,
           disk: deps.disk,
           replayRoom: deps.replayRoom,
           freeHeapBytes: () => upkeep.memory.quotaBytes * (1 - upkeep.memory.share),
@@ -188,6 +192,7 @@ function createParts(
   const parts = {
     replicator,
     restart,
+    peers,
     settings,
     audit,
     archiver,
@@ -232,7 +237,8 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     roles,
     parts.scrubber,
     new CountedChanges(replicator.observer),
-    ...(parts.settings ? [parts.settings] : []),
+    parts.peers,
+    parts.settings,
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),
@@ -311,7 +317,7 @@ function founders({ machine, restored }: MemberData): NodeId[] {
 }
 
 function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { disk }: MemberDeps): Copies {
-  const { env, config, clusterId, memberId, machine, backend, transport } = replicator;
+  const { env, config, clusterId, memberId, machine, backend } = replicator;
   const others = () => machine.cluster.members().filter(({ id }) => id !== memberId);
   return new Copies({
     env,
@@ -321,8 +327,8 @@ function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { dis
     peers: () =>
       others().map(
         ({ id }) =>
-          (question, argument, timeoutMs) =>
-            ask(transport, id, question, { argument, timeoutMs }),
+          (question, argument) =>
+            ask(replicator, id, question, { argument }),
       ),
     integrity: () => (corruptionAlarm.isCorrupt || replicator.isStopping ? undefined : backend.integrity),
   });

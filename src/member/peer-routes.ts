@@ -16,7 +16,7 @@ import { ApiError, errors } from "../api/errors.ts";
 import { hexId } from "../api/ids.ts";
 import { ARCHIVE_REPORT, ARCHIVED_INDEX, type Report } from "../archive/member/report.ts";
 import { SETTINGS } from "../config/settings-question.ts";
-import { MEMBER_HEADER, type Question } from "../peer/question.ts";
+import { MEMBER_HEADER, type UntimedQuestion } from "../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
 import { MEMBERS, withAnnounced } from "../replication/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT } from "../replication/snapshots/snapshot-format.ts";
@@ -59,7 +59,7 @@ export interface PeerRouteDeps {
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
   /** Only a member with --archive has its routes. */
   readonly archiver?: { readonly report: Report } | undefined;
-  readonly settings?: SettingsCheck | undefined;
+  readonly settings: Pick<SettingsCheck, "answer">;
   readonly versions: () => Versions;
 }
 
@@ -82,15 +82,19 @@ interface Route {
 
 /** For requests that come from a process that is not a running member. */
 const get = (path: string, answer: Route["answer"]): Route => ({ method: "GET", path, answer });
-const serve = ({ method, path }: Question<unknown>, answer: Route["answer"]): Route => ({ method, path, answer });
+const serve = ({ method, path }: UntimedQuestion<unknown>, answer: Route["answer"]): Route => ({
+  method,
+  path,
+  answer,
+});
 
-function serveJson<Answer>(question: Question<Answer>, answer: () => NoInfer<Answer | Promise<Answer>>): Route {
+function serveJson<Answer>(question: UntimedQuestion<Answer>, answer: () => NoInfer<Answer | Promise<Answer>>): Route {
   return serve(question, async () => json(JSON.stringify(await answer())));
 }
 
 /** Serves all requests of peers to a running member, except for Raft messages and --join. Invalid input gets an error response. */
 export function createPeerRoutes(deps: PeerRouteDeps): PeerHttpHandler {
-  const routes = [...etcdRoutes(deps), ...quorateRoutes(deps), ...archiveRoutes(deps), ...settingsRoutes(deps)];
+  const routes = [...etcdRoutes(deps), ...quorateRoutes(deps), ...archiveRoutes(deps)];
   const dispatch: PeerHttpHandler = async (method, path, body, headers, address = "") => {
     const route = routes.find((each) => matches(each, path));
     if (route === undefined) return deps.copies(path);
@@ -129,6 +133,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(HISTORY, ({ body }) => deps.history(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
+    serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(SERVICE, () => deps.service.answer()),
     serveJson(LINKS, () => deps.service.testLinks()),
     serve(ECHO, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
@@ -143,10 +148,6 @@ function archiveRoutes({ archiver }: PeerRouteDeps): Route[] {
     serve(ARCHIVED_INDEX, () => text(200, String(archiver.report.shipped?.index ?? 0))),
     serveJson(ARCHIVE_REPORT, () => archiver.report),
   ];
-}
-
-function settingsRoutes({ settings }: PeerRouteDeps): Route[] {
-  return settings === undefined ? [] : [serveJson(SETTINGS, () => settings.answer())];
 }
 
 function text(status: number, message: string): PeerHttpAnswer {

@@ -9,7 +9,12 @@ import { PeerCallError, type PeerRequest, type PeerResponse, type PeerTransport 
 export const MEMBER_HEADER = "x-quorate-member";
 
 /** The caller and the route (src/member/peer-routes.ts) share this declaration. */
-export interface Question<Answer> {
+export interface Question<Answer> extends UntimedQuestion<Answer> {
+  timeoutMs(electionMs: number): number;
+}
+
+/** A question whose callers all have their own deadline, such as that of a client. */
+export interface UntimedQuestion<Answer> {
   readonly method: "GET" | "POST";
   /** A path that ends with a slash is followed by `Call.argument`. */
   readonly path: string;
@@ -22,8 +27,15 @@ export interface Question<Answer> {
   authorOf?(answer: Answer): string | undefined;
 }
 
-/** The timeout belongs to the call, because it depends on what waits for the answer. */
-export interface Call extends Pick<PeerRequest, "timeoutMs" | "signal" | "headers" | "body"> {
+export interface Asker {
+  readonly transport: Pick<PeerTransport, "request">;
+  /** When the scope ends, its open questions end as `silent`. */
+  readonly scope: { readonly signal: AbortSignal };
+}
+
+export interface Call extends Pick<PeerRequest, "headers" | "body"> {
+  /** Only for a caller that has its own deadline. */
+  readonly timeoutMs?: number | undefined;
   readonly argument?: string;
 }
 
@@ -41,18 +53,30 @@ export type Unanswered =
 
 /** Rejects only because of a bug. */
 export function ask<Answer>(
-  transport: Pick<PeerTransport, "request">,
+  asker: Asker & { readonly electionMs: number },
   peer: NodeId,
   question: Question<Answer>,
-  { argument = "", ...call }: Call,
+  call: Call = {},
+): Promise<Outcome<Answer>> {
+  const timeoutMs = call.timeoutMs ?? question.timeoutMs(asker.electionMs);
+  return askWithin(asker, peer, question, { ...call, timeoutMs });
+}
+
+/** Like `ask`, for a question that declares no timeout. */
+export function askWithin<Answer>(
+  { transport, scope: { signal } }: Asker,
+  peer: NodeId,
+  question: UntimedQuestion<Answer>,
+  { argument = "", ...call }: Call & { readonly timeoutMs: number },
 ): Promise<Outcome<Answer>> {
   const { method, path, limits } = question;
-  return outcomeOf(question, transport.request(peer, { method, path: path + argument, ...limits, ...call }), peer);
+  const request = { method, path: path + argument, signal, ...limits, ...call };
+  return outcomeOf(question, transport.request(peer, request), peer);
 }
 
 /** A member that starts or heals knows only URLs. It gives no `peer`, and accepts the answer of any member. */
 export async function outcomeOf<Answer>(
-  question: Question<Answer>,
+  question: UntimedQuestion<Answer>,
   pending: Promise<PeerResponse>,
   peer?: NodeId,
 ): Promise<Outcome<Answer>> {
@@ -74,7 +98,7 @@ function isOther(author: unknown, peer: NodeId | undefined): boolean {
   return author !== undefined && peer !== undefined && author !== hexId(peer);
 }
 
-function read<Answer>(question: Question<Answer>, response: PeerResponse): Answer | undefined {
+function read<Answer>(question: UntimedQuestion<Answer>, response: PeerResponse): Answer | undefined {
   try {
     return response.status === 200 ? question.read(response) : question.readError?.(response);
   } catch (error) {

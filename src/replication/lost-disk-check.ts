@@ -58,6 +58,7 @@ function announcementIn(entry: Entry) {
 export const MEMBERS: Question<readonly MemberRecord[]> = {
   method: "GET",
   path: "/members",
+  timeoutMs: (electionMs) => electionMs,
   read: (response) => parseMembersResponse(response).members,
 };
 
@@ -120,9 +121,9 @@ export class LostDiskCheck {
 
   async #ask(id: NodeId, isPatient: boolean): Promise<void> {
     if (this.admits(id)) return;
-    const { transport, log, onRefused, electionMs } = this.#deps;
-    const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : electionMs;
-    const outcome = await ask(transport, id, MEMBERS, { timeoutMs }).catch(onRefused);
+    const { log, onRefused, electionMs } = this.#deps;
+    const timeoutMs = isPatient ? forDistance(PATIENT_MS, electionMs) : undefined;
+    const outcome = await ask(this.#deps, id, MEMBERS, { timeoutMs }).catch(onRefused);
     if (outcome === undefined) return;
     if (outcome.kind !== "answered") {
       // For example, the peer is down or still starting.

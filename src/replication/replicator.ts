@@ -215,6 +215,10 @@ export class Replicator {
     return this.#node.softState;
   }
 
+  get electionMs(): number {
+    return this.config.electionMs;
+  }
+
   get isLeader(): boolean {
     return this.role.role === "leader";
   }

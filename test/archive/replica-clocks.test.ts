@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { ClusterClock } from "../../src/archive/member/cluster-clock.ts";
 import type { Context } from "../../src/archive/member/context.ts";
+import { KnownPeers } from "../../src/replication/known-peers.ts";
+import type { Replicator } from "../../src/replication/replicator.ts";
 import { clusterOf, memberOf } from "../member/fakes.ts";
 import { FakeEnv } from "../support/fake-env.ts";
 
@@ -11,15 +13,20 @@ test.each([
   ["replicas do not correct", "replica", 0],
 ] as const)("the clocks of two %s the time of the leader", async (_, role, correctionMs) => {
   const env = new FakeEnv();
-  const report = { time: env.wallClock() + HOUR_MS, ageMs: 0, writers: [], isFit: true, hasKeys: false };
+  const request = async (id: bigint) => {
+    const answer = { member: `${id}`, settings: {}, now: env.wallClock() + HOUR_MS };
+    return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
+  };
   const replicator = {
     env,
     memberId: 1n,
-    config: { electionMs: 1_000 },
+    electionMs: 1_000,
+    scope: new AbortController(),
     machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { role }), memberOf(3n, { role })]) },
-    transport: { request: async () => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(report)) }) },
+    transport: { request, activeSince: () => 1 },
   };
-  const clock = new ClusterClock({ replicator, problems: new Map() } as unknown as Context);
+  const peers = new KnownPeers(replicator as unknown as Replicator);
+  const clock = new ClusterClock({ replicator, peers, problems: new Map() } as unknown as Context);
   await clock.compare(true, () => undefined);
   expect(clock.time() - env.wallClock()).toBe(correctionMs);
 });

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { LeaseKeepAliveResponse, LeaseTimeToLiveResponse } from "../../proto/generated/etcdserverpb.ts";
 import { LeaseInternalResponse } from "../../proto/generated/leasepb.ts";
@@ -17,7 +17,7 @@ import { HISTORY } from "../../src/member/lifecycle/history/report.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../src/member/peer-routes.ts";
 import { ECHO, LINKS, SERVICE } from "../../src/member/service/service-questions.ts";
 import { HASH } from "../../src/member/upkeep/corruption-check.ts";
-import { ask, MEMBER_HEADER, type Question } from "../../src/peer/question.ts";
+import { ask, askWithin, MEMBER_HEADER, type UntimedQuestion } from "../../src/peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../src/peer/transport.ts";
 import { MEMBERS } from "../../src/replication/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT } from "../../src/replication/snapshots/snapshot-format.ts";
@@ -29,7 +29,7 @@ const OTHER = 0xa3n;
 type Body = string | Uint8Array;
 
 interface Row {
-  readonly question: Question<unknown>;
+  readonly question: UntimedQuestion<unknown>;
   /** A function gets the id of the member, which the answer names. */
   readonly valid: Body | ((member: string) => object);
   readonly answer: unknown;
@@ -103,11 +103,11 @@ const rows: Record<string, Row> = {
   WANTED: { question: WANTED, valid: '{"from":1,"to":2}', answer: { from: 1, to: 2 }, invalid: '{"from":1}' },
 };
 
-const askWith = (question: Question<unknown>, request: PeerTransport["request"]) =>
-  ask({ request }, PEER, question, { timeoutMs: 1_000 });
+const askWith = (question: UntimedQuestion<unknown>, request: PeerTransport["request"]) =>
+  askWithin({ transport: { request }, scope: new AbortController() }, PEER, question, { timeoutMs: 1_000 });
 
 /** Without `from`, the response is that of etcd or of an earlier release. */
-function outcomeFor(question: Question<unknown>, status: number, body: Body, from?: bigint) {
+function outcomeFor(question: UntimedQuestion<unknown>, status: number, body: Body, from?: bigint) {
   const headers = { "x-etcd-cluster-id": "c1", [MEMBER_HEADER]: from?.toString(16) };
   return askWith(question, async () => ({ status, headers, body: Buffer.from(body) }));
 }
@@ -116,7 +116,7 @@ test("the table has every question", () => {
   const sources = projectFiles(/^src\/.*\.ts$/).map((file) =>
     readFileSync(new URL(`../../${file}`, import.meta.url), "utf8"),
   );
-  const declared = sources.flatMap((source) => source.match(/(?<=const )\w+(?=: Question<)/g) ?? []);
+  const declared = sources.flatMap((source) => source.match(/(?<=const )\w+(?=: (?:Untimed)?Question<)/g) ?? []);
   expect(Object.keys(rows).sort()).toEqual(declared.sort());
 });
 
@@ -159,6 +159,18 @@ test("an unknown lease is an answer, although it has the status of an unknown ro
     kind: "answered",
     answer: "unknown lease",
   });
+});
+
+test("a request has the signal of its scope, and the timeout of its question unless the caller has a deadline", async () => {
+  const request = vi.fn<PeerTransport["request"]>().mockRejectedValue(new PeerCallError("no answer", true));
+  const asker = { transport: { request }, scope: new AbortController(), electionMs: 300 };
+  await ask(asker, PEER, STALLS);
+  await ask(asker, PEER, STALLS, { timeoutMs: 7 });
+  asker.scope.abort();
+  expect(request.mock.calls.map(([, { timeoutMs, signal }]) => [timeoutMs, signal?.aborted])).toEqual([
+    [1_500, true],
+    [7, true],
+  ]);
 });
 
 test("a bug is not taken for silence", async () => {

@@ -1,6 +1,7 @@
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Archive } from "../../src/archive/archive.ts";
 import type { Config } from "../../src/config/config.ts";
+import { sharedSettings } from "../../src/config/shared-settings.ts";
 import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/start/restored-machine.ts";
 import type { Member } from "../../src/member/member.ts";
@@ -210,6 +211,8 @@ export class Life implements Owner {
         log,
         disk,
         passwords: fakePasswords,
+        // Released versions have no default.
+        sharedSettings: () => sharedSettings(config),
         archive: this.#deps.archiveOf(this),
         replayRoom: drawReplayRoom(machine.random.split(this.name)),
         observer: new Measurements(),

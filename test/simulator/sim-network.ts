@@ -553,20 +553,25 @@ export class Network {
   #call(from: number, owner: Owner, to: number, request: PeerRequest): Promise<PeerResponse> {
     const { world, random } = this.#deps;
     return new Promise((resolve, reject) => {
-      const fail = (message: string, connected: boolean, cause?: Error): void => {
+      const aborted = (): void => fail("aborted", wasSent);
+      const settled = (): void => {
         timer.cancel();
+        request.signal?.removeEventListener("abort", aborted);
+      };
+      const fail = (message: string, connected: boolean, cause?: Error): void => {
+        settled();
         reject(new PeerCallError(message, connected, cause));
       };
       let wasSent = false;
       const timer = world.schedule(owner, request.timeoutMs, "call timed out", () => fail("timed out", wasSent));
       if (request.signal?.aborted) return fail("aborted", false);
-      request.signal?.addEventListener("abort", () => fail("aborted", wasSent), { once: true });
+      request.signal?.addEventListener("abort", aborted);
       const answer = ({ status, body = "", headers = {} }: Partial<PeerHttpAnswer> & { status: number }): void => {
         const back = this.transit(to, from);
         if (back === undefined || random.chance(this.weather.drop)) return;
         const bytes = Buffer.from(body);
         const arrive = (): void => {
-          timer.cancel();
+          settled();
           resolve({ status, headers: inLowerCase(headers), body: bytes });
         };
         const onPassed = () => world.schedule(owner, back, "call answered", arrive, hashBytes(bytes));

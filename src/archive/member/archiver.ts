@@ -138,11 +138,9 @@ export class Archiver implements Part {
 
   /** This work is not part of the rounds, because it must go on while a call to the archive hangs. */
   ticked(): void {
-    const { notes, retentions } = this.#tools;
+    const { notes } = this.#tools;
     this.#times.tick();
-    if (!notes.isOpen) return;
-    retentions.tick();
-    notes.tick();
+    if (notes.isOpen) notes.tick();
   }
 
   roleChanged({ role }: SoftState): void {

@@ -1,8 +1,5 @@
 import { CLOCK_TOLERANCE_MS } from "../marks.ts";
 import type { Context } from "./context.ts";
-import { reportsOfPeers } from "./report.ts";
-
-const COMPARE_EVERY_MS = 60_000;
 
 /** The time that most members have, without the replicas. So one wrong clock, even the leader's, does not give the archive wrong times. */
 export class ClusterClock {
@@ -11,7 +8,8 @@ export class ClusterClock {
   /** The wall clock minus the monotonic one. It changes when the wall clock is set. */
   #offsetMs: number;
   #setAt = Number.NEGATIVE_INFINITY;
-  #dueAt = Number.NEGATIVE_INFINITY;
+  /** Whether most clocks have agreed since the wall clock was set. Until then, each comparison asks afresh. */
+  #isSettled = false;
 
   constructor(context: Context) {
     const { env } = context.replicator;
@@ -24,28 +22,31 @@ export class ClusterClock {
     if (Math.abs(time - now - this.#offsetMs) > CLOCK_TOLERANCE_MS) {
       this.#correctionMs = 0;
       this.#setAt = now;
-      this.#dueAt = now;
+      this.#isSettled = false;
     }
     this.#offsetMs = time - now;
     return Math.floor(time + this.#correctionMs);
   }
 
-  /** Compares the clocks if that is due. `onShift` learns by how much the times since a moment (env.now()) were wrong. */
+  /** Compares the clocks. `onShift` learns by how much the times since a moment (env.now()) were wrong. */
   async compare(isUrgent: boolean, onShift: (since: number, ms: number) => void): Promise<void> {
-    const { replicator, problems } = this.#context;
+    const { replicator, peers, problems } = this.#context;
     this.time();
     const askedAt = replicator.env.now();
-    if (!isUrgent && askedAt < this.#dueAt) return;
-    const reports = (await reportsOfPeers(this.#context)).filter(
-      ({ errorMs, role }) => role !== "replica" && errorMs < CLOCK_TOLERANCE_MS / 3,
+    const told = isUrgent || !this.#isSettled ? await peers.askAfresh() : peers.all();
+    const usable = told.filter(
+      (facts) =>
+        facts.askedAt >= this.#setAt &&
+        facts.errorMs < CLOCK_TOLERANCE_MS / 3 &&
+        replicator.machine.cluster.member(facts.id)?.role !== "replica",
     );
     this.time();
     if (this.#setAt > askedAt) return;
-    const clocks = [0, ...reports.map(({ aheadMs }) => Math.round(aheadMs))];
+    const clocks = [0, ...usable.map(({ aheadMs }) => Math.round(aheadMs))];
     const isCommon = (clock: number): boolean =>
       clocks.filter((other) => Math.abs(other - clock) <= CLOCK_TOLERANCE_MS).length > clocks.length / 2;
     const common = clocks.find(isCommon);
-    if (common !== undefined) this.#dueAt = askedAt + COMPARE_EVERY_MS;
+    this.#isSettled = common !== undefined;
     const hasPeers = replicator.machine.cluster
       .members()
       .some(({ id, role }) => id !== replicator.memberId && role !== "replica");

@@ -3,6 +3,7 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Wal } from "../../../storage/wal/wal.ts";
 import type { ArchiveConfig } from "../../config/archive.ts";
 import type { History } from "../../datadir/history/history-file.ts";
+import type { KnownPeers } from "../../replication/known-peers.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Databases } from "../../replication/snapshots/databases.ts";
 import type { Archive } from "../archive.ts";
@@ -20,6 +21,7 @@ export interface ReplayRoom {
 export interface ArchiverDeps {
   readonly archive: Archive;
   readonly settings: ArchiveConfig;
+  readonly peers: KnownPeers;
   readonly disk: Disk;
   readonly wal: Pick<Wal, "read" | "firstIndex" | "segmentCount">;
   readonly databases: Pick<Databases, "open">;

@@ -1,12 +1,8 @@
 import { hexId } from "../../api/ids.ts";
-import { SETTINGS } from "../../config/settings-question.ts";
 import { optional, shape, text } from "../../platform/json-shape.ts";
+import type { PeerFacts } from "../../replication/known-peers.ts";
 import type { Context } from "./context.ts";
 import type { Notes } from "./notes.ts";
-import { askPeer, reportOf } from "./report.ts";
-
-/** A peer that is connected but has not told its retention is asked again after this long. */
-const RETRY_MS = 10_000;
 
 /** It stops only the pruning. The backup goes on. */
 export class UnknownRetentionError extends Error {}
@@ -18,12 +14,11 @@ export class UnknownRetentionError extends Error {}
 export class Retentions {
   readonly #context: Context;
   readonly #notes: Notes;
-  /** A flag changes only with a restart, which shows as a new connection. So one answer for each connection is enough. */
-  readonly #questions = new Map<bigint, { readonly connectedAt: number; againAt: number }>();
 
   constructor(context: Context, notes: Notes) {
     this.#context = context;
     this.#notes = notes;
+    context.peers.onTold((facts) => this.#note(facts));
   }
 
   get longestKnownMs(): number {
@@ -45,22 +40,7 @@ export class Retentions {
   }
 
   async askAll(): Promise<void> {
-    await Promise.all(this.#peers.map(({ id }) => this.#ask(id)));
-  }
-
-  /** Called once per heartbeat interval. */
-  tick(): void {
-    const { env, transport } = this.#context.replicator;
-    for (const { id } of this.#peers) {
-      const connectedAt = transport.activeSince(id);
-      const last = this.#questions.get(id);
-      if (connectedAt === undefined || (last?.connectedAt === connectedAt && env.now() < last.againAt)) continue;
-      const question = { connectedAt, againAt: Number.POSITIVE_INFINITY };
-      this.#questions.set(id, question);
-      void this.#ask(id).then((hasTold) => {
-        if (!hasTold) question.againAt = env.now() + RETRY_MS;
-      });
-    }
+    for (const facts of await this.#context.peers.askAfresh()) this.#note(facts);
   }
 
   get #peers() {
@@ -72,14 +52,9 @@ export class Retentions {
     return this.#peers.filter(({ id }) => this.#notes.retentionOf(id) === undefined);
   }
 
-  async #ask(peer: bigint): Promise<boolean> {
-    let ms = (await reportOf(this.#context, peer))?.retentionMs;
-    if (ms === undefined) {
-      const outcome = await askPeer(this.#context, peer, SETTINGS);
-      if (outcome.kind === "answered") ms = retentionInSettings(outcome.answer.settings);
-    }
-    if (ms !== undefined) this.#notes.setRetention(peer, ms);
-    return ms !== undefined;
+  #note({ id, settings }: PeerFacts): void {
+    const ms = retentionInSettings(settings);
+    if (ms !== undefined) this.#notes.setRetention(id, ms);
   }
 }
 
@@ -90,10 +65,7 @@ const isSettings = shape<Settings>({
   "archive-retention": optional(text),
 });
 
-/**
- * Reads the shared settings of a peer whose report has no retention: it runs 0.4.0, or does not write to an archive. Returns 0 in
- * the second case, and undefined if the answer does not say.
- */
+/** Returns 0 for a peer that does not write to an archive, and undefined if its settings do not say. */
 export function retentionInSettings(settings: unknown): number | undefined {
   if (!isSettings(settings)) return undefined;
   if (settings.archive === "none" || settings["archive-read-only"] === "true") return 0;

@@ -73,7 +73,10 @@ export class Notes {
     const saved = await this.#read(FILE, isSaved);
     const single = await this.#read(FILE_OF_ONE_ENTRY, isEntryId);
     this.addEntries([...(saved?.entries ?? []), ...(single ? [single] : [])]);
-    for (const { member, ms } of saved?.retentions ?? []) this.#retentions.set(member, ms);
+    for (const { member, ms } of saved?.retentions ?? []) {
+      // A peer may have told a newer value since the start.
+      if (!this.#retentions.has(member)) this.#retentions.set(member, ms);
+    }
     if (saved) state.sealedAge = { ms: saved.sealedAgeMs, learnedAt: replicator.env.now() - saved.runSinceMs };
     this.#failedReplay = saved?.failedReplay;
     this.#isOpen = !signal.aborted;

@@ -48,9 +48,9 @@ export interface FailedReplay {
 }
 
 export interface Report {
-  /** The wall clock of the member, without a correction. */
+  /** The wall clock of the member, without a correction. Only members before 0.6 use it. */
   readonly time: number;
-  /** Its --archive-retention. 0.4.0 does not report it. */
+  /** Its --archive-retention. Only members of 0.5 use it. */
   readonly retentionMs?: number | undefined;
   readonly archiveId?: string | undefined;
   readonly shipped?: HistoryPoint | undefined;
@@ -128,6 +128,7 @@ const isReport = shape<Report>({
 export const ARCHIVE_REPORT: Question<Report> = {
   method: "GET",
   path: "/quorate/archive/report",
+  timeoutMs: (electionMs) => electionMs,
   read: ({ body }) => parseAs(isReport, body),
 };
 
@@ -135,6 +136,7 @@ export const ARCHIVE_REPORT: Question<Report> = {
 export const ARCHIVED_INDEX: Question<number> = {
   method: "GET",
   path: "/quorate/archive",
+  timeoutMs: (electionMs) => electionMs,
   read: ({ body }) => parseAs((value): value is number => count(value), body),
 };
 
@@ -145,19 +147,19 @@ interface Asker {
 
 /** A missing answer is not logged. The lag and the age of the verification show a lasting silence. */
 export function askPeer<Answer>({ replicator, signal }: Asker, peer: bigint, question: Question<Answer>) {
-  return ask(replicator.transport, peer, question, { timeoutMs: replicator.config.electionMs, signal });
+  const { transport, electionMs } = replicator;
+  // The archiver outlives the scope of the replicator, for its last upload.
+  return ask({ transport, electionMs, scope: { signal } }, peer, question);
 }
 
 export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer, ARCHIVE_REPORT).then(answerIn);
 
-/** Returns the reports of all peers that answer. `aheadMs` compares their clock with this one, give or take `errorMs`. */
+/** Returns the reports of all peers that answer. */
 export async function reportsOfPeers(context: Asker) {
-  const { env, machine, memberId } = context.replicator;
-  const askedAt = env.now();
+  const { machine, memberId } = context.replicator;
   const one = async ({ id, role }: ClusterMember) => {
     const report = id === memberId ? undefined : await reportOf(context, id);
-    const errorMs = (env.now() - askedAt) / 2;
-    return report ? [{ ...report, id, role, errorMs, aheadMs: report.time + errorMs - env.wallClock() }] : [];
+    return report ? [{ ...report, id, role }] : [];
   };
   return (await Promise.all(machine.cluster.members().map(one))).flat();
 }

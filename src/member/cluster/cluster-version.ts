@@ -13,7 +13,7 @@ import { requestUnlessOnKeys } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 import type { Versions } from "./versions.ts";
 
-export interface ClusterVersionDeps extends Pick<Replicator, "log" | "memberId"> {
+export interface ClusterVersionDeps extends Pick<Replicator, "log" | "memberId" | "scope"> {
   readonly versions: () => Versions;
   readonly cluster: Cluster;
   readonly transport: Pick<PeerTransport, "request">;
@@ -26,6 +26,7 @@ export interface ClusterVersionDeps extends Pick<Replicator, "log" | "memberId">
 export const VERSION: Question<string> = {
   method: "GET",
   path: "/version",
+  timeoutMs: (electionMs) => forDistance(4_000, electionMs),
   read({ body }) {
     const version: unknown = JSON.parse(body.toString())?.etcdserver;
     return typeof version === "string" && /^\d+\.\d+\.\d+/.test(version) ? version : undefined;
@@ -73,18 +74,19 @@ export class ClusterVersion {
 
   /** Returns the lowest version that the members report, as X.Y.0. Undefined if one of them does not answer. */
   async lowestReported(): Promise<string | undefined> {
+    const { scope, electionMs } = this.#deps;
     // A client waits for this, by default for five seconds.
-    const lowest = lowestOf(await this.#reported(this.#deps.pollMs / 2));
+    const lowest = lowestOf(await this.#reported(scope, VERSION.timeoutMs(electionMs) / 2));
     return lowest && withoutPatch(lowest);
   }
 
-  #reported(timeoutMs: number): Promise<(string | undefined)[]> {
-    return Promise.all(this.#deps.cluster.members().map((member) => this.#versionOf(member.id, timeoutMs)));
+  #reported(scope: Scope, timeoutMs?: number): Promise<(string | undefined)[]> {
+    return Promise.all(this.#deps.cluster.members().map((member) => this.#versionOf(member.id, scope, timeoutMs)));
   }
 
   async #decide(term: Scope): Promise<void> {
-    const { cluster, log, propose, pollMs } = this.#deps;
-    const versions = await this.#reported(pollMs);
+    const { cluster, log, propose } = this.#deps;
+    const versions = await this.#reported(term);
     if (term.hasEnded) return;
     const { enabled, targetVersion } = cluster.downgrade;
     const lowest = lowestOf(versions);
@@ -125,10 +127,10 @@ export class ClusterVersion {
     return undefined;
   }
 
-  async #versionOf(id: bigint, timeoutMs: number): Promise<string | undefined> {
+  async #versionOf(id: bigint, scope: Scope, timeoutMs?: number): Promise<string | undefined> {
     if (id === this.#deps.memberId) return this.#deps.versions().server;
     const { log, transport, electionMs } = this.#deps;
-    const outcome = await ask(transport, id, VERSION, { timeoutMs: forDistance(timeoutMs, electionMs) });
+    const outcome = await ask({ transport, scope, electionMs }, id, VERSION, { timeoutMs });
     if (outcome.kind === "answered") return outcome.answer;
     log.debug({ "remote-peer-id": hexId(id), error: whyUnanswered(outcome) }, "failed to get a member's version");
     return undefined;

@@ -9,7 +9,7 @@ import type { Credentials } from "../../api/caller.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
 import { addedMemberIdOf } from "../../api/ids.ts";
 import { MAX_REPLICAS } from "../../config/join.ts";
-import { ask, type Question } from "../../peer/question.ts";
+import { askWithin, type UntimedQuestion } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { waitUntilApplied } from "../../replication/applied-wait.ts";
@@ -54,7 +54,7 @@ const NO_CONTEXT = new Uint8Array(0);
 type Refusal = (view: View) => ApiError | undefined;
 
 /** The argument is the decimal id of the learner. The answer has the members after the promotion. */
-export const PROMOTION: Question<readonly Member[]> = {
+export const PROMOTION: UntimedQuestion<readonly Member[]> = {
   method: "POST",
   path: "/members/promote/",
   read: ({ body }) => parseMembersJson(body.toString()).map(listedMember),
@@ -283,7 +283,7 @@ export class Membership {
     timeoutMs: number,
   ): Promise<readonly Member[] | undefined> {
     const headers = token === undefined ? {} : { Authorization: token };
-    const outcome = await ask(this.#deps.transport, leader, PROMOTION, { argument: String(id), headers, timeoutMs });
+    const outcome = await askWithin(this.#deps, leader, PROMOTION, { argument: String(id), headers, timeoutMs });
     if (outcome.kind === "answered") return outcome.answer;
     if (outcome.kind === "silent") {
       if (outcome.error.connected) throw errors.timeoutConnectionLost;

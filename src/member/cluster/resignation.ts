@@ -21,6 +21,8 @@ export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
 export const STALLS: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
   method: "GET",
   path: "/quorate/strain",
+  // A blocked leader needs long to read the answer.
+  timeoutMs: (electionMs) => 5 * electionMs,
   read({ body }) {
     const [ms = "", ...reached] = body.toString().trim().split(" ");
     return /^\d+$/.test(ms) ? { ms: Number(ms), reached } : undefined;
@@ -209,9 +211,8 @@ export class Resignation {
 
   /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
   async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
-    const { replicator, electionMs } = this.#deps;
-    // A blocked leader needs long to read the answer.
-    const stalls = answerIn(await ask(replicator.transport, id, STALLS, { timeoutMs: 5 * electionMs }));
+    const { replicator } = this.#deps;
+    const stalls = answerIn(await ask(replicator, id, STALLS));
     if (stalls === undefined) return Number.POSITIVE_INFINITY;
     const others = voters.filter((other) => other !== replicator.memberId && stalls.reached.includes(hexId(other)));
     const canWin = others.length + 1 >= majority(voters.length);

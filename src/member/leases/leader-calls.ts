@@ -3,12 +3,14 @@ import type { SoftState } from "../../../raft/types.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import { ask, type Outcome, type Question } from "../../peer/question.ts";
+import { askWithin, type Outcome, type UntimedQuestion } from "../../peer/question.ts";
 import { type HttpHeaders, PeerCallError, type PeerTransport } from "../../peer/transport.ts";
 import type { Env } from "../../platform/env.ts";
+import type { Scope } from "../../replication/scope.ts";
 
 export interface LeaderCallsDeps {
   readonly env: Env;
+  readonly scope: Scope;
   readonly transport: Pick<PeerTransport, "request" | "roundTripMs">;
   readonly softState: () => SoftState;
   readonly memberId: bigint;
@@ -38,7 +40,7 @@ export class LeaderCalls {
   }
 
   /** The request confirms the leader only for the requests of clients that this member has received before this call. */
-  ask<Answer>(question: Question<Answer>, body: Buffer, end: number): Promise<Outcome<Answer>> {
+  ask<Answer>(question: UntimedQuestion<Answer>, body: Buffer, end: number): Promise<Outcome<Answer>> {
     const { env, transport, memberId, softState } = this.#deps;
     const { leader, term } = softState();
     const attemptMs = Math.max(ATTEMPT_MS, ATTEMPT_ROUND_TRIPS * (transport.roundTripMs(leader) ?? 0));
@@ -46,7 +48,7 @@ export class LeaderCalls {
     const headers = { [FOLLOWER_HEADER]: `${hexId(memberId)} ${term}` };
     return new Promise((resolve, reject) => {
       this.#waits.add(reject);
-      void ask(transport, leader, question, { headers, body, timeoutMs })
+      void askWithin(this.#deps, leader, question, { headers, body, timeoutMs })
         .then(resolve, reject)
         .finally(() => this.#waits.delete(reject));
     });

@@ -8,34 +8,29 @@ import { leaseGuard } from "./lease-guard.ts";
 
 /**
  * Stores the remaining time of long leases now and then, so that a new leader does not count it from the start (L-10).
- * Runs on every member; only a leader has something to store.
  */
 export class LeaseCheckpoints {
   readonly #replicator: Replicator;
   readonly #clock: LeaseClock;
   readonly #env: Env;
-  readonly #scope: Scope;
 
   constructor(replicator: Replicator, clock: LeaseClock, env: Env) {
     this.#replicator = replicator;
     this.#clock = clock;
     this.#env = env;
-    this.#scope = replicator.scope.child(env);
   }
 
-  start(): void {
+  lead(term: Scope): void {
     const { config, log } = this.#replicator;
-    this.#scope.after(config.limits.leaseCheckpointScanMs, () => {
-      this.#store()
-        .catch((error: unknown) => {
-          if (error === errors.notLeader || error === errors.stopped) return;
-          log.warn({ error: String(error) }, "failed to store the remaining time of leases");
-        })
-        .finally(() => this.start());
-    });
+    term.child(this.#env).every(config.limits.leaseCheckpointScanMs, () =>
+      this.#store(term).catch((error: unknown) => {
+        if (error === errors.notLeader || error === errors.stopped) return;
+        log.warn({ error: String(error) }, "failed to store the remaining time of leases");
+      }),
+    );
   }
 
-  async #store(): Promise<void> {
+  async #store(term: Scope): Promise<void> {
     const { config, machine } = this.#replicator;
     // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
     // have, and would not remove it for a renewal.
@@ -46,7 +41,7 @@ export class LeaseCheckpoints {
     for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds, job)) {
       if (id === undefined) await job.nextSlice();
       else ids.push(id);
-      if (this.#scope.hasEnded) return;
+      if (term.hasEnded) return;
       if (ids.length >= leaseCheckpointsPerEntry) await this.#propose(ids.splice(0));
     }
     await this.#propose(ids);

@@ -7,6 +7,7 @@ import type { Env } from "../../platform/env.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
+import type { Scope } from "../../replication/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { CheckpointRemovals } from "./checkpoint-removals.ts";
@@ -28,6 +29,7 @@ export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
   readonly requests: LeaseRequests;
   readonly #replicator: Replicator;
+  readonly #checkpoints: LeaseCheckpoints | undefined;
   readonly #workingTime: WorkingTime;
   #promotedTerm = 0;
   /** The commit index at the last tick that moved the clock on. */
@@ -59,7 +61,7 @@ export class LeaseKeeper implements Part {
       observer: replicator.observer,
       limits: config.limits,
     });
-    if (config.leaseCheckpoints) new LeaseCheckpoints(replicator, this.clock, clock).start();
+    this.#checkpoints = config.leaseCheckpoints ? new LeaseCheckpoints(replicator, this.clock, clock) : undefined;
     const changes = new UnappliedChanges(raft, () => machine.appliedIndex);
     this.requests = new LeaseRequests({
       env,
@@ -104,6 +106,10 @@ export class LeaseKeeper implements Part {
     if (machine.appliedIndex < this.#awaitedIndex) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();
+  }
+
+  lead(term: Scope): void {
+    this.#checkpoints?.lead(term);
   }
 
   roleChanged({ role }: SoftState): void {

@@ -2,12 +2,12 @@
 import { decode } from "../../../proto/codec.ts";
 import { LeaseKeepAliveResponse, type LeaseTimeToLiveResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { LeaseInternalResponse } from "../../../proto/generated/leasepb.ts";
-import type { Question } from "../../peer/question.ts";
+import type { UntimedQuestion } from "../../peer/question.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
 import { decodeOutcomes } from "./renewal-batch.ts";
 
 /** See renewal-batch.ts. Members of etcd and of Quorate before 0.5 do not have this route. */
-export const RENEWALS: Question<number[]> = {
+export const RENEWALS: UntimedQuestion<number[]> = {
   method: "POST",
   path: "/quorate/renewals",
   // The response to a full batch has half of this size.
@@ -16,14 +16,14 @@ export const RENEWALS: Question<number[]> = {
 };
 
 /** The answer is the time-to-live in seconds, or 0 for an unknown lease. */
-export const RENEWAL: Question<number> = {
+export const RENEWAL: UntimedQuestion<number> = {
   method: "POST",
   path: "/leases",
   read: ({ body }) => decode(LeaseKeepAliveResponse, body).TTL,
   readError: (response) => (isLeaseUnknown(response) ? 0 : undefined),
 };
 
-export const TIME_TO_LIVE: Question<LeaseTimeToLiveResponse | "unknown lease"> = {
+export const TIME_TO_LIVE: UntimedQuestion<LeaseTimeToLiveResponse | "unknown lease"> = {
   method: "POST",
   path: "/leases/internal",
   read: ({ body }) => decode(LeaseInternalResponse, body).leaseTimeToLiveResponse,

@@ -1,6 +1,6 @@
 /** What a member without progress asks its peers. Members of etcd and of Quorate before 0.6 do not have these routes. */
 import { majority } from "../../../raft/quorum.ts";
-import { ask, type Call, type Outcome, type Question } from "../../peer/question.ts";
+import { askWithin, type Call, type Outcome, type Question, type UntimedQuestion } from "../../peer/question.ts";
 import { count, flag, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
@@ -34,12 +34,14 @@ const limits = { maxResponseBytes: ECHO_BYTES };
 export const SERVICE: Question<ServiceAnswer> = {
   method: "GET",
   path: "/quorate/service",
+  // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
+  timeoutMs: (electionMs) => electionMs,
   limits,
   read: ({ body }) => parseAs(isServiceAnswer, body),
   authorOf: ({ member }) => member,
 };
 
-export const LINKS: Question<LinksAnswer> = {
+export const LINKS: UntimedQuestion<LinksAnswer> = {
   method: "GET",
   path: "/quorate/links",
   limits,
@@ -48,14 +50,20 @@ export const LINKS: Question<LinksAnswer> = {
 };
 
 /** The answer is the body of the request. */
-export const ECHO: Question<Buffer> = { method: "POST", path: "/quorate/echo", limits, read: ({ body }) => body };
+export const ECHO: UntimedQuestion<Buffer> = {
+  method: "POST",
+  path: "/quorate/echo",
+  limits,
+  read: ({ body }) => body,
+};
 
 /** A peer is "down" if its port is closed, or if it says that it is starting. */
 export type NoAnswer = "down" | "unknown";
 
 export async function askService(replicator: Replicator, id: bigint): Promise<ServiceAnswer | NoAnswer> {
-  // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
-  return answerOrState(await askAndAbort(replicator, id, SERVICE, { timeoutMs: replicator.config.electionMs }));
+  return answerOrState(
+    await askAndAbort(replicator, id, SERVICE, { timeoutMs: SERVICE.timeoutMs(replicator.electionMs) }),
+  );
 }
 
 export async function askLinks(replicator: Replicator, id: bigint): Promise<LinksAnswer | NoAnswer | "unsupported"> {
@@ -101,15 +109,15 @@ function patienceMs({ config, transport }: Replicator, id: bigint, electionTimeo
 async function askAndAbort<Answer>(
   { scope, config, transport }: Replicator,
   id: bigint,
-  question: Question<Answer>,
-  call: Pick<Call, "body" | "timeoutMs">,
+  question: UntimedQuestion<Answer>,
+  call: Call & { readonly timeoutMs: number },
 ): Promise<Outcome<Answer>> {
-  const late = new AbortController();
-  const timer = scope.after(call.timeoutMs, () => late.abort());
+  const attempt = scope.child();
+  attempt.after(call.timeoutMs, () => attempt.end());
   const timeoutMs = call.timeoutMs + config.heartbeatMs;
   try {
-    return await ask(transport, id, question, { ...call, signal: late.signal, timeoutMs });
+    return await askWithin({ transport, scope: attempt }, id, question, { ...call, timeoutMs });
   } finally {
-    timer.cancel();
+    attempt.end();
   }
 }

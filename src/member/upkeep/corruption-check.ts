@@ -20,7 +20,7 @@ import {
   parsePosition,
 } from "./store-comparison.ts";
 
-export interface CorruptionCheckDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
+export interface CorruptionCheckDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId" | "electionMs"> {
   readonly cluster: Cluster;
   readonly alarms: Alarms;
   readonly transport: Pick<PeerTransport, "request" | "activeSince">;
@@ -55,6 +55,8 @@ interface Reply {
 export const HASH: Question<Reply> = {
   method: "GET",
   path: "/members/hashkv",
+  // Hashing a large store takes long.
+  timeoutMs: () => 120_000,
   read: (response) => (isOfMember(response) ? parseReply(response) : undefined),
 };
 
@@ -193,13 +195,13 @@ export class CorruptionCheck {
   }
 
   async #compare(revision: number, isFresh: boolean): Promise<Comparison> {
-    const [comparison, confirmed] = await this.#askTwice(revision, isFresh, this.#deps.limits.hashTimeoutMs);
+    const [comparison, confirmed] = await this.#askTwice(revision, isFresh);
     for (const suspect of confirmed) await this.#raise(suspect, comparison.answers, revision);
     return comparison;
   }
 
   /** Returns the last comparison, and the members whose stores were wrong twice. */
-  async #askTwice(revision: number, isFresh: boolean, timeoutMs: number): Promise<[Comparison, readonly Blame[]]> {
+  async #askTwice(revision: number, isFresh: boolean, timeoutMs?: number): Promise<[Comparison, readonly Blame[]]> {
     const first = await this.#ask(revision, isFresh, timeoutMs);
     const members = this.#deps.cluster.members().filter(({ role }) => role !== "replica").length;
     const suspects = blamed(first.answers, members);
@@ -217,7 +219,7 @@ export class CorruptionCheck {
     return [second, confirmed];
   }
 
-  async #ask(revision: number, isFresh: boolean, timeoutMs: number): Promise<Comparison> {
+  async #ask(revision: number, isFresh: boolean, timeoutMs?: number): Promise<Comparison> {
     const { env, cluster, memberId, position, hashKv } = this.#deps;
     const startedAt = env.now();
     const own = await hashKv(revision, isFresh).finally(() => (this.#hashingMs += env.now() - startedAt));
@@ -254,15 +256,21 @@ export class CorruptionCheck {
    * Asks another member for its hash, with etcd's peer request `/members/hashkv`. The reply has none if the member is down,
    * has compacted the revision, or does not apply it in time.
    */
-  async #replyOf(id: bigint, revision: number, isFresh: boolean, timeoutMs: number, own: Position): Promise<Reply> {
-    const { env, log, transport, requestTimeoutMs, limits } = this.#deps;
+  async #replyOf(
+    id: bigint,
+    revision: number,
+    isFresh: boolean,
+    timeoutMs: number | undefined,
+    own: Position,
+  ): Promise<Reply> {
+    const { env, log, requestTimeoutMs, limits } = this.#deps;
     const deadline = env.now() + requestTimeoutMs;
     const body = Buffer.from(JSON.stringify({ revision, ...(isFresh ? { fresh: true } : {}) }));
     const headers = { "Content-Type": "application/json" };
     let why = "";
     let position: Position | undefined;
     do {
-      const outcome = await ask(transport, id, HASH, { headers, body, timeoutMs });
+      const outcome = await ask(this.#deps, id, HASH, { headers, body, timeoutMs });
       if (outcome.kind === "answered") return outcome.answer;
       if (outcome.kind !== "invalid") {
         why = whyUnanswered(outcome);

@@ -81,6 +81,7 @@ export class Upkeep implements Part {
     });
     this.corruptionCheck = new CorruptionCheck({
       ...common,
+      electionMs: replicator.electionMs,
       position: () => positionOf(machine),
       finishedCompaction: () =>
         mvcc.compactRevision > 0 && mvcc.pendingCompaction === undefined ? mvcc.compactRevision : undefined,

@@ -9,6 +9,7 @@ import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 export const SNAPSHOT_FORMAT: Question<ReceivedFile[]> = {
   method: "GET",
   path: "/quorate/snapshot-format",
+  timeoutMs: (electionMs) => electionMs,
   read: ({ headers, body }) => (body.toString("latin1") === SEGMENTS_FORMAT ? receivedIn(headers) : undefined),
 };
 

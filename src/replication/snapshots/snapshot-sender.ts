@@ -149,10 +149,7 @@ export class SnapshotSender {
    * is sent to one that does not answer in time.
    */
   async #segmentsAt(to: NodeId): Promise<ReceivedFile[] | undefined> {
-    const { transport, electionMs } = this.#deps;
-    return answerIn(
-      await ask(transport, to, SNAPSHOT_FORMAT, { timeoutMs: electionMs, signal: this.#deps.scope.signal }),
-    );
+    return answerIn(await ask(this.#deps, to, SNAPSHOT_FORMAT));
   }
 
   #failed(to: NodeId): void {

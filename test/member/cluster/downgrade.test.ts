@@ -119,6 +119,7 @@ describe("the leader", () => {
     env = new FakeEnv();
     scope = new Scope(env);
     decider = new ClusterVersion({
+      scope: new Scope(env),
       ...deps,
       memberId: 1n,
       versions: () => ({ server: own, cluster: version, storage: version }),

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { SettingsCheck } from "../../../src/member/cluster/settings-check.ts";
+import { KnownPeers } from "../../../src/replication/known-peers.ts";
 import type { Replicator } from "../../../src/replication/replicator.ts";
 import { sleep } from "../../../src/replication/timers.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -27,20 +28,24 @@ function setUp() {
   const replicator = {
     env,
     memberId: 1n,
+    electionMs: 1_000,
+    scope: new AbortController(),
     log: { ...silent, warn: write, info: write },
     machine: { cluster: clusterOf(() => members) },
     transport: { request, activeSince: () => peer.since || undefined },
   };
-  const check = new SettingsCheck(replicator as unknown as Replicator, () => new Map([["archive", "a"]]));
+  const known = new KnownPeers(replicator as unknown as Replicator);
+  const check = new SettingsCheck(replicator as unknown as Replicator, known, () => new Map([["archive", "a"]]));
   const differingAfter = async (seconds: number, changes: Partial<typeof peer> = {}) => {
     Object.assign(peer, changes);
     for (let second = 0; second < seconds; second++) {
+      known.ticked();
       check.ticked();
       await env.advance(1_000);
     }
     return check.peers()[0]?.differing;
   };
-  return { peer, members, lines, differingAfter };
+  return { env, known, peer, members, lines, differingAfter };
 }
 
 test("a difference is logged once, is unknown while the peer is down, and ends with its restart", async () => {
@@ -75,11 +80,28 @@ test("a wrong clock is a difference, and a slow answer is none", async () => {
 
 test("nonsense is no difference", async () => {
   const { lines, differingAfter } = setUp();
-  const wrong = [{ member: "3" }, { now: "1" }, { settings: null }].map((field) =>
+  const wrong = [{ member: "3" }, { now: "1" }, { now: 1e300 }, { settings: null }].map((field) =>
     JSON.stringify({ member: "2", settings: { archive: "b" }, now: 1, ...field }),
   );
   for (const body of ["<html>", "null", "[]", ...wrong]) expect(await differingAfter(10, { body })).toBeUndefined();
   for (const archive of [undefined, {}, "x".repeat(600)])
     expect(await differingAfter(60, { body: "", archive })).toEqual([]);
+  expect(lines).toEqual([]);
+});
+
+test("a decision that asks afresh gets no old answer", async () => {
+  const { env, known, peer, differingAfter } = setUp();
+  const askAfresh = async () => (await Promise.all([known.askAfresh(), env.advance(10)]))[0];
+  await differingAfter(1);
+  peer.archive = "b";
+  expect(await askAfresh()).toMatchObject([{ settings: { archive: "b" } }]);
+  peer.status = 503;
+  expect(await askAfresh()).toEqual([]);
+});
+
+test("a late answer of a peer's former process replaces nothing", async () => {
+  const { lines, differingAfter } = setUp();
+  await differingAfter(3, { archive: "b", delayMs: 2_500 });
+  expect(await differingAfter(5, { archive: "a", delayMs: 0, since: 2 })).toEqual([]);
   expect(lines).toEqual([]);
 });

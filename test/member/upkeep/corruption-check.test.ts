@@ -52,6 +52,7 @@ let behindProxy: bigint;
 
 function start(times: { checkMs?: number; compactionCheckMs?: number }): CorruptionCheck {
   const check = new CorruptionCheck({
+    electionMs: 1_000,
     env,
     scope,
     log,

@@ -20,6 +20,7 @@ export interface Standing {
 export const STANDING: Question<Standing> = {
   method: "POST",
   path: "/quorate/priority",
+  timeoutMs: (electionMs) => 2 * electionMs,
   limits: { maxResponseBytes: MAX_STANDING_BYTES },
   read: ({ body }) => parseStanding(body),
   authorOf: ({ member }) => member,

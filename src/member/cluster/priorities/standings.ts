@@ -3,9 +3,8 @@ import { answerIn, ask, whyUnanswered } from "../../../peer/question.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import { assumedStanding, DEFAULT_PRIORITY, parseStanding, STANDING, type Standing } from "./standing.ts";
 
-/** Both are in election timeouts. A member that restarts with the default priority says nothing, so its standing must expire. */
+/** In election timeouts. A member that restarts with the default priority says nothing, so its standing must expire. */
 const VALID_FOR = 3;
-const TIMEOUT = 2;
 
 export interface StandingsDeps {
   readonly ownFor: (receiver: bigint) => Standing;
@@ -45,9 +44,9 @@ export class Standings {
 
   /** Resolves with whether the voter has given a valid answer. */
   async exchange(id: bigint): Promise<boolean> {
-    const { config, log, transport } = this.#replicator;
+    const { log } = this.#replicator;
     const body = Buffer.from(JSON.stringify(this.#deps.ownFor(id)));
-    const outcome = await ask(transport, id, STANDING, { body, timeoutMs: TIMEOUT * config.electionMs });
+    const outcome = await ask(this.#replicator, id, STANDING, { body });
     if (outcome.kind === "answered" || outcome.kind === "unsupported") {
       this.#accept(id, answerIn(outcome) ?? assumedStanding(hexId(id)));
       return true;

@@ -31,11 +31,7 @@ const MAX_ENTRY_BYTES = 4 << 20;
 const MAX_ANSWERING = 8;
 
 /** Asks one peer. A peer of another history is silent. */
-export type AskPeer = <Answer>(
-  question: Question<Answer>,
-  argument: string,
-  timeoutMs: number,
-) => Promise<Outcome<Answer>>;
+export type AskPeer = <Answer>(question: Question<Answer>, argument: string) => Promise<Outcome<Answer>>;
 
 export interface CopiesDeps {
   readonly env: Pick<Env, "random">;
@@ -54,10 +50,16 @@ type Wanted = { readonly keys: readonly string[] } | { readonly from: number; re
 export const COPIES: Question<readonly Entry[]> = {
   method: "GET",
   path: "/quorate/copies/",
+  timeoutMs: (electionMs) => requestTimeoutMs({ electionMs }),
   read: ({ body }) => decode(raftpb.Message, body).entries as readonly Entry[],
 };
 
-export const WANTED: Question<Wanted> = { method: "GET", path: "/quorate/wanted/", read: parseWanted };
+export const WANTED: Question<Wanted> = {
+  method: "GET",
+  path: "/quorate/wanted/",
+  timeoutMs: COPIES.timeoutMs,
+  read: parseWanted,
+};
 
 export class Copies {
   readonly #deps: CopiesDeps;
@@ -82,12 +84,12 @@ export class Copies {
 
   /** Returns undefined if the peer is down or refuses. The caller reports what it still lacks. */
   async #ask(peer: AskPeer, wanted: Wanted): Promise<readonly Entry[] | undefined> {
-    const { env, config, clusterId } = this.#deps;
+    const { env, clusterId } = this.#deps;
     const draws = Array.from({ length: 4 }, () => env.random(2 ** 28));
     const ticket = draws.map((draw) => draw.toString(16).padStart(7, "0")).join("");
     this.#tickets.set(ticket, wanted);
     try {
-      return answerIn(await peer(COPIES, `${hexId(clusterId)}/${ticket}`, requestTimeoutMs(config)));
+      return answerIn(await peer(COPIES, `${hexId(clusterId)}/${ticket}`));
     } finally {
       this.#tickets.delete(ticket);
     }
@@ -114,7 +116,7 @@ export class Copies {
   async #answer(argument: string): Promise<PeerHttpAnswer> {
     const { disk, config, peers, members = peers } = this.#deps;
     const asked = members().map(async (peer) => {
-      const outcome = await peer(WANTED, argument, requestTimeoutMs(config));
+      const outcome = await peer(WANTED, argument);
       if (outcome.kind !== "answered") throw new Error("the member wants nothing");
       return outcome.answer;
     });

@@ -214,8 +214,8 @@ export class Healing {
 
   readonly #peerAt =
     (url: string): AskPeer =>
-    (question, argument, timeoutMs) =>
-      outcomeOf(question, this.#get(url, question.path + argument, timeoutMs));
+    (question, argument) =>
+      outcomeOf(question, this.#get(url, question.path + argument, question.timeoutMs(this.#deps.config.electionMs)));
 
   async #get(url: string, path: string, timeoutMs: number) {
     const response = await this.#deps.askPeer(url, path, timeoutMs);

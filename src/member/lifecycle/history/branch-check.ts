@@ -4,7 +4,6 @@ import { hasRun, roleVersion } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { hexId } from "../../../api/ids.ts";
-import { requestTimeoutMs } from "../../../config/config.ts";
 import { isHistoryId } from "../../../peer/history-claim.ts";
 import { type PeerHistory, type SnapshotMessage, SnapshotRefusedError } from "../../../peer/transport.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
@@ -37,8 +36,8 @@ export class BranchCheck implements Part {
   }
 
   ticked(): void {
-    const { disputes, config } = this.#replicator;
-    if (disputes.isInDoubt) this.#start("all", () => this.#compareWithAll(requestTimeoutMs(config)));
+    const { disputes } = this.#replicator;
+    if (disputes.isInDoubt) this.#start("all", () => this.#compareWithAll());
   }
 
   /** A snapshot replaces the log, which may be the only copy of a branch. */
@@ -52,11 +51,11 @@ export class BranchCheck implements Part {
   /** A peer of this history has called. The only voter has decided every change of the members, unless it was set back. */
   met(peer: bigint): void {
     const replicator = this.#replicator;
-    const { machine, memberId, config } = replicator;
+    const { machine, memberId } = replicator;
     const isOnlyVoter = (): boolean => machine.confState.voters.join() === `${memberId}`;
     if (!isOnlyVoter() || !isHistoryId(this.#known.claim) || peer === memberId) return;
     this.#start(peer, async () => {
-      const report = await askForReport(replicator, peer, 0, requestTimeoutMs(config));
+      const report = await askForReport(replicator, peer, 0);
       const isUnexplained = (): boolean => {
         const listed = machine.cluster.member(peer);
         if (listed === undefined) return !machine.cluster.isRemoved(peer);
@@ -78,7 +77,7 @@ export class BranchCheck implements Part {
   }
 
   /** Returns for each peer whether its log agrees with this one, or undefined if that is unknown. */
-  async #compareWithAll(timeoutMs: number): Promise<Map<bigint, boolean | undefined>> {
+  async #compareWithAll(timeoutMs?: number): Promise<Map<bigint, boolean | undefined>> {
     const replicator = this.#replicator;
     const { cluster, confState } = replicator.machine;
     const peers = cluster
@@ -100,7 +99,7 @@ export class BranchCheck implements Part {
     return verdicts;
   }
 
-  async #compare(peer: bigint, timeoutMs: number): Promise<boolean | undefined> {
+  async #compare(peer: bigint, timeoutMs?: number): Promise<boolean | undefined> {
     const replicator = this.#replicator;
     const { log } = replicator.raft;
     const around = Math.min(Math.max(log.commit, replicator.disputes.index), lastIndex(log));
@@ -121,7 +120,7 @@ export class BranchCheck implements Part {
   }
 
   /** The log of a peer may begin after the end of this one, as after a healing. It can still be compared with that of `other`. */
-  async #continues(peer: bigint, other: bigint, timeoutMs: number): Promise<boolean> {
+  async #continues(peer: bigint, other: bigint, timeoutMs?: number): Promise<boolean> {
     const end = lastIndex(this.#replicator.raft.log);
     const first = (await askForReport(this.#replicator, peer, end, timeoutMs))?.point;
     if (!first?.digest || first.index < end) return false;

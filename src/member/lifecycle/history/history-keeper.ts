@@ -3,7 +3,6 @@ import { hasRun } from "../../../../storage/stored-json.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
-import { requestTimeoutMs } from "../../../config/config.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { drawHistory } from "../../../datadir/history/own-history.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
@@ -153,7 +152,7 @@ export class HistoryKeeper implements Part {
           start = { term, index: replicator.machine.appliedIndex };
         }
         const peers = replicator.machine.cluster.members().filter(({ id }) => id !== replicator.memberId);
-        const reports = await Promise.all(peers.map(({ id }) => this.#ask(id, 0)));
+        const reports = await Promise.all(peers.map(({ id }) => askForReport(replicator, id, 0)));
         if (isWanted() && reports.every((each) => each?.claim === UNNAMED && each.index >= start.index))
           await this.#name(term);
       } catch (error) {
@@ -168,7 +167,7 @@ export class HistoryKeeper implements Part {
     const known = this.#known;
     const index = replicator.machine.appliedIndex;
     const isOpen = known.history === undefined && index >= this.#data.ahead.index;
-    const report = await this.#ask(peer, isOpen ? index : 0);
+    const report = await askForReport(replicator, peer, isOpen ? index : 0);
     if (report === undefined || this.#replicator.scope.hasEnded) return;
     const entries = isOpen ? await this.#sample(Math.min(index, report.index)) : [];
     const { leader } = replicator.role;
@@ -181,10 +180,6 @@ export class HistoryKeeper implements Part {
     } else if (isOpen && isRemovedBy(own, report)) this.#onRemoved();
     if (report.claim === known.claim) this.others.forget(peer);
     else this.others.reported(peer, report, this.summary);
-  }
-
-  #ask(peer: bigint, index: number): Promise<Report | undefined> {
-    return askForReport(this.#replicator, peer, index, requestTimeoutMs(this.#replicator.config));
   }
 
   #sample(index: number): Promise<Report["entries"]> {

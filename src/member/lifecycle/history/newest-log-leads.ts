@@ -142,7 +142,8 @@ export class NewestLogLeads implements Part {
   async #ask(id: NodeId): Promise<PeerLog> {
     const { transport, config, env } = this.#replicator;
     const askedAt = env.now();
-    const outcome = await ask(transport, id, HISTORY, { timeoutMs: config.electionMs });
+    // The election waits for this answer.
+    const outcome = await ask(this.#replicator, id, HISTORY, { timeoutMs: config.electionMs });
     if (outcome.kind === "answered") {
       const { end, claim, hasSeenLeader } = outcome.answer;
       if (end === undefined || claim !== this.#historyId) return "absent";

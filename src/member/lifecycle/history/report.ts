@@ -1,4 +1,5 @@
 /** What a member tells another one about its history: `GET /quorate/history`. */
+
 import { digestAt, entriesBetween, isInstalling, lastIndex, lastTerm, termAt } from "../../../../raft/log.ts";
 import { unappliedMarked } from "../../../../raft/raft.ts";
 import type { Restored } from "../../../../raft/types.ts";
@@ -6,6 +7,7 @@ import { crc32c } from "../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import { readDigest, readIntact } from "../../../../storage/wal/wal-digest.ts";
+import { requestTimeoutMs } from "../../../config/config.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { HISTORY_PATH, isClaim, isHistoryId } from "../../../peer/history-claim.ts";
 import { answerIn, ask, type Question } from "../../../peer/question.ts";
@@ -81,18 +83,15 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
 export const HISTORY: Question<Report> = {
   method: "GET",
   path: HISTORY_PATH,
+  timeoutMs: (electionMs) => requestTimeoutMs({ electionMs }),
   read: ({ body }) => asReport(JSON.parse(body.toString()) ?? {}),
   authorOf: ({ voter }) => voter,
 };
 
 /** Returns undefined if the peer does not answer, or knows no histories. */
-export async function askForReport(
-  { transport, memberId }: Replicator,
-  peer: bigint,
-  index: number,
-  timeoutMs: number,
-) {
-  return answerIn(await ask(transport, peer, HISTORY, { body: Buffer.from(`${memberId} ${index}`), timeoutMs }));
+export async function askForReport(replicator: Replicator, peer: bigint, index: number, timeoutMs?: number) {
+  const body = Buffer.from(`${replicator.memberId} ${index}`);
+  return answerIn(await ask(replicator, peer, HISTORY, { body, timeoutMs }));
 }
 
 function asReport(answer: Report): Report | undefined {
