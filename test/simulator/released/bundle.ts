@@ -1,3 +1,4 @@
+import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
@@ -9,7 +10,8 @@ import { BUILD_OPTIONS } from "../mutants/bundle.ts";
  * release. Returns the path of the bundle, which is in `directory`.
  */
 export async function bundleReleased(directory: string, release = LAST_RELEASE): Promise<string> {
-  const checkout = builtRelease(release);
+  // esbuild resolves other imports to real paths, and would bundle a module twice if it had two paths.
+  const checkout = realpathSync(builtRelease(release));
   const resolving: Plugin = {
     name: "released",
     setup(context) {
