@@ -28,6 +28,7 @@ function follower(peers: Peers) {
     log: silent,
     memberId: 1n,
     config: { electionMs: 1_000, heartbeatMs: 100 },
+    electionMs: 1_000,
     role: world,
     stalls: world,
     machine: world,

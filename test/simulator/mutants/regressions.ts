@@ -116,7 +116,7 @@ export const regressions: readonly Regression[] = [
   {
     name: "lost-question-repeated-late",
     file: "src/replication/lost-disk-check.ts",
-    from: `electionMs) : electionMs;`,
+    from: `electionMs) : undefined;`,
     to: `electionMs) : 2_000;`,
     scenario: ["replication/lost-disk-check", "accepts a peer soon after a partition"],
   },

@@ -22,6 +22,7 @@ async function withdraws(digests: Record<number, (number | undefined)[]>, voter?
   const replicator = {
     memberId: 1n,
     env: { now: () => 0 },
+    scope: new AbortController(),
     log: silent,
     config: { electionMs: 1_000 },
     disputes: { index: 0 },

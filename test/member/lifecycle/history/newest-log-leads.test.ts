@@ -18,7 +18,7 @@ type Answer = (env: FakeEnv) => Promise<PeerResponse>;
 
 async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
   const env = new FakeEnv();
-  const cluster = { members: () => [{ id: 1n }, { id: 2n }, { id: 3n }], member: () => ({}) };
+  const cluster = { members: () => [1n, 2n, 3n].map((id) => ({ id, role: "voter" })), member: () => ({}) };
   const replicator = {
     env,
     scope: new Scope(env),
