@@ -2,6 +2,7 @@
 
 import type { Entry, Message } from "../../raft/types.ts";
 import type { Applied, StateMachine } from "../../src/state/machine.ts";
+import { type RoleFlags, roleOf } from "../../storage/member-role.ts";
 import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { memberJson } from "../../storage/stored-json.ts";
 import type { Wal, WalBatch } from "../../storage/wal/wal.ts";
@@ -85,7 +86,7 @@ export function observeMachine(machine: StateMachine, observer: Observer): void 
  */
 export function tellMembers({ cluster, appliedIndex, appliedTerm }: StateMachine, observer: Observer): void {
   const { history, member, life, roster } = observer;
-  const records = cluster.members();
+  const records = membersOf(cluster);
   const numbers = (isLearner: boolean): number[] =>
     records.filter((record) => (record.role !== "voter") === isLearner).map(({ id }) => roster.numberOf(id));
   for (const { id, peerURLs } of records) roster.learn(id, hostOf(peerURLs[0] as string));
@@ -152,6 +153,13 @@ function leasesHash({ leases }: StateMachine, { facts }: Pick<History, "facts">)
   return hashText(rows.join(";"));
 }
 
+/** The records of released versions have flags instead of a role. */
+function membersOf(cluster: StateMachine["cluster"]) {
+  return cluster
+    .members()
+    .map((record) => ("isLearner" in record ? { ...record, role: roleOf(record as RoleFlags) } : record));
+}
+
 function membersHash({ cluster }: StateMachine): number {
-  return hashText(`${cluster.version}${cluster.members().map(memberJson).join()}`);
+  return hashText(`${cluster.version}${membersOf(cluster).map(memberJson).join()}`);
 }
