@@ -37,7 +37,6 @@ export interface SurveyedMember extends RoleFigures {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  /** Also true for a replica. */
   readonly role: MemberRole;
   /** Promoted replicas have continued without this member. */
   readonly isSuperseded?: boolean;

@@ -154,7 +154,7 @@ function leasesHash({ leases }: StateMachine, { facts }: Pick<History, "facts">)
 }
 
 /** The records of released versions have flags instead of a role. */
-function membersOf(cluster: StateMachine["cluster"]) {
+export function membersOf(cluster: StateMachine["cluster"]) {
   return cluster
     .members()
     .map((record) => ("isLearner" in record ? { ...record, role: roleOf(record as RoleFlags) } : record));

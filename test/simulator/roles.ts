@@ -1,9 +1,11 @@
 /** Plans with leader priorities, and plans in which members become replicas and voters again. */
+
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { ApiError } from "../../src/api/errors.ts";
 import type { Membership } from "../../src/member/cluster/membership.ts";
 import type { Outcome } from "./history.ts";
 import type { Machine } from "./machine.ts";
+import { membersOf } from "./probes.ts";
 import { Random } from "./random.ts";
 import type { Simulation } from "./simulation.ts";
 import { drawChanges, type Plan } from "./swarm.ts";
@@ -46,7 +48,7 @@ export function demote({ cluster, world }: Simulation, asked: number, id: bigint
     world.schedule(life, 0, "demotion", () => {
       (server.membership as Membership).demote(id, PATIENT).then(
         () => {
-          const list = server.state.cluster.members();
+          const list = membersOf(server.state.cluster);
           const header = headerOf({ header: server.header(0) });
           resolve({ kind: "ok", response: { kind: "members", revision: 0, list, added: undefined }, header });
         },
