@@ -39,7 +39,7 @@ export class KnownPeers implements Part {
 
   /** Leaves out the peers that are down or do not tell their settings. An answer can be a minute old. */
   all(): PeerFacts[] {
-    return [...this.#links.values()].flatMap(({ facts }) => facts ?? []);
+    return this.#ids.flatMap((id) => this.#links.get(id)?.facts ?? []);
   }
 
   /** Calls `listener` with each answer that enters `all`. */

@@ -33,7 +33,8 @@ export class ClusterClock {
     const { replicator, peers, problems } = this.#context;
     this.time();
     const askedAt = replicator.env.now();
-    const told = isUrgent || !this.#isSettled ? await peers.askAfresh() : peers.all();
+    const isFresh = isUrgent || !this.#isSettled;
+    const told = isFresh ? await peers.askAfresh() : peers.all();
     const usable = told.filter(
       (facts) =>
         facts.askedAt >= this.#setAt &&
@@ -51,6 +52,8 @@ export class ClusterClock {
       .members()
       .some(({ id, role }) => id !== replicator.memberId && role !== "replica");
     if (clocks.length === 1 && hasPeers) return;
+    // Polled answers are of different ages. They can confirm the correction, but not change it.
+    if (!isFresh && common !== this.#correctionMs) return await this.compare(true, onShift);
     const aheadMs = common ?? clocks.find((clock) => Math.abs(clock) > CLOCK_TOLERANCE_MS) ?? 0;
     const text =
       `the clock of this member is ${Math.round(Math.abs(aheadMs) / 1_000)} s ${aheadMs > 0 ? "behind" : "ahead of"} ` +

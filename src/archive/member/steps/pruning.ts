@@ -41,7 +41,8 @@ export async function pruneExpired(tools: Tools): Promise<void> {
 
   // A member may have joined, or restarted with a longer retention, since the search.
   await retentions.askAll();
-  if (!retentions.areAllKnown || retentions.longestKnownMs > expired.retentionMs) {
+  // A stop ends the questions, and their peers then seem to be down.
+  if (replicator.scope.hasEnded || !retentions.areAllKnown || retentions.longestKnownMs > expired.retentionMs) {
     upkeep.expired = undefined;
     upkeep.searchedAt = NEVER;
     return;
