@@ -32,6 +32,7 @@ import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
 import { HISTORY } from "./lifecycle/history/report.ts";
+import { REACH } from "./lifecycle/sites/link-check.ts";
 import type { ServiceCheck } from "./service/service-check.ts";
 import { ECHO, LINKS, SERVICE } from "./service/service-questions.ts";
 import { HASH } from "./upkeep/corruption-check.ts";
@@ -52,7 +53,7 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly standing: (request: Buffer) => Standing | undefined;
-  readonly service: Pick<ServiceCheck, "answer" | "testLinks">;
+  readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
   readonly stalls: () => string;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -136,6 +137,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(SERVICE, () => deps.service.answer()),
     serveJson(LINKS, () => deps.service.testLinks()),
+    serve(REACH, async ({ body }) => json(JSON.stringify(await deps.service.testReach(body)))),
     serve(ECHO, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
     serve(SNAPSHOT_FORMAT, () => formatAnswer(deps.receivedFiles())),
     get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),

@@ -124,7 +124,7 @@ export interface Server {
 
   /** Whether this member can do the work of its clients. */
   readonly service: Readonly<
-    Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "forwardsRenewals" | "onRefusal">
+    Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "forwardsRenewals" | "servesOwnState" | "onRefusal">
   >;
 
   status(): MemberStatus;

@@ -72,7 +72,7 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
     context: CallContext,
     requests: ClientVersions | undefined,
   ): ApiError | undefined => {
-    if (options.isStarting?.() === true) {
+    if (options.isStarting?.() === true && !server.service.servesOwnState) {
       if (!isServedWhileStarting(server, path, request, context)) return notReady;
     } else if (server.state.cluster.version === undefined) return errors.notCapable;
     if (isLearner() && servedByLearner.get(path)?.(request) !== true) return errors.notSupportedForLearner;

@@ -14,6 +14,7 @@ import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../src/member/leases/lease-q
 import { encodeBatch } from "../../src/member/leases/renewal-batch.ts";
 import { COPIES, WANTED } from "../../src/member/lifecycle/healing/copies.ts";
 import { HISTORY } from "../../src/member/lifecycle/history/report.ts";
+import { REACH } from "../../src/member/lifecycle/sites/link-check.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../src/member/peer-routes.ts";
 import { ECHO, LINKS, SERVICE } from "../../src/member/service/service-questions.ts";
 import { HASH } from "../../src/member/upkeep/corruption-check.ts";
@@ -66,6 +67,7 @@ const rows: Record<string, Row> = {
   LINKS: { question: LINKS, valid: (member) => ({ member, delayMs: 3 }), answer: { delayMs: 3 }, invalid: "{}" },
   MEMBERS: { question: MEMBERS, valid: MEMBER_LIST, answer: [{ id: 7n }], invalid: "[7]" },
   PROMOTION: { question: PROMOTION, valid: MEMBER_LIST, answer: [{ ID: 7n }], invalid: "[7]" },
+  REACH: { question: REACH, valid: '{"reached":["7"]}', answer: { reached: ["7"] }, invalid: "{}" },
   RENEWAL: {
     question: RENEWAL,
     valid: encode(LeaseKeepAliveResponse, LeaseKeepAliveResponse.create({ TTL: 5 })),

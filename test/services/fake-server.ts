@@ -115,6 +115,7 @@ export class FakeServer {
       restartObstacles: () => [],
       service: {
         hindrance: undefined,
+        servesOwnState: false,
         stalledPeers: undefined,
         refusal: undefined,
         forwardsRenewals: false,

@@ -1,5 +1,6 @@
 import { hasSilentLeader } from "../../../raft/election.ts";
 import { NONE, type SoftState } from "../../../raft/types.ts";
+import { hasRun } from "../../../storage/stored-json.ts";
 import type { Hindrance, HindranceCause } from "../../api/condition.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
 import { CannotServe, errors } from "../../api/errors.ts";
@@ -7,6 +8,7 @@ import { hexId } from "../../api/ids.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Trouble } from "../../replication/stall-detector.ts";
+import { type Reach, testReach } from "../lifecycle/sites/link-check.ts";
 import { OtherVoters } from "./other-voters.ts";
 import { ReadProbe } from "./read-probe.ts";
 import { ReplicationWatch } from "./replication-watch.ts";
@@ -86,6 +88,11 @@ export class ServiceCheck implements Part {
     return (cause === "disk" || cause === "backlog") && role.leader !== NONE && !isLeader;
   }
 
+  /** Whether the member sends clients away, but answers the calls that need only its state. A replica may do so before it is ready. */
+  get servesOwnState(): boolean {
+    return this.#absence !== undefined && !this.#replicator.withdrawn.aborted;
+  }
+
   get replicaLagMs(): number | undefined {
     return this.#replicator.hasReplicaRole ? this.#probe.lagMs : undefined;
   }
@@ -101,6 +108,7 @@ export class ServiceCheck implements Part {
     this.#isReady = true;
     this.#probe.waitedMs = 0;
     this.#probe.backlogMs = 0;
+    if (this.servesOwnState) this.#serveAgain();
   }
 
   roleChanged({ role }: SoftState): void {
@@ -119,7 +127,9 @@ export class ServiceCheck implements Part {
     this.replication?.ticked(elapsedMs);
     const ms = this.replication?.waitedMs ?? 0;
     this.trouble = stall ?? (ms >= DOUBTFUL * config.electionMs ? { cause: "link", ms } : undefined);
-    if (this.#isReady && !isStopping) this.#decide();
+    if (isStopping) return;
+    if (this.#isReady) this.#decide();
+    else if (hasReplicaRole) this.#decideAtStartOfReplica();
   }
 
   /** Serves SERVICE. */
@@ -140,6 +150,10 @@ export class ServiceCheck implements Part {
     return { member: hexId(memberId), delayMs: Math.round(Math.max(stalls.worstMs, this.#probe.applyingMs)), echoMs };
   }
 
+  testReach(request: Buffer): Promise<Reach> {
+    return testReach(this.#replicator, request);
+  }
+
   /** What this member has been waiting for since that many election timeouts. */
   #causeAfter(electionTimeouts: number): HindranceCause | undefined {
     const { config, role, stalls } = this.#replicator;
@@ -158,6 +172,13 @@ export class ServiceCheck implements Part {
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
     if (cause === "no leader") return this.#others?.silent ?? [];
     return [role.leader].filter((id) => id !== NONE && id !== memberId);
+  }
+
+  /** A replica that restarts while it is cut off continues as before the restart. A new one has no state to offer. */
+  #decideAtStartOfReplica(): void {
+    const { machine, memberId, role } = this.#replicator;
+    const isCutOff = role.leader === NONE && this.#causeAfter(HINDERED) === "no leader";
+    if (isCutOff && hasRun(machine.cluster.member(memberId))) this.#sendClientsAway("no leader");
   }
 
   #decide(): void {

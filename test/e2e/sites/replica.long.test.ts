@@ -84,6 +84,23 @@ test("etcdctl uses the whole API at a replica, until the replica is cut off", PA
   await readiness(replica, /^ok/);
 });
 
+test("a replica that restarts while it is cut off serves its own state, and no more", PATIENT, async () => {
+  const { cluster, voter, replica, atReplica } = await startPair();
+  await atReplica("put key value");
+  voter.signal("SIGSTOP");
+  await replica.kill("SIGTERM");
+  replica.start();
+  await replica.logged("sends its clients to the other members");
+  expect(await atReplica("get key --consistency=s")).toBe("key\nvalue\n");
+  await atReplica(`snapshot save ${join(cluster.directory, "backup.db")}`);
+  const read = await run("etcdctl", [`--endpoints=${replica.endpoint}`, "--command-timeout=1s", "get", "key"]);
+  expect(read).toMatchObject({ code: 1, stdout: "" });
+  await readiness(replica, /starting/);
+  voter.signal("SIGCONT");
+  await readiness(replica, /^ok/);
+  await atReplica("put key later");
+});
+
 test("a replica whose store differs heals, and no write fails meanwhile", PATIENT, async () => {
   const { cluster, voter, replica, atReplica } = await startPair("--corrupt-check-time=1s");
   await atReplica("put key the-right-value");

@@ -4,6 +4,7 @@ import type { Priorities } from "../../cluster/priorities/priorities.ts";
 import { type JoinContext, timely } from "../joining/join-handler.ts";
 import { idOf, type MemberRecord, type Verdict } from "../joining/messages.ts";
 import { labelOf } from "../joining/presences.ts";
+import { missingLinks } from "./link-check.ts";
 import { mistakeIn, nextRoleChange, type RoleChange } from "./next-role-change.ts";
 import { whoPreventsReplicas } from "./replica-support.ts";
 
@@ -68,6 +69,12 @@ export class VoterChange {
     const { replicator, membership, ownView } = this.#context;
     if (change.kind === "none") return { isComplete: true };
     if (change.kind === "wait") return { refusal: change.reason };
+    // A demotion makes the majority depend on no new link, and may be the way out of an interrupted move.
+    if (change.kind !== "demote") {
+      const wanted = ownView().records.filter((record) => names.includes(record.name));
+      const refusal = await missingLinks(replicator, wanted);
+      if (refusal !== undefined) return { refusal };
+    }
     const id = idOf(change.record.id);
     const name = labelOf(change.record);
     switch (change.kind) {
