@@ -77,7 +77,12 @@ async function firstAnswer({ endpoints, session, access }: ClusterAccess) {
     try {
       const { connection, endpoint } = await session.openMember(address, access);
       const { header, members } = await connection.callAt(endpoint, rpcs.ClusterMemberList, {});
-      const started = members.flatMap(({ name, clientURLs: [url] }) => (url === undefined ? [] : [{ name, url }]));
+      // A URL that several members advertise may lead to any of them.
+      const isOwn = (url: string) => members.filter(({ clientURLs }) => clientURLs.includes(url)).length === 1;
+      const started = members.flatMap(({ name, clientURLs }) => {
+        const url = clientURLs.find(isOwn) ?? clientURLs[0];
+        return url === undefined ? [] : [{ name, url }];
+      });
       return { clusterId: header?.clusterId ?? 0n, members: started };
     } catch (error) {
       failures.push(`${address}: ${messageOf(error)}`);
