@@ -31,6 +31,7 @@ import {
   leaderNotPreferred,
   replicaAlarms,
   replicasDown,
+  replicasLeftBehind,
   staleReplicas,
   superseded,
   unfinishedMove,
@@ -70,7 +71,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const rules = [
     ...[corrupt, space, replicaAlarms, differentClusters, refusedLogin, nothingChecked],
     ...[scaledDown, badEndpoints, notServing, movedMembers, superseded],
-    ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
+    ...(works ? [membersDown, neverStarted, replicasDown, replicasLeftBehind, staleReplicas] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
     ...(works ? [evenVoters, unfinishedMove, missingProtection, usersOff] : []),

@@ -48,6 +48,7 @@ export function measure(
     peers: peersOf(replicator),
     /** That of this member, and then those of the peers that have another one. */
     histories: [{ id: replicator.memberId, ...history.summary }, ...history.others.list()],
+    leftBehindReplicas: history.leftBehind.names(),
   };
 }
 

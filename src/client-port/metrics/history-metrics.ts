@@ -15,4 +15,7 @@ export function addHistoryMetrics(page: MetricPage, server: Server): void {
     series("revision"),
   );
   page.gauge("quorate_history_keys", "The keys of this member, and of peers of another history.", series("keys"));
+  page.gauge("quorate_replica_left_behind", "1 for each replica of a former history that calls this member.", () =>
+    server.measure().leftBehindReplicas.map((name) => ({ labels: { name }, value: 1 })),
+  );
 }

@@ -53,6 +53,21 @@ export const staleReplicas: Rule = (evidence) =>
     };
   });
 
+export const replicasLeftBehind: Rule = ({ answering }) => {
+  const series = answering.flatMap(({ metrics }) => metrics?.series("quorate_replica_left_behind") ?? []);
+  const names = [...new Set(series.flatMap(({ labels }) => labels["name"] ?? []))].sort();
+  if (names.length === 0) return [];
+  return {
+    kind: "replica-left-behind",
+    severity: "warning",
+    title: `The cluster has a new history without its replicas: ${listed(names)}`,
+    meaning: "The voters were restored or founded again. The replicas keep their data, which may have later writes.",
+    ifIgnored: "These replicas get no writes, so they are no standby, and their clients read the former data.",
+    nextStep: `Stop ${listed(names)}, move the data directory of each away, and start them again. Keep those directories until you know that the cluster lacks none of their writes.`,
+    manual: REPLICAS,
+  };
+};
+
 /** Returns the types. The status of other members leaves out these alarms, but their metrics have them. */
 function alarmsOfReplica({ leader }: Evidence, { id, vitals }: Patient): string[] {
   const series = leader?.metrics?.series("etcd_debugging_server_alarms") ?? [];

@@ -16,6 +16,7 @@ import { requestUnlessOnKeys } from "../../../state/entry.ts";
 import type { Applied } from "../../../state/machine.ts";
 import { announcementOf } from "../../announcement.ts";
 import { positionOf } from "../../upkeep/store-comparison.ts";
+import { LeftBehindReplicas } from "../sites/left-behind.ts";
 import { BranchCheck } from "./branch-check.ts";
 import type { KnownHistory } from "./known-history.ts";
 import { NewestLogLeads } from "./newest-log-leads.ts";
@@ -32,6 +33,7 @@ const NAMING_POLL_MS = 2_000;
  */
 export class HistoryKeeper implements Part {
   readonly others: OtherHistories;
+  readonly leftBehind: LeftBehindReplicas;
   readonly branches: BranchCheck;
   readonly firstElection: NewestLogLeads;
   readonly #onRemoved: () => void;
@@ -53,6 +55,7 @@ export class HistoryKeeper implements Part {
     this.#known = known;
     this.#announcing = replicator.scope.child();
     this.#quietLog = new QuietLog(replicator.env, replicator.log);
+    this.leftBehind = new LeftBehindReplicas(replicator.env, replicator.config.electionMs);
     this.others = new OtherHistories(replicator);
   }
 

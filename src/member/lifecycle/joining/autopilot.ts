@@ -140,7 +140,10 @@ export class Autopilot implements Part {
 
   /** Handles the request of another process with --join. */
   async serve({ from, applies }: JoinRequest) {
-    if (from !== undefined) this.#shrinking?.heard(from);
+    if (from !== undefined) {
+      this.#shrinking?.heard(from);
+      this.#cluster.history.leftBehind.heard(from, this.view());
+    }
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
   }
 
