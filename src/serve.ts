@@ -83,6 +83,8 @@ export async function commandPeers(
   const config = configOf(flags, readFileSync);
   if (config === undefined) return;
   try {
+    if (config.isDrill)
+      throw new Error(`${config.dataDir} has the data of a drill, which takes writes without this command`);
     if (config.join === undefined) {
       const advice = command === "set-voters" ? "" : ". Other members start with --force-new-cluster";
       throw new Error(`this command needs the settings of a member with --join${advice}`);

@@ -32,6 +32,7 @@ export const SHARED_OPTIONS: readonly Option[] = [...MEMBER_OPTIONS, FILE_OPTION
 export const RESTORE_OPTIONS: readonly Option[] = [
   ["skip-hash-check", "false", "accept a file without a checksum, such as the db of a data directory"],
   ...MOMENT_FLAGS.map(({ name, help }) => [name, "", help] as const),
+  ["drill", "false", "create a cluster of one that never uses other members or an archive, whatever its settings"],
   ["before-entry", "", "restore a data directory to the state before the log entry with this index"],
   ["source-wal-dir", "", "with --before-entry: the --wal-dir of that member, if it has one"],
 ];

@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../config/config.ts";
 import { boolOf } from "../config/flag-values.ts";
+import { MARKS, setMark } from "../datadir/files/markers.ts";
 import { createForOwner } from "../datadir/files/run-by-root.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../datadir/recovery/new-member.ts";
 import { asFounder } from "../datadir/start/founding.ts";
@@ -21,6 +22,7 @@ export interface Arguments {
   readonly config: Config;
   /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
   readonly bumpRevision: number;
+  readonly isDrill: boolean;
   readonly skipHashCheck: boolean;
   readonly etcdWalDir: string | undefined;
   /** The flags on the command line. */
@@ -50,9 +52,11 @@ export function makerCommand(maker: Maker): Run {
     if (parsed === "help") return deps.out(usageOf(maker, options));
     const defaults = options.map(([name, fallback]) => [name, fallback] as const);
     const inFile = configInFile(parsed.values, deps.err);
-    const values = new Map([...defaults, ...(inFile ? valuesOf(inFile) : []), ...parsed.values]);
-    const given = { ...argumentsOf(values, parsed.sources, maker.noSource), given: parsed.values };
-    const join = parsed.values.has("initial-cluster") ? undefined : inFile?.join;
+    const isDrill = checkedBool("drill", parsed.values.get("drill") ?? "false");
+    const ofMember = isDrill ? valuesOfDrill(inFile, parsed.values) : inFile && valuesOf(inFile);
+    const values = new Map([...defaults, ...(ofMember ?? []), ...parsed.values]);
+    const given = { ...argumentsOf(values, parsed.sources, maker.noSource), isDrill, given: parsed.values };
+    const join = isDrill || parsed.values.has("initial-cluster") ? undefined : inFile?.join;
     // Each founder would otherwise become a cluster of its own.
     const args = join ? { ...given, config: asFounder({ ...given.config, join }) } : given;
     const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
@@ -60,8 +64,10 @@ export function makerCommand(maker: Maker): Run {
     const signal = deps.interruption();
     // Checked early, because reading the source can take long.
     await refuseNonEmpty(args.config, disk);
+    // The marker precedes the log, so no member can start with this data without it.
+    const marking = isDrill ? { confirm: () => setMark(disk, args.config, MARKS.drill) } : {};
     const made = await createForOwner(args.config, progress.say, () =>
-      maker.make(args, { disk, sourceDisk, openBackend, progress, signal }),
+      maker.make(args, { disk, sourceDisk, openBackend, progress, signal, ...marking }),
     );
     const [result = "", ...warnings] = resultOf(made, args.config);
     for (const warning of warnings) deps.err(`${warning}\n`);
@@ -132,12 +138,21 @@ function valuesOf(config: Config): [string, string][] {
   });
 }
 
+/** A drill takes only its directory from the file. Its token gives it other ids than any member of production. Throws UsageError. */
+function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<string, string>): [string, string][] {
+  for (const [name] of MEMBER_OPTIONS) {
+    if (name !== "data-dir" && given.has(name))
+      throw new UsageError(`--drill creates one member in one directory: leave out --${name}`);
+  }
+  return Object.entries({ "data-dir": inFile?.dataDir ?? "", "initial-cluster-token": "quorate-drill" });
+}
+
 /** Throws UsageError and ConfigError. */
 function argumentsOf(
   values: ReadonlyMap<string, string>,
   sources: readonly string[],
   noSource: string,
-): Omit<Arguments, "given"> {
+): Omit<Arguments, "isDrill" | "given"> {
   const value = (name: string): string => values.get(name) ?? "";
   if (value("data-dir") === "") throw new UsageError('required flag(s) "data-dir" not set');
   const [source] = sources;

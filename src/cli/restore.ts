@@ -42,8 +42,8 @@ export const restore = makerCommand({
     if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");
     if (isArchiveUrl(args.source)) return await restoreUrl(args, deps);
     const made = await restoreFile(args, deps);
-    // The other sources raise the revision by default.
-    if (!args.given.has("bump-revision")) deps.progress.say(reusedRevisionsNote(made.revision));
+    // The other sources raise the revision by default. A drill has no earlier clients.
+    if (!args.given.has("bump-revision") && !args.isDrill) deps.progress.say(reusedRevisionsNote(made.revision));
     return made;
   },
 });

@@ -9,6 +9,7 @@ import { archiveConfig } from "./archive.ts";
 import { parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";
 import { discoveryConfig } from "./discovery.ts";
+import { hasDrillData, withoutProduction } from "./drill.ts";
 import { parseFeatureGates } from "./feature-gates.ts";
 import { FlagReader } from "./flag-reader.ts";
 import {
@@ -72,9 +73,12 @@ export function parseConfig(
   const given = readSettings(commandLine, env, { configFile, readFile }, { warnings, ignored });
   const settings = withImageDataDir(withPresentNames(given), env, warnings);
   try {
+    const isDrill = hasDrillData(dataDirOf(new FlagReader(settings)));
+    const used = isDrill ? withoutProduction(settings, warnings) : settings;
     const config = build(
-      withAdvertisedHost(withImagePeerUrl(settings, env), findHost, warnings),
+      withAdvertisedHost(withImagePeerUrl(used, env), findHost, warnings),
       { env, given, ignored },
+      isDrill,
       availableBytes,
       warnings,
     );
@@ -116,6 +120,7 @@ function readSettings(
 function build(
   settings: Settings,
   written: Omit<ProtectionSource, "flags">,
+  isDrill: boolean,
   availableBytes: number,
   warnings: string[],
 ) {
@@ -124,7 +129,7 @@ function build(
   if (flags.bool("unsafe-no-fsync")) {
     warnings.push("--unsafe-no-fsync: a crash of this machine can lose or damage the data of this member");
   }
-  const dataDir = directoryOf(flags.text("data-dir")) || `${flags.text("name")}.etcd`;
+  const dataDir = dataDirOf(flags);
   const addresses = addressConfig(flags, dataDir, warnings);
   const cluster = clusterConfig(flags, addresses.advertisePeerUrls);
   const gates = parseFeatureGates(flags.text("feature-gates"), warnings);
@@ -134,8 +139,11 @@ function build(
   return Object.freeze({
     ...addresses,
     ...cluster,
+    /** See drill.ts. */
+    isDrill,
+    listenPeerUrls: isDrill ? [] : addresses.listenPeerUrls,
     /** Replaces `listenPeerUrls` until the cluster has another member. */
-    lonePeerUrl: lonePeerUrlOf(withPresentNames(written.given), written.env),
+    lonePeerUrl: isDrill ? undefined : lonePeerUrlOf(withPresentNames(written.given), written.env),
     peerTls: withPeerHosts(addresses.peerTls, cluster.initialCluster, cluster.join),
     ...authConfig(flags, written.env, warnings),
     ...timingConfig(flags),
@@ -247,6 +255,10 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]) {
     // Sorted as in etcd, because scripts use the first one of a member.
     advertiseClientUrls: [...flags.urls("advertise-client-urls")].sort() as readonly string[],
   };
+}
+
+function dataDirOf(flags: FlagReader): string {
+  return directoryOf(flags.text("data-dir")) || `${flags.text("name")}.etcd`;
 }
 
 /** A member joins paths by the rules of POSIX. For those, C:\app\src is one name, all of which a "/.." would remove. */

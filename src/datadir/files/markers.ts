@@ -2,10 +2,14 @@
  * The marker files in `member/` tell the next start what it cannot see in the data. Released versions use the same names and
  * contents. The log has one marker of its own, `repairing` (storage/wal/wal-repair.ts).
  */
+
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { readWholeFile } from "../../../storage/disk/files.ts";
 import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import { hexId } from "../../api/ids.ts";
+import { DRILL_MARK } from "../../config/drill.ts";
+import { parseAs } from "../../platform/json-shape.ts";
+import { isSplit, type Split } from "../history/split.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "./state-files.ts";
 
 export const MARKS = {
@@ -25,6 +29,8 @@ export const MARKS = {
   applying: "applying",
   /** A forced cluster must raise its revision before it runs (forced-raise.ts). Releases that cannot do so ignore it. */
   raising: "raising",
+  /** The data is a copy for a drill, and must never meet other members or an archive. */
+  drill: DRILL_MARK,
 } as const;
 /** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
 const RESTORED_NOSPACE = "nospace-restored-";
@@ -37,7 +43,7 @@ export const supersededMark = (historyId: string): Mark => `${SUPERSEDED}${histo
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];
 /** These markers stay when the data is set aside. The others describe that data, and move with it. */
-export const STAYING: readonly string[] = [...UNTIL_HEALED, MARKS.nospace];
+export const STAYING: readonly string[] = [...UNTIL_HEALED, MARKS.nospace, MARKS.drill];
 
 export async function hasMark(disk: Disk, dirs: DataDirs, name: Mark): Promise<boolean> {
   return (await disk.list(memberDirOf(dirs))).includes(name);
@@ -53,6 +59,16 @@ export async function removeMark(disk: Disk, dirs: DataDirs, name: Mark): Promis
   if (!(await hasMark(disk, dirs, name))) return;
   await disk.remove(`${memberDirOf(dirs)}/${name}`);
   await disk.syncDirectory(memberDirOf(dirs));
+}
+
+/** Returns the split, which an earlier call may have stored. The empty marker comes first, because it also fits on a full disk. */
+export async function markSuperseded(disk: Disk, dirs: DataDirs, historyId: string, split: Split | undefined) {
+  const name = supersededMark(historyId);
+  const path = `${memberDirOf(dirs)}/${name}`;
+  await setMark(disk, dirs, name);
+  if (split !== undefined) await replaceFile(disk, path, Buffer.from(JSON.stringify(split)));
+  const stored = await readWholeFile(disk, path);
+  return stored && parseAs(isSplit, stored);
 }
 
 type LogEnd = { readonly term: number; readonly vote: bigint; readonly lastIndex: number };
