@@ -15,6 +15,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
 import type { Scrubber } from "./lifecycle/healing/scrubber.ts";
+import type { Rescue } from "./lifecycle/sites/rescue.ts";
 import { measure } from "./measurements.ts";
 import type { RestartCheck } from "./restart-check.ts";
 import type { Server } from "./server.ts";
@@ -32,6 +33,7 @@ export interface MemberParts {
   readonly upkeep: Upkeep;
   readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
+  readonly rescue: Rescue;
   readonly restart: RestartCheck;
   readonly peers: KnownPeers;
   readonly settings: SettingsCheck;
@@ -93,7 +95,7 @@ export function createServer(parts: MemberParts): Server {
     leaseTimeToLive: (id, withKeys, limits) => leases.requests.timeToLive(id, withKeys, limits),
     hashKv: (revision, limits) => withLimits(env, upkeep.hashes.ask(revision), limits),
     hashStore: (limits) => withLimits(env, upkeep.hashes.askStore(), limits),
-    openDatabase: (signal, takesSegments) => upkeep.databases.open(signal, takesSegments),
+    openDatabase: (signal, takesSegments) => parts.rescue.openDatabase(signal, takesSegments),
     compactionFinished: (limits) => withLimits(env, upkeep.compacted(), limits),
     defragment: (limits) => withLimits(env, upkeep.defragmenter.defragment(), limits),
     downgrade: (action, version, limits) => downgrade(downgradeDeps, action, version, limits),

@@ -42,6 +42,7 @@ import { Donor } from "./lifecycle/healing/donor.ts";
 import { Scrubber, type ScrubberDeps } from "./lifecycle/healing/scrubber.ts";
 import { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
 import { KnownHistory } from "./lifecycle/history/known-history.ts";
+import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
@@ -73,6 +74,7 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** Without it, a verification of the archive only compares checksums. */
   readonly replayRoom?: ReplayRoom | undefined;
   readonly stopIfOutdated?: ArchiverDeps["stopIfOutdated"];
+  readonly retirement?: RescueDeps["retirement"];
   readonly rootPassword?: RootPassword | undefined;
   /** Signs the tokens of users. Without it, logins give simple tokens. */
   readonly signer?: TokenSigner | undefined;
@@ -191,6 +193,7 @@ function createParts(
       : undefined;
   const parts = {
     replicator,
+    rescue: new Rescue(replicator, { wal: data.wal, databases: upkeep.databases, retirement: deps.retirement }),
     restart,
     peers,
     settings,

@@ -8,9 +8,11 @@ import { replayedText } from "../../archive/restore.ts";
 import { chooseHistory } from "../../archive/which-history-to-restore.ts";
 import type { WireRange } from "../../client/key-range.ts";
 import { isArchiveUrl } from "../../config/archive.ts";
+import { isSupersededNote, SUPERSEDED_ROW } from "../../datadir/history/split.ts";
+import { parseAs } from "../../platform/json-shape.ts";
 import { createProgress } from "../../platform/logging/progress.ts";
 import { configOf, wholeNumber } from "../command-line.ts";
-import type { Past, PastRequest } from "../key-space/past.ts";
+import type { OldSite, Past, PastRequest } from "../key-space/past.ts";
 import { fillFrom } from "../restore.ts";
 import { openSnapshotFile } from "../snapshot-file.ts";
 import type { SubcommandDeps } from "../subcommand.ts";
@@ -51,13 +53,32 @@ export async function openPast(
     await file.read((database) => fillFrom(database, backend, { progress, signal }));
     const { mvcc } = await restoreMvcc(backend);
     const [oldest, revision] = [Math.max(1, mvcc.compactRevision), wanted ?? mvcc.currentRevision];
-    if (revision >= oldest && revision <= mvcc.currentRevision)
-      return { mvcc, revision, description: `revision ${revision}` };
-    throw new Error(`${source} has only the revisions ${oldest} to ${mvcc.currentRevision}`);
+    if (revision < oldest || revision > mvcc.currentRevision)
+      throw new Error(`${source} has only the revisions ${oldest} to ${mvcc.currentRevision}`);
+    const note = backend.get("meta", SUPERSEDED_ROW);
+    const oldSite = note && oldSiteOf(source, note, mvcc, revision);
+    // A moment that both sites share is an ordinary past of the cluster.
+    const isShared = wanted !== undefined && wanted <= (oldSite?.split?.revision ?? 0);
+    return { mvcc, revision, description: `revision ${revision}`, oldSite: isShared ? undefined : oldSite };
   }).finally(() => file.close());
 }
 
-type Filled = Pick<Past, "revision" | "description" | "endsEarly"> & { readonly mvcc: Mvcc };
+function oldSiteOf(source: string, row: Uint8Array, mvcc: Mvcc, revision: number): OldSite {
+  const note = parseAs(isSupersededNote, Buffer.from(row));
+  if (note === undefined) throw new Error(`${source} has an invalid row ${SUPERSEDED_ROW}: save the snapshot again`);
+  return {
+    ...note,
+    revision,
+    lastChangeOf: (key) => mvcc.get(key, revision)?.mod.main ?? 0,
+    pairAt(key, at) {
+      if (at < mvcc.compactRevision) return "compacted";
+      const version = mvcc.get(key, at);
+      return version && decode(KeyValue, mvcc.value(version));
+    },
+  };
+}
+
+type Filled = Pick<Past, "revision" | "description" | "endsEarly" | "oldSite"> & { readonly mvcc: Mvcc };
 
 async function pastIn(deps: SubcommandDeps, fill: (store: TemporaryStore) => Promise<Filled>): Promise<Past> {
   const store = await temporaryStore(deps);

@@ -337,7 +337,9 @@ export const commands: readonly Command[] = [
     about: "bring keys back from an archive or a backup",
     notes: [
       "It writes to the running cluster, after it has shown the difference and asked.",
-      "It deletes no key, and skips those that change meanwhile.",
+      "It skips keys that change meanwhile, and deletes none, with one exception:",
+      "from the snapshot of a superseded member, it takes what that site changed",
+      "after the split, deletions too, and leaves out conflicts with the cluster.",
       "A key that another lease holds now stays as it is.",
       "With -w json, the result is one object, and the text goes to stderr.",
       "The state is built in the directory for temporary files (TMPDIR).",
@@ -346,6 +348,7 @@ export const commands: readonly Command[] = [
       flag("prefix", 'the keys that begin with this; "" is all', "text"),
       ...MOMENT_FLAGS,
       flag("only-deleted", "only bring back keys that are missing now; later edits stay"),
+      flag("overwrite", "let the changes of a superseded member win their conflicts"),
       flag("without-lease", "also bring back keys whose lease has ended; they never expire"),
       flag("yes", "do not ask"),
     ],

@@ -3,10 +3,11 @@
 import { abortable } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes, wireRange } from "../../client/key-range.ts";
-import { doubtAbout } from "../key-space/past.ts";
+import { type Merge, openMerge } from "../key-space/merge.ts";
+import { doubtAbout, type OldSite } from "../key-space/past.ts";
 import { latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
-import { applyUndo, isWritten, stepsOf, type Undo, type UndoProgress } from "../key-space/undo.ts";
+import { applyUndo, isWritten, type Step, stepsOf, type Undo, type UndoProgress } from "../key-space/undo.ts";
 import type { Action, Call } from "./command.ts";
 import { linesOf } from "./diff.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
@@ -17,6 +18,7 @@ import { progressLine } from "./progress-line.ts";
 const SHOWN_KEYS = 50;
 const SHOWN_LINES = 10;
 const SHOWN_WIDTH = 200;
+const REPORT_MS = 10_000;
 
 const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
 
@@ -43,9 +45,16 @@ export const recover: Action = async (call) => {
     const seen = flags.bool("yes") ? atStart : await latestRevision(connection, [range], { signal });
     const revisions = [past.revision, seen] as const;
     const [withoutLease, onlyDeleted] = [flags.bool("without-lease"), flags.bool("only-deleted")];
-    const undo = { range, revisions, past, keepsNewKeys: true, withoutLease, onlyDeleted };
-    const counts = await showDifference(connection, undo, signal, say);
-    const total = counts.toBringBack + counts.toSetBack;
+    const { oldSite } = past;
+    const overwrites = flags.bool("overwrite");
+    if (overwrites && oldSite === undefined)
+      throw badArguments("--overwrite needs the snapshot of a superseded member");
+    const merge = oldSite && (await openMerge(connection, oldSite, range, seen, signal));
+    if (oldSite && merge) say(splitText(oldSite, merge));
+    const undo = { range, revisions, past, keepsNewKeys: !merge, withoutLease, onlyDeleted, merge, overwrites };
+    const { toDelete, conflicts, ...common } = await showDifference(connection, undo, signal, say);
+    const counts = merge ? { ...common, toDelete, conflicts } : common;
+    const total = counts.toBringBack + counts.toSetBack + toDelete;
     const result: Result = { written: 0, skipped: 0, skippedKeys: [] };
     try {
       if (total === 0) return;
@@ -75,28 +84,60 @@ interface Result {
   skippedKeys: readonly Uint8Array[];
 }
 
+function splitText({ hasAuthChanges }: OldSite, { split }: Merge): string {
+  const advice = "This command copies only keys. To see the rest, start a copy with `quorate restore --drill`.";
+  if (split === undefined) {
+    return (
+      "The file is from a superseded member, and its split from this cluster is not known. So each doubtful key counts as a conflict.\n" +
+      `Users and roles may differ too. ${advice}\n`
+    );
+  }
+  const ofUsers = hasAuthChanges ? `The old site has also changed users, roles or authentication. ${advice}\n` : "";
+  return `The file is from a superseded member. Only its changes after the split at revision ${split.revision} count.\n${ofUsers}`;
+}
+
+function stepText({ key, value, replaced, conflict }: Step): string {
+  const [name, ...lines] = linesOf({ key, before: replaced, after: value }, SHOWN_WIDTH);
+  const title = conflict === undefined ? name : `${name}: CONFLICT, ${conflict}`;
+  const rest = lines.length > SHOWN_LINES ? [`  and ${lines.length - SHOWN_LINES} more lines`] : [];
+  return `${[title, ...lines.slice(0, SHOWN_LINES), ...rest].join("\n")}\n`;
+}
+
 /** Returns the numbers of the keys to write, and of those that are left out. */
 async function showDifference(connection: Connection, undo: Recovery, signal: AbortSignal, say: Say) {
-  const counts = { toBringBack: 0, toSetBack: 0, leaseEnded: 0, held: 0 };
+  const counts = { toBringBack: 0, toSetBack: 0, toDelete: 0, conflicts: 0, leaseEnded: 0, held: 0 };
   const heldKeys: string[] = [];
-  let total = 0;
-  for await (const { steps } of stepsOf(connection, undo, signal)) {
-    for (const { kind, key, value, replaced } of steps) {
+  let withoutConflict = 0;
+  let reportAt = performance.now() + REPORT_MS;
+  for await (const { compared, steps } of stepsOf(connection, undo, signal)) {
+    for (const step of steps) {
+      const { kind, key, replaced, conflict } = step;
       if (!isWritten(kind, undo.withoutLease)) {
         if (kind === "leaseGone") counts.leaseEnded++;
         else if (++counts.held <= SHOWN_KEYS) heldKeys.push(quoted(keyBytes(key)));
         continue;
       }
-      counts[replaced === undefined ? "toBringBack" : "toSetBack"]++;
-      if (++total > SHOWN_KEYS) continue;
-      const [name, ...lines] = linesOf({ key, before: replaced, after: value }, SHOWN_WIDTH);
-      const rest = lines.length > SHOWN_LINES ? [`  and ${lines.length - SHOWN_LINES} more lines`] : [];
-      say(`${[name, ...lines.slice(0, SHOWN_LINES), ...rest].join("\n")}\n`);
+      // The other changes must not push the conflicts out of the list.
+      const place = conflict === undefined ? ++withoutConflict : ++counts.conflicts;
+      if (place <= SHOWN_KEYS) say(stepText(step));
+      if (conflict !== undefined && !undo.overwrites) continue;
+      if (kind === "remove") counts.toDelete++;
+      else counts[replaced === undefined ? "toBringBack" : "toSetBack"]++;
     }
+    if (performance.now() < reportAt) continue;
+    reportAt = performance.now() + REPORT_MS;
+    say(`Compared ${keysText(compared)} so far.\n`);
   }
-  if (total > SHOWN_KEYS) say(`and ${keysText(total - SHOWN_KEYS)} more\n`);
-  if (total > 0) say(`${keysText(counts.toBringBack)} to bring back, ${counts.toSetBack} to set back.\n`);
+  const { toBringBack, toSetBack, toDelete, conflicts } = counts;
+  if (withoutConflict > SHOWN_KEYS) say(`and ${keysText(withoutConflict - SHOWN_KEYS)} more\n`);
+  if (conflicts > SHOWN_KEYS) say(`and ${keysText(conflicts - SHOWN_KEYS)} more with a conflict\n`);
+  if (undo.merge) say(`${keysText(toBringBack)} to add, ${toSetBack} to change, ${toDelete} to delete.\n`);
+  else if (withoutConflict > 0) say(`${keysText(toBringBack)} to bring back, ${toSetBack} to set back.\n`);
   else say("Nothing to recover. For keys that were already gone then, choose an earlier --to-time or --to-revision.\n");
+  if (conflicts > 0 && !undo.overwrites)
+    say(
+      `Left out: ${keysText(conflicts)} with a conflict. --overwrite takes the old site's side for all of --prefix.\n`,
+    );
   if (counts.leaseEnded > 0) {
     say(
       `Left out: ${keysText(counts.leaseEnded)} whose lease has ended. --without-lease brings such keys back for good.\n`,

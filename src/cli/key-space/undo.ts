@@ -8,6 +8,7 @@ import { Pages } from "../../client/pages.ts";
 import { hasSameValue, type KeyTwice, paired, sideBySide, withValues } from "../etcdctl/revisions.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
 import { hasLeaseEnded } from "./lease-time.ts";
+import type { Merge } from "./merge.ts";
 import type { Past } from "./past.ts";
 import { type PastChange, replay } from "./replay.ts";
 import { throttle } from "./throttle.ts";
@@ -31,6 +32,10 @@ export interface Undo {
   readonly keepsNewKeys?: boolean;
   /** Whether all keys stay that exist at the second revision. */
   readonly onlyDeleted?: boolean;
+  /** Limits the undo to the changes of an old site, whose snapshot `past` is. */
+  readonly merge?: Merge | undefined;
+  /** Whether the steps that have a conflict are written. */
+  readonly overwrites?: boolean;
 }
 
 export interface Preview {
@@ -57,6 +62,8 @@ export interface Step extends Write {
   readonly kind: StepKind;
   /** The value that the step replaces. */
   readonly replaced: Uint8Array | undefined;
+  /** See `Merge.conflictOf`. */
+  readonly conflict?: string | undefined;
 }
 
 const LISTED = 100;
@@ -86,6 +93,12 @@ export async function stepOf(connection: Connection, both: KeyTwice, signal: Abo
   };
 }
 
+function mergedStep(merge: Merge, both: KeyTwice, step: Step): Step {
+  // A lease expires at the old site when its owner has moved to the cluster.
+  if (step.kind === "remove" && both.after?.lease !== 0n) return { ...step, kind: "held" };
+  return { ...step, conflict: merge.conflictOf(both) };
+}
+
 /** Narrows a range, which may have millions of keys, to those from the first to the last that has changed. */
 async function changedRange(changes: AsyncIterable<PastChange>, range: WireRange): Promise<WireRange> {
   let [first, last] = ["", ""];
@@ -108,15 +121,17 @@ function besidePast(connection: Connection, past: Past, range: WireRange, revisi
 /** Yields the steps in groups, with the number of keys compared so far. */
 export async function* stepsOf(
   connection: Connection,
-  { range, revisions, past, keepsNewKeys, onlyDeleted }: Undo,
+  { range, revisions, past, keepsNewKeys, onlyDeleted, merge }: Undo,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly compared: number; readonly steps: readonly Step[] }> {
   let compared = 0;
   const changed: KeyTwice[] = [];
   const group = async () => {
     const read = async (found: KeyTwice) => {
-      const both = await withValues(connection, past ? { ...found, before: undefined } : found, revisions, signal);
-      return await stepOf(connection, past ? { ...both, before: found.before } : both, signal);
+      const valued = await withValues(connection, past ? { ...found, before: undefined } : found, revisions, signal);
+      const both = past ? { ...valued, before: found.before } : valued;
+      const step = await stepOf(connection, both, signal);
+      return step && merge ? mergedStep(merge, both, step) : step;
     };
     return { compared, steps: (await Promise.all(changed.splice(0).map(read))).filter((step) => step !== undefined) };
   };
@@ -133,7 +148,7 @@ export async function* stepsOf(
     // Another history may have another value at the same revision.
     const mayDiffer = past !== undefined || found.before?.modRevision !== found.after?.modRevision;
     const stays = (keepsNewKeys && found.before === undefined) || (onlyDeleted && found.after !== undefined);
-    if (mayDiffer && !stays) changed.push(found);
+    if (mayDiffer && !stays && (merge?.mayHaveChanged(found) ?? true)) changed.push(found);
     if (changed.length === PARALLEL_READS || compared % KEYS_PER_PAGE === 0) yield await group();
   }
   yield await group();
@@ -183,6 +198,7 @@ export async function* applyUndo(
   for await (const { steps } of stepsOf(connection, undo, signal)) {
     for (const step of steps) {
       if (!isWritten(step.kind, undo.withoutLease)) continue;
+      if (step.conflict !== undefined && !undo.overwrites) continue;
       const size = 2 * step.key.length + (step.value?.length ?? 0);
       if (waiting.length === TRANSACTION_KEYS || bytes + size > TRANSACTION_BYTES) {
         yield* write(waiting.splice(0));

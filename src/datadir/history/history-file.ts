@@ -2,6 +2,7 @@
  * The file `member/history` says to which history the data of a member belongs. It is readable when the store or the log is
  * damaged. It has two copies of one line, each with a checksum and in a block of its own.
  */
+
 import { crc32c } from "../../../storage/crc32c.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing } from "../../../storage/disk/files.ts";
@@ -9,6 +10,7 @@ import { isHistoryId } from "../../peer/history-claim.ts";
 import { list } from "../../platform/json-shape.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
+import { isSplit, type Split } from "./split.ts";
 
 export const HISTORY_FILE = "history";
 const COPY_BYTES = 4096;
@@ -24,6 +26,8 @@ export interface History {
   readonly descent?: string | undefined;
   /** The ids of the histories whose replicas were promoted on the way to this one, the latest first. */
   readonly supersedes?: readonly string[] | undefined;
+  /** From the first of those histories. Only a promotion that raises the revision records it. */
+  readonly split?: Split | undefined;
 }
 
 /** The file has room for this many ids beside the descents. */
@@ -59,14 +63,15 @@ export async function writeHistoryFile(disk: Disk, memberDir: string, record: Hi
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a history. */
 export function asHistory(value: unknown): History | undefined {
-  const { id, origin: given, since, descent, supersedes } = (value ?? {}) as Record<string, unknown>;
+  const { id, origin: given, since, descent, supersedes, split } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
   if (!isHistoryId(id) || origin === undefined || !isTime) return undefined;
-  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes) };
+  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes), ...ifSplit(split) };
 }
 
 const ifSupersedes = (value: unknown) => list(isHistoryId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
+const ifSplit = (value: unknown) => isSplit(value) && { split: value };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {

@@ -7,7 +7,7 @@
  * 1. force-new-cluster.ts writes the marker `raising`, and then its entries, which begin a new segment of the log.
  * 2. The member applies the former log, so that its writes keep the revisions that clients may have seen.
  * 3. It deletes the former segments.
- * 4. It raises the revision in the store, and marks that revision as compacted.
+ * 4. A promoted member records the split in its history. It raises the revision in the store, and marks that revision as compacted.
  * 5. It removes the marker.
  *
  * After a crash, the next start finds the marker, and repeats steps 2 to 5. Store and log fit each other after every step.
@@ -21,7 +21,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { count, parseAs, shape, text } from "../../platform/json-shape.ts";
 import { MARKS, removeMark } from "../files/markers.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "../files/state-files.ts";
-import type { HistoryDeps } from "../history/own-history.ts";
+import { type HistoryDeps, writeOwnHistory } from "../history/own-history.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
 import { applyWhole } from "./apply-whole.ts";
 import type { EntryDeaths } from "./entry-deaths.ts";
@@ -83,6 +83,7 @@ export async function raiseRevision(
 
   const former = machine.mvcc.currentRevision;
   const revision = raisedByClock(Math.max(former, knownRevision), env.wallClock());
+  const history = await recordSplit(disk, config, data, revision);
   machine.mvcc.skipTo(revision);
   await backend.flush();
   await removeMark(disk, config, MARKS.raising);
@@ -92,9 +93,22 @@ export async function raiseRevision(
   return {
     ...data,
     restored: { ...restored, confState, applied: index, before: { index, term }, entries, storedFrom: index + 1 },
+    history,
     raiseMark: undefined,
     forcedBehind: { index, term, revision: former },
   };
+}
+
+async function recordSplit(disk: Disk, dirs: DataDirs, data: MemberData, raisedTo: number) {
+  const { history } = data.history;
+  if (history?.supersedes === undefined) return data.history;
+  const { appliedIndex: index, appliedTerm: term, mvcc, auth } = data.machine;
+  // After a crash, the store may have the raised revision already.
+  const revision = history.split?.revision ?? mvcc.currentRevision;
+  const split = { index, term, revision, authRevision: auth.revision, isAuthEnabled: auth.isEnabled, raisedTo };
+  const record = { history: { ...history, split } };
+  await writeOwnHistory(disk, dirs, record);
+  return record;
 }
 
 /** One of these entries may be what has ended the other members. `deaths` then tells the operator how to continue without it. */

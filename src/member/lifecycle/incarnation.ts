@@ -2,7 +2,8 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etc
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
-import { MARKS, setMark, supersededMark } from "../../datadir/files/markers.ts";
+import { MARKS, markSuperseded, setMark } from "../../datadir/files/markers.ts";
+import type { Split } from "../../datadir/history/split.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { ForceOrder } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
@@ -63,7 +64,9 @@ export class Incarnation {
   #isOpen = false;
   #isRestarting = false;
   #marking: Promise<void> | undefined;
-  #retiring: Promise<void> | undefined;
+  #retiring: Promise<Split | undefined> | undefined;
+  /** Resolves when the marker is written, and Raft has ended too. */
+  #retirement: Promise<Split | undefined> | undefined;
   #ending: Promise<void> | undefined;
 
   constructor(deps: LoopDeps) {
@@ -183,6 +186,7 @@ export class Incarnation {
     return {
       ...this.#deps,
       entryDeaths: this.#entryDeaths,
+      retirement: () => this.#retirement,
       onFatal: this.#fail,
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
       stopIfOutdated: (overview, historyId) => {
@@ -241,15 +245,18 @@ export class Incarnation {
   }
 
   /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is cut off. */
-  #retire(data: MemberData, { reason }: Retire): void {
+  #retire(data: MemberData, { reason, successor }: Retire): void {
     const { disk, config, log, state } = this.#deps;
     const historyId = this.autopilot?.view().historyId ?? data.history.history?.id;
     if (this.member === undefined || historyId === undefined || state.name === "withdrawn") return;
-    this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
-    this.#retiring ??= setMark(disk, config, supersededMark(historyId)).catch((error: unknown) => {
+    const split = successor?.supersedes?.[0] === historyId ? successor.split : undefined;
+    const withdrawing = this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
+    this.#retiring ??= markSuperseded(disk, config, historyId, split).catch((error: unknown) => {
       const advice = "do not start it again with this data";
       log.error({ error: String(error), advice }, "could not mark the data of this member as superseded");
+      return split;
     });
+    this.#retirement = withdrawing.then(() => this.#retiring);
   }
 
   /** With --join the process goes on, because an exit would only make a supervisor start it again. */

@@ -87,6 +87,8 @@ export type Action =
 /** Starts an incarnation that only serves backups, and marks the data so that later starts do the same. */
 export interface Retire {
   readonly kind: "retire";
+  /** Undefined unless the member has just met it. */
+  readonly successor?: History;
   readonly reason: string;
 }
 
