@@ -34,7 +34,7 @@ export class Archiver implements Part {
   readonly #hasher = new EffectHasher();
   readonly #times: CommitTimes;
   #onChecked = (): void => undefined;
-  #run: { readonly startedAt: number; readonly shipping: Promise<void>; readonly upkeep: Promise<void> } | undefined;
+  #run: { readonly startedAt: number; readonly shipping: Promise<void>; readonly upkeep: Promise<unknown> } | undefined;
 
   constructor(replicator: Replicator, deps: ArchiverDeps) {
     this.#tools = createTools(replicator, deps, this.#stopping.signal);
@@ -120,7 +120,7 @@ export class Archiver implements Part {
     this.#run = {
       startedAt: env.now(),
       shipping: started.then(() => this.#driver.runShipping()),
-      upkeep: started.then(() => this.#driver.runUpkeep()),
+      upkeep: started.then(() => Promise.all([this.#driver.runUpkeep(), this.#driver.runPulse()])),
     };
   }
 

@@ -11,6 +11,7 @@ import {
 } from "./decisions/next-step.ts";
 import { type Activity, isShippingStuck, newLeadership } from "./state.ts";
 import { attempt, endFailure } from "./steps/attempt.ts";
+import { showLife } from "./steps/pulse.ts";
 import { STEPS } from "./steps/table.ts";
 import type { Tools } from "./steps/tools.ts";
 
@@ -56,6 +57,15 @@ export class Driver {
     while (!this.#upkeep.hasEnded) {
       await this.#round(nextUpkeepStep);
       await this.#upkeep.sleep(this.#roundMs);
+    }
+  }
+
+  /** The pulse has its own loop, because a long upload must not look like the end of the cluster. */
+  async runPulse(): Promise<void> {
+    const scope = this.#tools.replicator.scope.child();
+    while (!scope.hasEnded) {
+      await attempt(this.#tools, "pulse", () => showLife(this.#tools));
+      await scope.sleep(this.#roundMs);
     }
   }
 

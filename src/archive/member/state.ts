@@ -50,6 +50,7 @@ export interface State {
 export type Activity =
   | "peers"
   | "probe"
+  | "pulse"
   | "listing"
   | "following"
   | "confirming"

@@ -26,7 +26,7 @@ const USAGE = `Usage: quorate certs [NAME=HOST[:PORT][,HOST...]]... [--client US
 
   --client USER   a certificate that logs in as this user
   --replica NAME,...
-                  these members serve clients, and never vote
+                  these members serve clients, and join without a vote
   --leader-priority NAME=N,...
                   a voter with a higher N is preferred as the leader (1)
   --systemd       write settings for the systemd unit: data in /var/lib/quorate,

@@ -11,7 +11,10 @@ import { INSTALLATION, isForService, SERVICE_DATA, SERVICE_FILES } from "./servi
 
 export const SETTINGS = "quorate.yaml";
 export const PASSWORD = "root-password";
-/** The peer URLs of the first voters. Later members get the same --join, or they would found a cluster of their own. */
+/**
+ * The peer URLs of the first members. Later members get the same --join, or they would found a cluster of their own. Replicas are
+ * listed too, because they may be the voters when the first site is installed again.
+ */
 export const FOUNDERS = "founders";
 
 type Member = Place & { readonly name: string; readonly role: Role };
@@ -45,7 +48,7 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
   if (!hasFounders && voters.length === 0) {
     throw new Error("replicas cannot create a cluster: name a voter too, or use the --dir of an existing cluster");
   }
-  const founders = stored(FOUNDERS) ?? voters.map(({ host, port }) => urlOf(host, port + 1)).join();
+  const founders = stored(FOUNDERS) ?? members.map(({ host, port }) => urlOf(host, port + 1)).join();
   if (password !== undefined) folder.add(PASSWORD, `${password}\n`, SECRET);
   folder.add(FOUNDERS, `${founders}\n`, PUBLIC);
   const models = folder.foldersWith(SETTINGS).map((name) => `${name}/${SETTINGS}`);
@@ -81,6 +84,8 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
       "These files create a new cluster. To add a member to an existing cluster, use the --dir of its certificates.",
       `The password of root is in ${folder.path(PASSWORD)}`,
     );
+    if (voters.length < members.length)
+      notes.push("The cluster begins when all members have started, also the replicas.");
   } else if (models.length === 0) notes.push(`The founders are still ${founders}`);
   const steps = systemd
     ? ["The folders of the members are:", ...starts, ...INSTALLATION]

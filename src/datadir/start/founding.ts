@@ -28,6 +28,12 @@ export function asFounder(config: Config): Config {
   return { ...config, initialCluster, advertisePeerUrls: [own] };
 }
 
+/** Like `asFounder`, for a cluster that begins with this member alone. */
+export function asOnlyFounder(config: Config): Config {
+  const founder = asFounder(config);
+  return { ...founder, initialCluster: [{ name: founder.name, urls: founder.advertisePeerUrls }] };
+}
+
 /** All founders start with the same entries, which add them, as if those had been committed in term 1. Throws ConfigError. */
 export function foundingOf(config: Config): FirstStart & { readonly memberIds: readonly bigint[] } {
   const members = config.initialCluster

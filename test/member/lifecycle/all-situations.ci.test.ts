@@ -108,7 +108,8 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   },
 
   "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
-    if (!config.join?.asReplica) return action.kind !== "found" || !peers.includes("waits with --replica");
+    if (!config.join?.asReplica)
+      return action.kind !== "found" || !peers.includes("waits with --replica") || action.start.entries.length === 1;
     if (action.kind === "apply")
       return runningMembers(join?.answers).some(({ url, orders }) => url === action.url && orders !== undefined);
     return !["found", "restore", "enter"].includes(action.kind);

@@ -1,11 +1,13 @@
 /** Keeps empty founders from starting an empty cluster while their archive has the data, and restores that. */
+import { must } from "../../../../raft/assert.ts";
 import { messageOf } from "../../../../storage/is-error.ts";
 import { type Archive, untilAborted } from "../../../archive/archive.ts";
 import { choicesText, NEWEST } from "../../../archive/catalog.ts";
+import { type Life, LifeWatch } from "../../../archive/life.ts";
 import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { probe } from "../../../archive/probe.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
-import { asFounder } from "../../../datadir/start/founding.ts";
+import { asOnlyFounder } from "../../../datadir/start/founding.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
 import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
@@ -14,6 +16,15 @@ import type { ArchiveFinding } from "./messages.ts";
 const LONGEST_PAUSE_MS = 300_000;
 /** A look at an archive with data takes many requests. */
 const LOOK_EVERY_MS = 5_000;
+const LOOK_WHILE_UNSURE_MS = 1_000;
+
+const SIGNS_OF_LIFE = {
+  alive:
+    "all founders are empty, but a running cluster writes to the archive: repair the network to its members, and this one " +
+    "joins them. For a copy of that cluster, add --archive-read-only",
+  unsure: "all founders are empty, and watch the archive for some seconds, because its cluster may still run",
+  silent: undefined,
+};
 
 export class ArchivedCluster {
   /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just founded. */
@@ -22,6 +33,8 @@ export class ArchivedCluster {
   content: string | undefined;
   readonly #deps: LoopDeps & { readonly archive: Archive };
   #lookedAt = 0;
+  #watch: LifeWatch | undefined;
+  #life: Life = "silent";
   #doubt: string | undefined;
   #failure = { reason: "", pauseMs: 0, until: 0 };
 
@@ -29,43 +42,59 @@ export class ArchivedCluster {
     this.#deps = { ...deps, archive: untilAborted(archive, deps.stopSignal) };
   }
 
-  /** Returns the reason if the archive cannot be read, or does not say which state is the newest. */
+  /** Returns the reason if the archive cannot be read, may belong to a running cluster, or does not say which state is the newest. */
   async look(): Promise<string | undefined> {
+    const everyMs = this.#life === "unsure" ? LOOK_WHILE_UNSURE_MS : LOOK_EVERY_MS;
+    const isRecent = this.finding === "used" && this.#deps.env.now() - this.#lookedAt < everyMs;
+    return isRecent ? this.#doubt : await this.#read();
+  }
+
+  async #read(): Promise<string | undefined> {
     const { archive, config, env, log } = this.#deps;
-    if (this.finding === "used" && env.now() - this.#lookedAt < LOOK_EVERY_MS) return this.#doubt;
     try {
-      const isReadOnly = config.archive?.isReadOnly;
+      const { isReadOnly, intervalMs } = must(config.archive, "the flag --archive");
       let overview = await readOverview(archive);
       if (overview.tips.length === 0 && !isReadOnly)
         overview = await readOverview(archive, await probe(archive, env, log));
+      this.#watch ??= new LifeWatch(env, intervalMs);
+      // A copy that never writes to the archive is meant to run beside its original.
+      if (!isReadOnly) this.#life = await this.#watch.look(archive, overview);
       const open = openHistories(overview.tips, overview.records);
       // The archive of a running cluster grows between the looks of two founders.
       const ends = open.map(({ history, last }) => (isReadOnly ? history : `${history} up to entry ${last.index}`));
       this.finding = overview.tips.length > 0 ? "used" : "empty";
+      // A running cluster may not have finished its first base.
+      if (this.finding === "empty" && this.#life !== "silent") this.finding = "unknown";
       this.content =
-        this.finding === "empty"
+        overview.tips.length === 0
           ? "an empty archive"
           : `the archive ${overview.ids[0] ?? "without an id"} with ${ends.slice(-4).join(", ")}`;
       this.#lookedAt = env.now();
       this.#doubt =
         open.length < 2
-          ? undefined
+          ? SIGNS_OF_LIFE[this.#life]
           : `all founders are empty, and the archive has histories that do not continue each other: ${choicesText(open)}. Choose ` +
             `one with \`quorate archive choose ${archive.url} --history ID\``;
       return this.#doubt;
     } catch (error) {
       this.finding = "unknown";
+      this.#watch = undefined;
       return `all founders are empty, but the archive ${this.#deps.archive.url} may have data, and cannot be read: ${messageOf(error)}`;
     }
   }
 
-  /** Creates the data of this member. Returns the reason if that has failed, or if `confirm` has rejected at its end. */
-  async restore(confirm: () => Promise<void>): Promise<string | undefined> {
+  /** Creates the data of this member. Returns the reason if that has failed, or if `confirmPeers` has rejected at its end. */
+  async restore(confirmPeers: () => Promise<void>): Promise<string | undefined> {
     const { env, log, archive, stopSignal: signal, setState } = this.#deps;
     if (env.now() < this.#failure.until) return (await this.look()) ?? this.#failure.reason;
     if (this.#doubt !== undefined) return (await this.look()) ?? "the archive has changed";
-    const { name, advertisePeerUrls: urls } = asFounder(this.#deps.config);
-    const config = { ...asFounder(this.#deps.config), initialCluster: [{ name, urls }] };
+    const config = asOnlyFounder(this.#deps.config);
+    const confirm = async (): Promise<void> => {
+      const doubt = config.archive?.isReadOnly ? undefined : await this.#read();
+      if (doubt !== undefined) throw new Error(doubt);
+      if (this.finding !== "used") throw new Error("the archive no longer lists any data");
+      await confirmPeers();
+    };
     const report = (line: string): void => {
       setState("restoring", line.trim());
       log.info({ archive: archive.url, progress: line.trim() }, "restoring the archive");
@@ -81,6 +110,7 @@ export class ArchivedCluster {
       );
       return undefined;
     } catch (error) {
+      if (this.#doubt !== undefined) return this.#doubt;
       const pauseMs = Math.min(LONGEST_PAUSE_MS, 2 * this.#failure.pauseMs || config.electionMs);
       const reason = `the archive cannot be restored without \`quorate restore\`, or not yet: ${messageOf(error)}`;
       this.#failure = { reason, pauseMs, until: env.now() + pauseMs };

@@ -162,7 +162,14 @@ export class JoinEndpoint {
     const { founders, size, asReplica } = this.#join;
     const { finding, autopilot, archive, archived } = this.#progress();
     const state = this.#deps.state.name;
-    const common = { processId: this.#processId, name, urls, founders, orders: this.#orders };
+    const common = {
+      processId: this.#processId,
+      name,
+      urls,
+      founders,
+      orders: this.#orders,
+      hasReplicaFlag: asReplica,
+    };
     if (autopilot !== undefined) {
       const view = shortened(autopilot.view());
       const foundedId = hexId(clusterIdOf(founders.map((url) => memberIdOf([url], initialClusterToken))));

@@ -6,6 +6,7 @@ import { requestTimeoutMs } from "../../../config/config.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import { whoPreventsReplicas } from "../sites/replica-support.ts";
+import { returnsToStandby } from "../sites/returning-founder.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
 import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";
@@ -65,8 +66,10 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   );
   // If most members have moved, they can commit their new addresses only after they have found each other.
   if (view !== undefined && former !== undefined && !isHeld) replicator.reroute(idOf(former.id), urls);
+  const joinsAsReplica = application.asReplica || (await returnsToStandby(channel, ownView(), applicant));
   await replicator.reads.barrier(timely(replicator));
-  const change = decideRecord(ownView().records, applicant, application, replicator.config.maxLearners);
+  const wanted = { ...application, asReplica: joinsAsReplica };
+  const change = decideRecord(ownView().records, applicant, wanted, replicator.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
   if (
     !knowsReplicas(applicant) &&
@@ -74,7 +77,7 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   ) {
     return { refusal: `the cluster uses replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
   }
-  const asReplica = change.kind === "add" ? application.asReplica : change.record.role === "replica";
+  const asReplica = change.kind === "add" ? joinsAsReplica : change.record.role === "replica";
   const role = asReplica ? "replica" : "learner";
   const refusal = asReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;
   if (refusal !== undefined) return { refusal };

@@ -66,6 +66,8 @@ export interface Presence {
   readonly archived?: string | undefined;
   /** How many orders of `quorate set-voters` it has taken. Missing in the releases without replicas. */
   readonly orders?: number | undefined;
+  /** --replica, whatever its role is. Missing before 0.6. */
+  readonly hasReplicaFlag?: boolean | undefined;
 }
 
 /** Whether the archive has a history. */
@@ -177,6 +179,7 @@ const presence = shape<Presence>({
   archive: optional(text),
   archived: optional(text),
   orders: optional(count),
+  hasReplicaFlag: optional(flag),
   view: optional(
     shape<View>({
       clusterId: id,

@@ -4,6 +4,7 @@ import { PATIENT } from "../../../../src/api/call-limits.ts";
 import { ApiError } from "../../../../src/api/errors.ts";
 import { NEWEST, readCatalogs } from "../../../../src/archive/catalog.ts";
 import { addRecord, endOfHistory, readRegister } from "../../../../src/archive/lineage.ts";
+import { readPulse } from "../../../../src/archive/pulse.ts";
 import { Lie } from "../../archive-lies.ts";
 import { historyAt } from "../../sim-archive.ts";
 import type { Episode } from "../episodes.ts";
@@ -116,10 +117,12 @@ async function startSecond(stage: Stage): Promise<void> {
   const pod = must(other.fleet.pods[0], "a pod");
   stage.world.note("operator", "starts a second cluster", kind);
   stage.ledger.isIdle = stage.random.chance(0.5);
-  pod.flags = kind === "foreign" ? NO_ARCHIVE : { "archive-read-only": kind === "read-only" };
+  // Beside a cluster that shows life, only a read-only copy is restored. The operator then removes that flag.
+  const showsLife = !stage.ledger.isIdle || (await readPulse(stage.archive.stored)) !== undefined;
+  pod.flags = kind === "foreign" ? NO_ARCHIVE : { "archive-read-only": kind === "read-only" || showsLife };
   other.fleet.switchOn(pod);
   await converge(other, "the start of a second cluster");
-  if (kind === "foreign") await restartWith(other, pod, {});
+  if (kind === "foreign" || (kind === "restored" && showsLife)) await restartWith(other, pod, {});
   await (kind === "read-only" ? stage.sleep(5_000) : expectDispute(stage, other));
   end(stage, other);
 }
