@@ -28,7 +28,7 @@ const USAGE = `Usage: quorate adopt --check DATA-DIR [--endpoints URL[,URL]]
            prevents it. With --endpoints, it also compares the data of all members.
   --back   turns the data directory of a stopped member of Quorate into one of
            etcd. The etcd of the cluster's version then continues as the same
-           member, with its old flags.
+           member, with its old flags. First remove or promote all replicas.
 
 ${examplesOf(["adopt"])}
 
