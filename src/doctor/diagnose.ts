@@ -65,20 +65,23 @@ export function problemsOf(evidence: Evidence): Problem[] {
   // The rules on members would call those of another history down, and advise to replace them.
   if (histories.length > 0)
     return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates, archiveProblems].flatMap(apply)];
+  const leftBehind = apply(replicasLeftBehind);
+  // The advice for a lost majority would promote these replicas beside the restored cluster.
+  if (leftBehind[0]?.severity === "critical") return [...leftBehind, ...lost, ...apply(refusedLogin)];
   const stopped = apply(noLeader);
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
     ...[corrupt, space, replicaAlarms, differentClusters, refusedLogin, nothingChecked],
     ...[scaledDown, badEndpoints, notServing, movedMembers, superseded],
-    ...(works ? [membersDown, neverStarted, replicasDown, replicasLeftBehind, staleReplicas] : []),
+    ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
     ...(works ? [evenVoters, unfinishedMove, missingProtection, usersOff] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
-  const known = [...lost, ...stopped, ...slow, ...rules.flatMap(apply)];
+  const known = [...lost, ...leftBehind, ...stopped, ...slow, ...rules.flatMap(apply)];
   const stalls = works ? apply(() => missingProgress(evidence, known)) : [];
   const stalled = stalls.flatMap(({ members }) => members);
   const isSymptom = ({ kind, members }: Problem): boolean =>

@@ -68,7 +68,12 @@ export interface Look {
   readonly handshake?: Handshake | undefined;
   /** The id of a process that answers there, but is not in the list of members. Its other answers are dropped. */
   readonly strangerId?: string | undefined;
+  /** The names of the replicas that the stranger has left behind. They may be the members at which the user looks. */
+  readonly leftByStranger?: readonly string[];
 }
+
+export const leftBehindIn = (metrics: Metrics | undefined): string[] =>
+  metrics?.series("quorate_replica_left_behind").flatMap(({ labels }) => labels["name"] ?? []) ?? [];
 
 export interface Target {
   readonly url: string;
@@ -105,6 +110,7 @@ export async function lookAt(session: Session, target: Target, timeoutMs: number
       url,
       isGiven,
       strangerId: idIn(metrics.metrics),
+      leftByStranger: leftBehindIn(metrics.metrics),
       failure: { kind: "no-member", text: "another cluster answers there", isStranger: true },
     };
   const look = { url, isGiven, ...answers, ...metrics, handshake };

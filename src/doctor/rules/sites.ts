@@ -2,6 +2,7 @@
 import { SUPERSEDED_ADVICE } from "../../api/data-lost.ts";
 import { WITHOUT_REPLICA } from "../advice.ts";
 import { type Evidence, type Finding, isCutOff, namesOf, type Patient, type Rule } from "../evidence.ts";
+import { leftBehindIn } from "../look.ts";
 import { isUpToDate, lagText, outranks } from "../roles.ts";
 import { commonSetup } from "../setup.ts";
 import { wordsFor } from "../states.ts";
@@ -53,13 +54,18 @@ export const staleReplicas: Rule = (evidence) =>
     };
   });
 
-export const replicasLeftBehind: Rule = ({ answering }) => {
-  const series = answering.flatMap(({ metrics }) => metrics?.series("quorate_replica_left_behind") ?? []);
-  const names = [...new Set(series.flatMap(({ labels }) => labels["name"] ?? []))].sort();
+export const replicasLeftBehind: Rule = ({ answering, replicas, survey, hasLeader }) => {
+  // Without a leader, the member list is that of the replicas, and the new cluster answers at the addresses of their voters.
+  const reported = hasLeader
+    ? answering.flatMap(({ metrics }) => leftBehindIn(metrics))
+    : survey.looks
+        .flatMap(({ leftByStranger, metrics }) => leftByStranger ?? leftBehindIn(metrics))
+        .filter((name) => namesOf(replicas).includes(name));
+  const names = [...new Set(reported)].sort();
   if (names.length === 0) return [];
   return {
     kind: "replica-left-behind",
-    severity: "warning",
+    severity: hasLeader ? "warning" : "critical",
     title: `The cluster has a new history without its replicas: ${listed(names)}`,
     meaning: "The voters were restored or founded again. The replicas keep their data, which may have later writes.",
     ifIgnored: "These replicas get no writes, so they are no standby, and their clients read the former data.",
