@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../storage/is-error.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
+import { readIdentities } from "./config/archive.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
@@ -104,9 +105,10 @@ export async function commandPeers(
       if (options.voters === undefined) throw new Error("name the voters, as in --voters m1,m2,m3");
       return await setVoters({ ...common, names: options.voters });
     }
-    const archive =
-      config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities: [] });
-    await recover({ ...common, ...options, archive });
+    const identityFile = options.skipsArchived ? undefined : config.archive?.identityFile;
+    const identities = readIdentities("archive-identity-file", identityFile);
+    const archive = config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities });
+    await recover({ ...common, ...options, archive, archiveIntervalMs: config.archive?.intervalMs });
   } catch (error) {
     failWith(`Error: ${messageOf(error)}`);
   }

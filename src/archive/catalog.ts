@@ -97,9 +97,14 @@ export class Catalog {
   }
 
   routeFrom(base: Base): Route {
+    return { base, logs: this.logsAfter(base.index) };
+  }
+
+  /** The objects that continue the log after this entry, up to the first hole. */
+  logsAfter(index: number): LogObject[] {
     const logs: LogObject[] = [];
-    for (const log of this.#logs) if (continues(log, (logs.at(-1) ?? base).index)) logs.push(log);
-    return { base, logs };
+    for (const log of this.#logs) if (continues(log, logs.at(-1)?.index ?? index)) logs.push(log);
+    return logs;
   }
 
   /** Throws NoMomentError. */
@@ -151,7 +156,7 @@ export class Catalog {
 }
 
 /** Says why nothing can be restored after `end`, and before the base `next` if there is one. */
-export function holeText(end: Point, next: Base | undefined): string {
+export function holeText(end: Pick<Point, "index">, next: Base | undefined): string {
   return next?.followsGap
     ? `the cluster could not archive the entries ${end.index + 1} to ${next.index}, or they were damaged`
     : `the object with entry ${end.index + 1} is missing or damaged`;

@@ -24,12 +24,17 @@ const FORCE_USAGE = `Usage: quorate force-new-cluster [--confirm-lost] [--keep-r
   grow, and watchers read their keys again.
 
   Replicas stay members, and fetch the new state. If only replicas are left,
-  they become the voters. A site that is only cut off goes on serving until it
-  reaches the new cluster, so stop it first.
+  they become the voters. A site that is only cut off goes on serving, so stop
+  it first. If it runs on, the new cluster stops when the two meet.
+
+  The command first shows its plan: the source, its age, later writes in the
+  archive, which it applies, and signs that the other members are alive.
 
   --voters A,B,C   the replicas that become voters (default: all that answer)
-  --confirm-lost   voters that do not answer will never start with their data,
-                   and writes that only the archive has are given up
+  --confirm-lost   voters that do not answer will never start with their data
+  --even-if-alive  replace the former cluster even if it still runs
+  --skip-archived-writes
+                   give up the writes that only the archive has
   --keep-revision  keep the revision and the former values of keys, as etcd
                    does; fencing tokens can repeat, and watches can miss writes
 

@@ -3,6 +3,8 @@
 export interface PeerOptions {
   isLossConfirmed: boolean;
   keepsRevision: boolean;
+  overridesLife?: boolean;
+  skipsArchived?: boolean;
   voters: string[] | undefined;
 }
 
@@ -14,6 +16,8 @@ export function splitOptions(command: string, words: readonly string[]): { flags
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (forces && word === "--confirm-lost") options.isLossConfirmed = true;
     else if (forces && word === "--keep-revision") options.keepsRevision = true;
+    else if (forces && word === "--even-if-alive") options.overridesLife = true;
+    else if (forces && word === "--skip-archived-writes") options.skipsArchived = true;
     else if (/^--voters(=|$)/.test(word)) {
       const hasNext = word === "--voters" && !rest[0]?.startsWith("-");
       const list = (hasNext ? rest.shift() : word.slice("--voters=".length)) ?? "";

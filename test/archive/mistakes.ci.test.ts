@@ -144,7 +144,7 @@ test("a cluster that was set back says so before it serves, and continues in a b
 });
 
 test(
-  "force-new-cluster names the writes that only the archive has, and its cluster is the one to restore",
+  "force-new-cluster can give up the writes that only the archive has, and its cluster is the one to restore",
   SLOW,
   async () => {
     const place = await openPlace();
@@ -158,8 +158,7 @@ test(
     for (const member of members) member.start();
     for (const member of [first, second]) await readiness(member, /has no leader/);
     const force = (...words: string[]) => run(quorate, ["force-new-cluster", ...joinFlags, ...place.flags, ...words]);
-    expect((await force()).stderr).toMatch(/the archive has \d+ later entries.*nothing was changed/);
-    expect((await force("--confirm-lost")).stdout).toContain("Warning: the archive has");
+    expect((await force("--skip-archived-writes")).stdout).toContain("Warning: the archive has");
     await expectKey(...members);
     for (const key of "ab") await put(cluster, key);
     expect(survivor.log).toContain("the archive has writes that the forced cluster lacks");

@@ -52,7 +52,7 @@ test("dead replicas cost no majority", () => {
 test("after the loss of the voters, the advice names the promotion and its danger", () => {
   const lost = { all: { hasLeader: false }, changed: { a: SILENT, b: REPLICA, c: REPLICA }, history: [sample(0)] };
   expect(findings(lost)).toEqual(["no-majority critical"]);
-  expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster --confirm-lost.*stop it first/);
+  expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster` .*stop it first/);
 });
 
 test.each([60_000, undefined])("a worse problem does not make a replica with the lag %s healthy", (lagMs) => {

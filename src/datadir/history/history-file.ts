@@ -7,7 +7,7 @@ import { crc32c } from "../../../storage/crc32c.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { isHistoryId } from "../../peer/history-claim.ts";
-import { list } from "../../platform/json-shape.ts";
+import { count, list } from "../../platform/json-shape.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
 import { isSplit, type Split } from "./split.ts";
@@ -26,6 +26,11 @@ export interface History {
   readonly descent?: string | undefined;
   /** The ids of the histories whose replicas were promoted on the way to this one, the latest first. */
   readonly supersedes?: readonly string[] | undefined;
+  /**
+   * The last known term of each history in `supersedes`. A cluster that has run since that term was never lost, and stays. A history
+   * without a term is superseded in any case.
+   */
+  readonly lostInTerms?: readonly number[] | undefined;
   /** From the first of those histories. Only a promotion that raises the revision records it. */
   readonly split?: Split | undefined;
 }
@@ -63,15 +68,32 @@ export async function writeHistoryFile(disk: Disk, memberDir: string, record: Hi
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a history. */
 export function asHistory(value: unknown): History | undefined {
-  const { id, origin: given, since, descent, supersedes, split } = (value ?? {}) as Record<string, unknown>;
+  const {
+    id,
+    origin: given,
+    since,
+    descent,
+    supersedes,
+    lostInTerms,
+    split,
+  } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
   if (!isHistoryId(id) || origin === undefined || !isTime) return undefined;
-  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes), ...ifSplit(split) };
+  return {
+    id,
+    origin,
+    since,
+    ...ifDescent(descent),
+    ...ifSupersedes(supersedes),
+    ...ifTerms(lostInTerms),
+    ...ifSplit(split),
+  };
 }
 
 const ifSupersedes = (value: unknown) => list(isHistoryId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
 const ifSplit = (value: unknown) => isSplit(value) && { split: value };
+const ifTerms = (value: unknown) => list(count, MAX_SUPERSEDED)(value) && { lostInTerms: value as number[] };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {

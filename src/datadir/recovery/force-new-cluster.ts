@@ -41,8 +41,8 @@ import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { memberDirOf } from "../files/state-files.ts";
-import { descentText, parseDescent } from "../history/descent.ts";
-import { MAX_SUPERSEDED, writeHistoryFile } from "../history/history-file.ts";
+import { descentText, type HistoryPoint, parseDescent } from "../history/descent.ts";
+import { type History, MAX_SUPERSEDED, writeHistoryFile } from "../history/history-file.ts";
 import { drawHistory, writeOwnHistory } from "../history/own-history.ts";
 import { entriesOf } from "../start/founding.ts";
 import { askMembers, type JoinDeps } from "../start/join.ts";
@@ -65,6 +65,10 @@ export interface ForceOrder {
   readonly knownRevision?: number | undefined;
   /** The former voters will join again, so a replica votes only until they have. */
   readonly keepsRoles?: boolean | undefined;
+  /** The former cluster must stop even if it has run all the time. */
+  readonly overridesLife?: boolean | undefined;
+  /** The member first completes its log from the archive, up to this entry. */
+  readonly archived?: HistoryPoint | undefined;
 }
 
 type ForceDeps = JoinDeps & RaiseDeps;
@@ -142,7 +146,7 @@ async function removeOthers(
   const replaces = parseDescent(former?.descent)?.replaces ?? [];
   const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
   const drawn = drawHistory(deps.env, "forced", descent);
-  const history = supersedes ? { ...drawn, supersedes } : drawn;
+  const history = supersedes ? { ...drawn, supersedes, ...lossOf(former, end.term, order) } : drawn;
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -221,6 +225,13 @@ function supersededIds(config: Config, opened: MemberData, cluster: Cluster, ord
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
 }
 
+/** See `History.lostInTerms`. Without `order`, `former` is the history of the torn first attempt. */
+function lossOf(former: History | undefined, lastTerm: number, order: ForceOrder | undefined) {
+  const earlier = former?.lostInTerms;
+  if (order === undefined) return earlier && { lostInTerms: earlier };
+  return order.overridesLife ? undefined : { lostInTerms: [lastTerm, ...(earlier ?? [])].slice(0, MAX_SUPERSEDED) };
+}
+
 function isAlone(memberId: bigint, cluster: Cluster): boolean {
   const [first, ...others] = cluster.members();
   return others.length === 0 && first?.id === memberId && first.role === "voter";
@@ -231,7 +242,7 @@ function isAlone(memberId: bigint, cluster: Cluster): boolean {
  * left in a start script. The log may end in membership changes that were not committed, so a quorum of any membership
  * that may be in force counts.
  */
-async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberData): Promise<void> {
+export async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberData): Promise<void> {
   const { clusterId, memberId, machine, restored } = opened;
   const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
   const possible = notOutdated(memberships, restored.hardState.commit);

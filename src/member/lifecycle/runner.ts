@@ -31,6 +31,7 @@ import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { memberUrlsOf } from "./joining/channel.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
+import { appendArchived } from "./sites/archived-writes.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
 import { Waiting } from "./waiting.ts";
 
@@ -63,7 +64,7 @@ interface Attempt {
   readonly incarnation: Incarnation;
   readonly surveyor: Surveyor;
   readonly waiting: Waiting;
-  readonly forceOrder: ForceOrder | undefined;
+  forceOrder: ForceOrder | undefined;
   follow: Follow | undefined;
   hasTriedForce: boolean;
   repairs: number;
@@ -321,6 +322,13 @@ export class MemberRunner {
     const data = must(this.#inspection?.data, "open data");
     this.#current.hasTriedForce = true;
     try {
+      if (order?.archived !== undefined) {
+        await appendArchived(this.#deps, data, order.archived).finally(() => this.#closeData());
+        // The next rounds open the longer log, and follow the rest of the order.
+        this.#current.forceOrder = { ...order, archived: undefined };
+        this.#current.hasTriedForce = false;
+        return;
+      }
       this.#inspection = inspectOpenData(config, await forceNewCluster(config, this.#deps, data, order));
     } catch (error) {
       // If the order of the command is refused, the member runs on as before. A start with the flag fails instead.

@@ -102,7 +102,9 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     if (finding.kind !== "intact") return kind !== "retire";
     if (finding.isSuperseded) return kind === "retire";
     // The data of the only voter has no other address, so it meets only copies.
-    const successors = finding.isOnlyVoter ? [] : peers.filter((peer) => peer.startsWith("was promoted"));
+    const successors = finding.isOnlyVoter
+      ? []
+      : peers.filter((peer) => peer.startsWith("was promoted") && !peer.endsWith("no leader"));
     if (isReplica(finding)) return kind !== "retire" || successors.includes("was promoted without it");
     return (kind === "retire") === successors.length > 0;
   },

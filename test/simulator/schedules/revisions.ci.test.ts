@@ -94,7 +94,7 @@ test("the archive continues across a raise, and keeps a clock that is behind fro
     const { stored: archive } = stage.archive;
     const { seen, survivor } = await loseMajority(hosts, stage);
     const setBack = survivor.copyDisk();
-    await startAndForce(stage, survivor, { archive });
+    await startAndForce(stage, survivor, { archive, skipsArchived: true });
     await stage.sleep(UPLOADED_MS);
     await write(survivor, seen, "first");
     await stage.sleep(UPLOADED_MS);
@@ -106,7 +106,7 @@ test("the archive continues across a raise, and keeps a clock that is behind fro
 
     setBack();
     survivor.pod.clock.wallOffsetMs -= 20 * YEAR_MS;
-    await startAndForce(stage, survivor, { archive });
+    await startAndForce(stage, survivor, { archive, skipsArchived: true });
     seen.recovered(processOf(survivor));
   }));
 

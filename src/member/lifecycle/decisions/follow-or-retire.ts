@@ -2,7 +2,7 @@
 import { hexId } from "../../../api/ids.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import type { Identity } from "../inspect.ts";
-import type { Presence } from "../joining/messages.ts";
+import type { Presence, View } from "../joining/messages.ts";
 import { isAt, runningMembers } from "../joining/presences.ts";
 import type { Action, Follow, Retire, Situation } from "./actions.ts";
 import { fromPeers } from "./which-peer-heals.ts";
@@ -13,16 +13,38 @@ interface Own extends Pick<Identity, "historyId" | "promotion"> {
   readonly urls: readonly string[];
 }
 
-/** `member` must have answered at an address from the own member list. A copy of the cluster at other addresses is no successor. */
-export function afterMeeting(own: Own, member: Presence): Follow | Retire | undefined {
+/**
+ * `member` must have answered at an address from the own member list. A copy of the cluster at other addresses is no successor.
+ * `known` are the views of this member and of its peers.
+ */
+export function afterMeeting(own: Own, member: Presence, known: readonly View[] = []): Follow | Retire | undefined {
   const { name, view } = member;
   const successor = asHistory(view?.promotion);
-  if (view === undefined || successor === undefined || !isSupersededBy(own, successor)) return undefined;
+  // Without a leader, the successor can neither serve the clients nor give its state.
+  if (view?.leaderId === undefined || successor === undefined || !isSupersededBy(own, successor)) return undefined;
+  const cluster = known.filter(({ historyId }) => historyId === own.historyId);
+  if (cluster.some((each) => hasOutlived(each, successor))) return undefined;
   if (!view.records.some((record) => record.id === own.replicaId && isAt(record, own.urls))) {
-    return { kind: "retire", reason: `its replicas were promoted, and ${name} has the new history ${successor.id}` };
+    return {
+      kind: "retire",
+      successor,
+      reason: `its replicas were promoted, and ${name} has the new history ${successor.id}`,
+    };
   }
-  // Without a leader, the successor can give no state.
-  return view.leaderId === undefined ? undefined : { kind: "follow", successor, member };
+  const isHealthy = cluster.some(({ leaderId }) => leaderId !== undefined);
+  return isHealthy && successor.lostInTerms !== undefined ? undefined : { kind: "follow", successor, member };
+}
+
+/** A promoted member gives way to the cluster that the operator has wrongly declared lost. */
+export function afterMistake(promotion: History | undefined, { name, view }: Presence): Retire | undefined {
+  if (promotion === undefined || view?.leaderId === undefined || !hasOutlived(view, promotion)) return undefined;
+  return { kind: "retire", reason: `it was promoted, but the former cluster has never stopped, as ${name} shows` };
+}
+
+/** Whether the cluster of this voter has run without a break since the promotion took it for lost. Terms need no clock. */
+function hasOutlived({ historyId = "", ledSinceTerm }: View, { supersedes = [], lostInTerms }: History): boolean {
+  const lostInTerm = lostInTerms?.[supersedes.indexOf(historyId)];
+  return ledSinceTerm !== undefined && lostInTerm !== undefined && ledSinceTerm <= lostInTerm;
 }
 
 /** Of two promotions from one history, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
@@ -44,7 +66,9 @@ export function withSuccessor(situation: Situation): Action | undefined {
   if (finding.kind === "intact") {
     const isReplica = known.some((each) => each.id === finding.ids.nodeID && each.role === "replica");
     const replicaId = isReplica ? hexId(finding.ids.nodeID) : undefined;
-    return listed.flatMap((member) => afterMeeting({ ...own, replicaId }, member) ?? [])[0];
+    const views = running.map(({ view }) => view);
+    const [givingWay] = running.flatMap((member) => afterMistake(promotion, member) ?? []);
+    return givingWay ?? listed.flatMap((member) => afterMeeting({ ...own, replicaId }, member, views) ?? [])[0];
   }
   // Damaged data heals from its own history if it can. It may have no member list, as after a crash while it was being replaced.
   if (running.some(({ view }) => view.historyId === historyId && view.leaderId !== undefined)) return undefined;

@@ -1,6 +1,7 @@
+import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { must } from "../../../../raft/assert.ts";
 import { hasSilentLeader } from "../../../../raft/election.ts";
-import { lastTermOf } from "../../../../raft/raft.ts";
+import { commitIndex, lastTermOf } from "../../../../raft/raft.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
@@ -12,8 +13,9 @@ import type { Part } from "../../../replication/part.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
-import { afterMeeting } from "../decisions/follow-or-retire.ts";
+import { afterMeeting, afterMistake } from "../decisions/follow-or-retire.ts";
 import { isNamedCorrupt } from "../inspect.ts";
+import { UnbrokenService } from "../sites/unbroken-service.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
@@ -26,6 +28,7 @@ import {
   type JoinRequest,
   NoReply,
   type Phase,
+  type Presence,
   type View,
 } from "./messages.ts";
 import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
@@ -81,6 +84,7 @@ export class Autopilot implements Part {
   /** The names of the processes whose requests to join are in progress. */
   readonly #applicants = new Set<string>();
   readonly #quietLog: QuietLog;
+  readonly #life: UnbrokenService;
   #shrinking: Shrinking | undefined;
 
   constructor(replicator: Replicator, cluster: ClusterKeeper, channel: Channel, events: Events) {
@@ -90,6 +94,7 @@ export class Autopilot implements Part {
     this.voterChange = new VoterChange(this.#context, cluster.priorities);
     this.#join = must(replicator.config.join, "the flag --join");
     this.#events = events;
+    this.#life = new UnbrokenService(replicator);
     this.#quietLog = new QuietLog(replicator.env, replicator.log);
     this.application = { memberId: hexId(replicator.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#becomeReady());
@@ -102,10 +107,7 @@ export class Autopilot implements Part {
       clusterId: hexId(clusterId),
       historyId: history?.id,
       memberId: hexId(memberId),
-      leaderId:
-        role.leader === NONE || hasSilentLeader(raft) || this.#cluster.departure.isLeaving
-          ? undefined
-          : hexId(role.leader),
+      leaderId: this.#hasLeader ? hexId(role.leader) : undefined,
       records: machine.cluster.members().map(({ id, name, peerURLs: urls, role, roleChanges, isExtra }) => ({
         id: hexId(id),
         name,
@@ -118,6 +120,9 @@ export class Autopilot implements Part {
       lastTerm: lastTermOf(raft),
       lastIndex: this.#replicator.status().lastIndex,
       revision: machine.mvcc.currentRevision,
+      commitIndex: commitIndex(raft),
+      ledSinceTerm: this.#replicator.hasReplicaRole ? undefined : this.#life.ledSinceTerm,
+      hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
       lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
       promotion: history?.supersedes && history,
@@ -134,6 +139,10 @@ export class Autopilot implements Part {
     );
   }
 
+  ticked(): void {
+    if (this.#hasLeader) this.#life.sawLeader();
+  }
+
   stop(): void {
     this.phase = "stopped";
   }
@@ -142,6 +151,10 @@ export class Autopilot implements Part {
   async serve({ from, applies }: JoinRequest) {
     if (from !== undefined) {
       this.#shrinking?.heard(from);
+      // A call may be a recording, so only the answer to a call back counts.
+      if (from !== undefined && afterMistake(this.#cluster.history.summary.history, from) !== undefined) {
+        for (const url of from.urls) this.#call(url).catch(this.#events.onFatal);
+      }
       this.#cluster.history.leftBehind.heard(from, this.view());
     }
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
@@ -178,6 +191,11 @@ export class Autopilot implements Part {
       }
     }
     this.phase = "stopped";
+  }
+
+  get #hasLeader(): boolean {
+    const { role, raft } = this.#replicator;
+    return role.leader !== NONE && !hasSilentLeader(raft) && !this.#cluster.departure.isLeaving;
   }
 
   get #isMember(): boolean {
@@ -258,12 +276,22 @@ export class Autopilot implements Part {
   async #call(url: string): Promise<void> {
     const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replicator.config.electionMs);
     if (reply instanceof NoReply || !this.#isMember) return;
+    const action = afterMistake(this.view().promotion, reply.from) ?? (await this.#meet(url, reply.from));
+    if (action !== undefined && this.#isMember) this.#events.onSuperseded(action);
+  }
+
+  async #meet(url: string, other: Presence): Promise<Follow | Retire | undefined> {
     const { historyId, promotion, memberId, records } = this.view();
-    if (!records.some(({ urls }) => urls.includes(url))) return;
+    if (!records.some(({ urls }) => urls.includes(url))) return undefined;
     const { hasReplicaRole, config } = this.#replicator;
     const replicaId = hasReplicaRole ? memberId : undefined;
-    const action = afterMeeting({ historyId, promotion, replicaId, urls: config.advertisePeerUrls }, reply.from);
-    if (action !== undefined) this.#events.onSuperseded(action);
+    const own = { historyId, promotion, replicaId, urls: config.advertisePeerUrls };
+    const action = afterMeeting(own, other, [this.view()]);
+    if (action === undefined || other.view?.promotion?.lostInTerms === undefined) return action;
+    // This member may have restarted while the other voters have kept the cluster running.
+    const voterUrls = withoutReplicas(records).flatMap(({ id, urls }) => (id === memberId ? [] : urls));
+    const voters = presencesIn(await this.#context.channel.survey(voterUrls, config.electionMs));
+    return afterMeeting(own, other, [this.view(), ...voters.flatMap(({ view }) => view ?? [])]);
   }
 
   /**

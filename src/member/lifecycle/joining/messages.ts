@@ -1,6 +1,7 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
 import type { MemberRole } from "../../../../storage/member-role.ts";
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
+import { isHistoryPoint } from "../../../archive/lineage.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { type Check, count, flag, list, optional, shape, text } from "../../../platform/json-shape.ts";
@@ -28,6 +29,12 @@ export interface View {
   /** The end of the log. */
   readonly lastTerm: number;
   readonly lastIndex: number;
+  /** Missing in the releases that cannot complete their log from the archive. */
+  readonly commitIndex?: number | undefined;
+  /** Of a voter: it has had leaders since this term, with no longer break than an election. */
+  readonly ledSinceTerm?: number | undefined;
+  /** An alarm names this member. */
+  readonly hasAlarm?: boolean | undefined;
   /** Missing in the releases that cannot raise the revision of a forced cluster. */
   readonly revision?: number | undefined;
   /** Of a replica: it has every write that was acknowledged this long ago. */
@@ -201,6 +208,9 @@ const presence = shape<Presence>({
       lastTerm: count,
       lastIndex: count,
       revision: optional(count),
+      commitIndex: optional(count),
+      ledSinceTerm: optional(count),
+      hasAlarm: optional(flag),
       lagMs: optional(count),
       isCorrupt: optional(flag),
       promotion: optional((value) => asHistory(value) !== undefined),
@@ -221,6 +231,8 @@ export const isJoinRequest = shape<JoinRequest>({
       lastIndex: count,
       keepsRevision: optional(flag),
       keepsRoles: optional(flag),
+      overridesLife: optional(flag),
+      archived: optional(isHistoryPoint),
       knownRevision: optional(count),
     }),
   ),

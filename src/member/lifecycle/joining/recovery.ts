@@ -1,25 +1,22 @@
 /** `quorate force-new-cluster`: after the loss of a majority, makes the running member with the latest log continue alone. */
 import { majority } from "../../../../raft/quorum.ts";
-import { messageOf } from "../../../../storage/is-error.ts";
-import type { Archive } from "../../../archive/archive.ts";
-import { pointText } from "../../../archive/catalog.ts";
-import { highestRevision } from "../../../archive/lineage.ts";
-import { historyIdOf } from "../../../archive/objects.ts";
-import { openHistories, readOverview } from "../../../archive/overview.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
-import type { Env } from "../../../platform/env.ts";
 import { sleep } from "../../../replication/timers.ts";
+import { type ArchiveAccess, type ArchivePlan, planArchive } from "../sites/archive-plan.ts";
 import {
   ageText,
   areOnlyReplicasLeft,
+  bestSource,
   CUT_OFF_WARNING,
   hasReplicas,
+  meetingText,
   newVoters,
   removedReplicas,
   silentReplicas,
   stalemateAdvice,
+  WITHOUT_ARCHIVED,
 } from "../sites/promotion.ts";
 import { commandFor, setVoters } from "../sites/set-voters.ts";
 import type { Channel } from "./channel.ts";
@@ -39,15 +36,15 @@ import {
 const POLL_MS = 500;
 /** An overloaded member takes many seconds to accept a connection and to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
-/** The first survey of a promotion. The chosen member asks the voters again, and any that runs on stops when it meets that member. */
+/** The first survey of a promotion. The chosen member asks the voters again. */
 const STANDBY_ANSWER_MS = 1_000;
 /** A member that heals also says that it is starting, and does so until there is a majority. */
 const OPENING_MS = 20_000;
-/** The member reads its data again. */
+/** The time in which the member must lead. It does not run while the member applies archived writes. */
 const RESTART_MS = 120_000;
+const PROGRESS_MS = 10_000;
 
-export interface Recovery {
-  readonly env: Env;
+export interface Recovery extends ArchiveAccess {
   readonly channel: Channel;
   readonly urls: readonly string[];
   /** The operator knows that the voters that do not answer will not return. */
@@ -56,23 +53,23 @@ export interface Recovery {
   readonly keepsRevision?: boolean;
   /** The names of the new voters. */
   readonly voters?: readonly string[] | undefined;
-  readonly archive?: Archive | undefined;
-  readonly say: (line: string) => void;
+  /** The new cluster replaces the former one even if that still runs. */
+  readonly overridesLife?: boolean;
 }
 
 type Survivor = ReturnType<typeof chooseSurvivor>["chosen"];
 
 /** Throws ConfigError. */
 export async function recover(recovery: Recovery): Promise<void> {
-  const { isLossConfirmed, keepsRevision, say } = recovery;
-  const { answers, askedAt } = (await surveyStandby(recovery)) ?? (await surveyPatiently(recovery));
+  const { isLossConfirmed, keepsRevision, overridesLife, say } = recovery;
+  const survey = (await surveyStandby(recovery)) ?? (await surveyPatiently(recovery));
+  const { answers } = survey;
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
-  const [latest] = runningMembers(answers);
-  if (latest && isReplica(latest) && latest.view.leaderId === undefined)
-    say(ageText(latest, answers, askedAt, recovery.env.wallClock()));
-  const { chosen, others } = chooseSurvivor(answers, isLossConfirmed);
+  const { chosen, others } = chooseSurvivor(answers, recovery.voters);
   const { name, view } = chosen;
+  const plan = await showPlan(recovery, survey, chosen);
+  refuseByArchive(recovery, plan, view);
   if (view.revision === undefined && !keepsRevision) {
     throw refusal(
       `${name} has the latest log, but runs a release that cannot raise the revision. Upgrade that member first. To continue ` +
@@ -81,12 +78,10 @@ export async function recover(recovery: Recovery): Promise<void> {
   }
   const voters = newVoters(chosen, answers, recovery.voters);
   if (typeof voters === "string") throw refusal(voters);
+  if (voters !== undefined) say(`New voters: ${voters.join(", ")}.`);
+  if (!isLossConfirmed) refuseSilentMembers(view, answers);
   const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
-  const knownRevision = Math.max(...revisions, await checkArchive(recovery, view));
-  if (hasReplicas(view)) say(`Warning: ${CUT_OFF_WARNING}.`);
-  for (const silent of silentReplicas(view, answers)) {
-    say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
-  }
+  const knownRevision = Math.max(...revisions, plan.revision);
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
@@ -94,6 +89,8 @@ export async function recover(recovery: Recovery): Promise<void> {
     keepsRevision,
     knownRevision,
     keepsRoles: voters === undefined,
+    overridesLife,
+    archived: plan.end,
   });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   const leftOut = [...others, ...removedReplicas(forced, answers)];
@@ -106,6 +103,35 @@ export async function recover(recovery: Recovery): Promise<void> {
     say(`If an empty member does not find the new cluster, add ${chosen.url} to its --join.`);
   if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);
   if (hasReplicas(view)) await promoteReplicas(recovery, { ...chosen, view: forced }, voters);
+}
+
+/** Says what the command would do, and what speaks against it. */
+async function showPlan(recovery: Recovery, { answers, askedAt }: Survey, chosen: Survivor): Promise<ArchivePlan> {
+  const { env, overridesLife = false, say } = recovery;
+  const { name, view } = chosen;
+  const mayLive = attendanceOf(view, answers).silent.length + silentReplicas(view, answers).length > 0;
+  const plan = await planArchive(recovery, chosen, mayLive && !overridesLife);
+  const age = isReplica(chosen) ? ` ${ageText(chosen, answers, askedAt, env.wallClock())}` : "";
+  say(`Source: ${name}, up to entry ${view.lastIndex}.${age}`);
+  say(`Archive: ${plan.writes}.`);
+  say(`Signs of life: ${mayLive ? plan.life : "none. All members answer, and none has a leader"}.`);
+  if (hasReplicas(view)) say(`Warning: ${CUT_OFF_WARNING}. ${meetingText(view, overridesLife)}.`);
+  for (const silent of silentReplicas(view, answers)) {
+    say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
+  }
+  return plan;
+}
+
+function refuseByArchive({ archive, skipsArchived, say }: Recovery, plan: ArchivePlan, view: View): void {
+  if (plan.isAlive) {
+    throw refusal(
+      `the members that do not answer are alive: ${plan.life}. Repair the network, or stop them. If they have failed just now, ` +
+        "run this command again. To replace a cluster that runs, and to lose its further writes, add --even-if-alive",
+    );
+  }
+  if (!plan.isLoss) return;
+  if (!skipsArchived) throw refusal(`${plan.writes}. ${WITHOUT_ARCHIVED}`);
+  say(`Warning: ${plan.writes}. \`quorate recover ${archive?.url} --history ${view.historyId}\` can read them.`);
 }
 
 async function promoteReplicas(
@@ -121,6 +147,10 @@ async function promoteReplicas(
         "them stops or follows by itself. Restart the replicas with empty data directories, and then run `quorate set-voters`.",
     );
   }
+  say(
+    "Restart the programs that take their endpoints from the member list, such as Vault, unless the lost voters advertised a name " +
+      "that leads here.",
+  );
   const names = wanted?.filter((each) => view.records.some((record) => record.name === each)) ?? [];
   if (names.length === 0) {
     return say(
@@ -173,17 +203,27 @@ async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<S
 
 /** Returns the view of the survivor when it leads the forced cluster. */
 async function restartAlone(
-  { env, channel }: Recovery,
+  { env, channel, say }: Recovery,
   survivor: Survivor,
   answers: Answers,
   order: ForceOrder,
 ): Promise<View> {
   const { url, name, processId, view } = survivor;
   const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
-  for (const end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
+  let saidAt = env.now();
+  for (let end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
     const answer = await channel.ask(url, {}, ANSWER_MS);
-    if (answer instanceof NoReply || answer.from.view === undefined) continue;
+    if (answer instanceof NoReply) continue;
     const now = answer.from.view;
+    const hasOrder = answer.from.processId === processId;
+    if (now === undefined) {
+      if (order.archived && hasOrder && env.now() - saidAt >= PROGRESS_MS) {
+        saidAt = env.now();
+        end = saidAt + RESTART_MS;
+        say(`Waiting for ${name}, which applies the archived writes. Its log shows the progress.`);
+      }
+      continue;
+    }
     // If a reply is lost, the request is sent again, and the member refuses it because it follows the first one. So a refusal
     // counts only when the member runs with its former history.
     const reason = reply instanceof NoReply ? undefined : (reply.refusal ?? answer.refusal);
@@ -191,6 +231,8 @@ async function restartAlone(
       const advice = reason.includes("the quorum is not lost") ? stalemateAdvice(survivor, answers) : "";
       throw refusal(`${name} refuses: ${reason}${advice}`);
     }
+    if (!hasOrder && now.historyId === view.historyId)
+      throw new ConfigError(`${name} has restarted before it could continue alone: run this command again`);
     if (now.leaderId === undefined) continue;
     if (now.historyId === view.historyId) throw refusal("the cluster has found a leader meanwhile");
     return now;
@@ -202,43 +244,27 @@ async function restartAlone(
   throw new ConfigError(`${name} does not lead after ${RESTART_MS / 1_000} s: ${advice}`);
 }
 
-/** Returns the highest archived revision, or 0. Throws ConfigError if archived writes would be lost without the operator's consent. */
-async function checkArchive({ archive, isLossConfirmed, say }: Recovery, view: View): Promise<number> {
-  if (archive === undefined) return 0;
-  const { loss, revision } = await compareWithArchive(archive, view);
-  if (loss === undefined) return revision;
-  if (!isLossConfirmed) {
-    throw refusal(
-      `${loss}. To keep them, move the data of the remaining members away and restore the archive. To continue without ` +
-        "them, add --confirm-lost",
-    );
-  }
-  say(`Warning: ${loss}. \`quorate recover ${archive.url} --history ${view.historyId}\` can read them.`);
-  return revision;
-}
-
-/** `loss` says which writes the archive has beyond the log of the survivor, or may have. `revision` is the highest of all histories. */
-async function compareWithArchive(archive: Archive, { historyId, lastIndex }: View) {
-  try {
-    const { tips, records } = await readOverview(archive);
-    const tip = openHistories(tips, records).find(
-      ({ history, last }) => historyIdOf(history) === historyId && last.index > lastIndex,
-    );
-    const loss =
-      tip &&
-      `the archive has ${tip.last.index - lastIndex} later entries than any remaining member, up to ${pointText(tip.last)}`;
-    return { loss, revision: highestRevision(tips, records) };
-  } catch (error) {
-    const loss = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
-    return { loss, revision: 0 };
-  }
-}
-
 const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);
 
-export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
+export function refuseSilentMembers(view: View, answers: Answers): void {
+  const { silent } = attendanceOf(view, answers);
+  if (silent.length > 0) {
+    throw refusal(
+      `${silent.map(labelOf).join(", ")} may still have data, or run behind a broken network. Start them, or make sure that ` +
+        "they never start with their data again and add --confirm-lost",
+    );
+  }
+  const replicas = silentReplicas(view, answers).map(labelOf).join(", ");
+  if (replicas !== "") {
+    throw refusal(
+      `these replicas do not answer, and may have later writes: ${replicas}. Start them, or add --confirm-lost`,
+    );
+  }
+}
+
+export function chooseSurvivor(answers: Answers, voters: readonly string[] = []) {
   const survivors = runningMembers(answers);
-  const [chosen] = survivors;
+  const chosen = bestSource(survivors, voters);
   if (chosen === undefined) {
     throw refusal(`no member with data answers (${answersText(answers)}): start one, or restore a backup`);
   }
@@ -255,18 +281,6 @@ export function chooseSurvivor(answers: Answers, isLossConfirmed: boolean) {
     throw refusal(
       `the majority is not lost: ${running.map(labelOf).join(", ")} have their data, and must reach each other` +
         stalemateAdvice(chosen, answers),
-    );
-  }
-  if (silent.length > 0 && !isLossConfirmed) {
-    throw refusal(
-      `${silent.map(labelOf).join(", ")} may still have data, or run behind a broken network. Start them, or make sure that ` +
-        `they never start with their data again and add --confirm-lost${hasReplicas(chosen.view) ? `. ${CUT_OFF_WARNING}` : ""}`,
-    );
-  }
-  const replicas = silentReplicas(chosen.view, answers).map(labelOf).join(", ");
-  if (replicas !== "" && !isLossConfirmed) {
-    throw refusal(
-      `these replicas do not answer, and may have later writes: ${replicas}. Start them, or add --confirm-lost`,
     );
   }
   if (chosen.view.isCorrupt && survivors.some(({ view }) => !view.isCorrupt)) {

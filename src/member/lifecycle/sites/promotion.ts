@@ -12,8 +12,34 @@ import {
 import { mistakeIn } from "./next-role-change.ts";
 
 export const CUT_OFF_WARNING =
-  "A site that is only cut off goes on serving its clients, and its writes and locks then conflict with those of the new cluster. " +
-  "It stops by itself only when it reaches the new cluster, so you have to stop it";
+  "A site that is only cut off goes on serving its clients, and its writes and locks then conflict with those of the new cluster";
+
+export const WITHOUT_ARCHIVED =
+  "To keep the archived writes, remove that cause, or move the data of the remaining members away and restore the archive. To " +
+  "continue without them, add --skip-archived-writes";
+
+/** Continues CUT_OFF_WARNING. A member of 0.5 reports no commit index, and its promotion always replaces the former cluster. */
+export function meetingText({ commitIndex }: View, overridesLife: boolean): string {
+  return overridesLife || commitIndex === undefined
+    ? "It stops by itself only when it reaches the new cluster, so you have to stop it"
+    : "If it has run on when the link returns, the NEW cluster stops. To prevent that, stop the old site, or add --even-if-alive";
+}
+
+/**
+ * `survivors` begin with the latest log. Among equal logs, a member without an alarm is best, because the new cluster inherits the
+ * alarm. A future voter comes next, because all other members have to fetch the state.
+ */
+export function bestSource(survivors: readonly Running[], voters: readonly string[]): Running | undefined {
+  const latest = survivors[0]?.view;
+  let best = survivors.filter(({ view }) => view.lastTerm === latest?.lastTerm && view.lastIndex === latest.lastIndex);
+  const prefer = (isBetter: (member: Running) => boolean): void => {
+    if (best.some(isBetter)) best = best.filter(isBetter);
+  };
+  prefer(({ view }) => !view.isCorrupt);
+  prefer(({ view }) => !view.hasAlarm);
+  prefer(({ name }) => voters.includes(name));
+  return best[0];
+}
 
 export const hasReplicas = ({ records }: View): boolean => records.some((record) => record.role === "replica");
 

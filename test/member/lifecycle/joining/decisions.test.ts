@@ -17,7 +17,7 @@ import {
   type View,
 } from "../../../../src/member/lifecycle/joining/messages.ts";
 import { hasMemberData, hasReplaced, isNameInUse } from "../../../../src/member/lifecycle/joining/presences.ts";
-import { chooseSurvivor, recover } from "../../../../src/member/lifecycle/joining/recovery.ts";
+import { chooseSurvivor, recover, refuseSilentMembers } from "../../../../src/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../src/member/lifecycle/joining/shrinking.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
@@ -185,11 +185,11 @@ test("a recovery prefers the later term to the longer log, and refuses while a m
     member(1, { records: records(5), lastIndex: 99 }),
     member(2, { records: records(5), lastTerm: 3 }),
   ];
-  expect(chooseSurvivor(answersOf(...survivors, empty(3), empty(4), empty(5)), false).chosen.name).toBe("m2");
-  expect(() => chooseSurvivor(answersOf(member(1), member(2), empty(3)), true)).toThrow("the majority is not lost");
-  expect(() => chooseSurvivor(answersOf(member(1), empty(2), empty(3, { phase: "starting" })), false)).toThrow(
-    "--confirm-lost",
-  );
+  expect(chooseSurvivor(answersOf(...survivors, empty(3), empty(4), empty(5))).chosen.name).toBe("m2");
+  expect(() => chooseSurvivor(answersOf(member(1), member(2), empty(3)))).toThrow("the majority is not lost");
+  expect(() =>
+    refuseSilentMembers(member(1).view as View, answersOf(member(1), empty(2), empty(3, { phase: "starting" }))),
+  ).toThrow("--confirm-lost");
 });
 
 test.for([member(1), empty(1)])(
@@ -200,7 +200,7 @@ test.for([member(1), empty(1)])(
     const env = { now: () => 0, wallClock: () => 0 };
     const recovery = { env, channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
     await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
-    expect(lines).toEqual([`Warning: ${url(2)} has withdrawn: save its data first, as its log says.`]);
+    expect(lines[0]).toBe(`Warning: ${url(2)} has withdrawn: save its data first, as its log says.`);
   },
 );
 
@@ -216,19 +216,26 @@ test("a member yields only to a running copy of itself whose address the member 
   expect(yieldsTo(member(1))).toBe(false);
 });
 
+test("among equal logs, a recovery prefers a member without an alarm, and then one of --voters", () => {
+  const records = [record(1), ...[2, 3].map((n) => record(n, { role: "replica" }))];
+  const choose = (third: Partial<View>) =>
+    chooseSurvivor(answersOf(empty(1), member(2, { records }), member(3, { records, ...third })), ["m3"]).chosen.name;
+  expect([{}, { hasAlarm: true }, { isCorrupt: true }, { lastIndex: 1 }].map(choose)).toEqual(["m3", "m2", "m2", "m2"]);
+});
+
 test("a recovery continues with a corrupt replica only if no other member has data", () => {
   const listed = [record(1), ...[2, 3].map((n) => record(n, { role: "replica" }))];
   const corrupt = member(2, { records: listed, lastIndex: 99, isCorrupt: true });
   const intact = member(3, { records: listed });
-  expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact), true)).toThrow("also the alarm CORRUPT");
-  expect(chooseSurvivor(answersOf(empty(1), corrupt, empty(3)), true).chosen.name).toBe("m2");
+  expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact))).toThrow("also the alarm CORRUPT");
+  expect(chooseSurvivor(answersOf(empty(1), corrupt, empty(3))).chosen.name).toBe("m2");
 });
 
 test("a recovery during a move never advises to stop intact voters in favour of a corrupt replica", () => {
   const records = [record(1), record(2, { roleChanges: 1 }), record(3), record(4, { role: "replica" })];
   const voters = [2, 3].map((n) => member(n, { records }));
   const choose = (isCorrupt: boolean) => () =>
-    chooseSurvivor(answersOf(empty(1), ...voters, member(4, { records, lastIndex: 99, isCorrupt })), true);
+    chooseSurvivor(answersOf(empty(1), ...voters, member(4, { records, lastIndex: 99, isCorrupt })));
   expect(choose(false)).toThrow("also finds no leader: stop m2, m3, run");
   expect(choose(true)).toThrow("also finds no leader: stop m4, which has the alarm CORRUPT");
 });

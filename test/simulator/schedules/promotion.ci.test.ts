@@ -1,0 +1,169 @@
+/** A promotion beside a site that may still run, and with an archive that is ahead of the replicas. */
+import { expect, test } from "vitest";
+import { must } from "../../../raft/assert.ts";
+import { type Archive, WrongKeyError } from "../../../src/archive/archive.ts";
+import type { Recovery } from "../../../src/member/lifecycle/joining/recovery.ts";
+import { playOnStage } from "../../member/lifecycle/history/branch-scene.ts";
+import { forceNewCluster } from "../joining/commands.ts";
+import type { Pod } from "../joining/fleet.ts";
+import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
+import { giveUp } from "../joining/sites/promotions.ts";
+import { converge, type Stage, until, writeAt } from "../joining/stage.ts";
+import { MemoryArchive } from "../sim-archive.ts";
+
+/** All writes are uploaded, and all members have called each other, after this time. */
+const SETTLED_MS = 8_000;
+const DAY_MS = 86_400_000;
+
+interface Sites extends Stage {
+  readonly voters: readonly Pod[];
+  readonly replica: Pod;
+  /** Runs the command at `replica`, with --confirm-lost. */
+  readonly force: (options?: Partial<Recovery>) => Promise<string>;
+}
+
+function withSites({ members = 1, replicas = 1, archives = true }, script: (sites: Sites) => Promise<void>) {
+  const setup = {
+    flags: "sized",
+    founders: members,
+    members,
+    replicas,
+    archives,
+    intervalSeconds: 1,
+    retentionSeconds: 3_600,
+  } as const;
+  return playOnStage(setup, async (stage) => {
+    const { fleet } = stage;
+    for (const pod of fleet.members) fleet.switchOn(pod, 0);
+    await converge(stage, "the founding");
+    await stage.sleep(SETTLED_MS);
+    const replica = must(fleet.standby[0], "a replica");
+    const archive = archives ? stage.archive.stored : undefined;
+    const force: Sites["force"] = (options) =>
+      forceNewCluster(stage, replica, { isLossConfirmed: true, archive, ...options });
+    await script({ ...stage, voters: fleet.wanted, replica, force });
+  });
+}
+
+/** The link fails first, and the voters later. The ledger still demands all their writes. */
+async function loseSiteLate(sites: Sites): Promise<void> {
+  sites.faults.separate(sites.voters);
+  for (let uploads = 0; uploads < 4; uploads++) {
+    await writeAt(sites, sites.voters);
+    await sites.sleep(2_000);
+  }
+  for (const pod of sites.voters) sites.fleet.powerOff(pod);
+}
+
+const logEndOf = ({ process }: Pod): number => must(process?.applied, "a running member").appliedIndex;
+
+test.for([-DAY_MS, DAY_MS])("an idle site is found alive by a clock that is %i ms off", (offsetMs) =>
+  withSites({}, async (sites) => {
+    const { voters, replica, force } = sites;
+    const reconnect = giveUp(sites, voters, [replica]);
+    replica.clock.wallOffsetMs += offsetMs;
+    await sites.sleep(SETTLED_MS);
+    expect(await force({ skipsArchived: true })).toMatch(/are alive.*--even-if-alive; nothing was changed/);
+    replica.clock.wallOffsetMs -= offsetMs;
+    expect(await force({ overridesLife: true })).toContain("m11 leads");
+    reconnect();
+    await expectRetired(sites, voters);
+    await writeAt(sites, [replica]);
+  }),
+);
+
+test("a site that has failed just now is replaced with all its archived writes", () =>
+  withSites({}, async (sites) => {
+    await loseSiteLate(sites);
+    const plan = /Source: m11.* s old.*\nArchive: .*m11 applies them first.\nSigns of life: none/;
+    expect(await sites.force()).toMatch(plan);
+    await writeAt(sites, [sites.replica]);
+  }));
+
+test("archived writes that cannot be read stop the command, until the operator gives them up", () =>
+  withSites({}, async (sites) => {
+    const { replica, force } = sites;
+    await loseSiteLate(sites);
+    const end = logEndOf(replica);
+    expect(await force({ isLossConfirmed: false })).toMatch(
+      /Source: .*applies them first.*Signs of life: none.*add --confirm-lost/s,
+    );
+    const { objects } = sites.archive.stored;
+    const intact = new MemoryArchive(objects);
+    const changed = (change: Partial<Archive>) => Object.assign(new MemoryArchive(intact.objects), change);
+    const get = (path: string) => {
+      if (path.includes("/log/")) throw new WrongKeyError("it is encrypted");
+      return intact.get(path);
+    };
+    const lost = must([...objects.keys()].filter((path) => path.includes("/log/")).at(-2), "a log object");
+    objects.delete(lost);
+    for (const [archive, reason] of [
+      [changed({ get }), "need --archive-identity-file"],
+      [changed({ list: () => new Promise(() => undefined) }), "no answer within"],
+      [new MemoryArchive(), "empty or not mounted"],
+      [sites.archive.stored, "they cannot be read .the object with entry"],
+      [intact, "m11 refuses: it cannot apply"],
+    ] as const) {
+      expect(await force({ archive, overridesLife: true })).toMatch(
+        new RegExp(`${reason}.*--skip-archived-writes; nothing was changed`),
+      );
+    }
+    await sites.sleep(SETTLED_MS);
+    expect(logEndOf(replica)).toBe(end);
+    expect(await force({ skipsArchived: true })).toContain("m11 leads");
+  }));
+
+test.for([1, 3])("a power loss after %i archived objects were appended loses nothing", (appended) =>
+  withSites({}, async (sites) => {
+    const { replica, force } = sites;
+    await loseSiteLate(sites);
+    const { stored } = sites.archive;
+    const archive = new MemoryArchive(stored.objects);
+    const get = stored.get.bind(stored);
+    // The member reads all four objects once before it appends the first.
+    let readsLeft = 4 + appended + 1;
+    stored.get = (path) => {
+      if (path.includes("/log/") && --readsLeft === 0) replica.process?.end("power loss");
+      return get(path);
+    };
+    const end = logEndOf(replica);
+    expect(await force({ archive })).toContain("run this command again");
+    await until(sites, "the replica has a part of the writes", () => logEndOf(replica) > end);
+    expect(await force()).toContain("m11 applies them first");
+    await writeAt(sites, [replica]);
+  }),
+);
+
+test("without an archive, production and its replica outlive a mistaken promotion, although a voter has restarted", () =>
+  withSites({ members: 3, replicas: 3, archives: false }, async (sites) => {
+    const { fleet, voters, force, sleep } = sites;
+    const promoted = fleet.standby.slice(0, 2);
+    const reconnect = giveUp(sites, promoted, voters);
+    await sleep(SETTLED_MS);
+    expect(await force()).toContain("Signs of life: unknown");
+    await writeAt(sites, promoted);
+    const leader = voters.find(({ process }) => process?.server?.status().leader === process?.server?.memberId);
+    must(leader?.process, "a leader").end("kill");
+    await sleep(SETTLED_MS);
+    const expectCopies = noteCopies(sites, promoted);
+    reconnect();
+    await expectRetired(sites, promoted);
+    expectCopies();
+    await sleep(SETTLED_MS);
+    for (const pod of promoted) fleet.loseDisk(pod);
+    await converge(sites, "the return of the replicas");
+  }));
+
+test("a site that has lost its majority gives way, although one voter ran on and a leader returned before the link", () =>
+  withSites({ members: 3, archives: false }, async (sites) => {
+    const { fleet, voters, replica, sleep } = sites;
+    const reconnect = giveUp(sites, voters, [replica]);
+    for (const pod of voters.slice(1)) fleet.powerOff(pod);
+    await sleep(2 * SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    for (const pod of voters) fleet.switchOn(pod, 0);
+    await writeAt(sites, voters);
+    reconnect();
+    await expectRetired(sites, voters);
+    await writeAt(sites, [replica]);
+  }));
