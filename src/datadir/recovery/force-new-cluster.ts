@@ -55,7 +55,7 @@ import { MAX_RAISABLE } from "./raised-revision.ts";
  * With pre-vote, terms only rise with elections. Without it, a member that is cut off raises its term after each
  * election timeout.
  */
-const TERM_LEAP = 1_000;
+export const TERM_LEAP = 1_000;
 const ASK_MS = 2_000;
 
 /** What `quorate force-new-cluster` asks of the member that it has chosen. */

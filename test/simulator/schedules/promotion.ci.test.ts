@@ -134,7 +134,7 @@ test.for([1, 3])("a power loss after %i archived objects were appended loses not
   }),
 );
 
-test("without an archive, production and its replica outlive a mistaken promotion, although a voter has restarted", () =>
+test("without an archive, production and its replica outlive a mistaken promotion, also after a rolling restart", () =>
   withSites({ members: 3, replicas: 3, archives: false }, async (sites) => {
     const { fleet, voters, force, sleep } = sites;
     const promoted = fleet.standby.slice(0, 2);
@@ -142,9 +142,10 @@ test("without an archive, production and its replica outlive a mistaken promotio
     await sleep(SETTLED_MS);
     expect(await force()).toContain("Signs of life: unknown");
     await writeAt(sites, promoted);
-    const leader = voters.find(({ process }) => process?.server?.status().leader === process?.server?.memberId);
-    must(leader?.process, "a leader").end("kill");
-    await sleep(SETTLED_MS);
+    for (const { process } of voters) {
+      process?.end("kill");
+      await sleep(SETTLED_MS);
+    }
     const expectCopies = noteCopies(sites, promoted);
     reconnect();
     await expectRetired(sites, promoted);
@@ -166,4 +167,35 @@ test("a site that has lost its majority gives way, although one voter ran on and
     reconnect();
     await expectRetired(sites, voters);
     await writeAt(sites, [replica]);
+  }));
+
+test("a promoted cluster outlives the later promotion of a replica that has missed it", () =>
+  withSites({ replicas: 2, archives: false }, async (sites) => {
+    const { fleet, voters, replica, sleep } = sites;
+    const edge = must(fleet.standby[1], "a second replica");
+    const reconnect = giveUp(sites, [edge], [replica]);
+    for (const pod of voters) fleet.powerOff(pod);
+    await sleep(SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    await sleep(SETTLED_MS);
+    expect(await forceNewCluster(sites, edge, { isLossConfirmed: true })).toContain("m12 leads");
+    reconnect();
+    await expectRetired(sites, [edge]);
+    await writeAt(sites, [replica]);
+  }));
+
+test("the archive replaces entries that the survivor has never committed", () =>
+  withSites({ members: 3 }, async (sites) => {
+    const { fleet, faults, ledger, voters, sleep } = sites;
+    const leads = ({ process }: Pod) => process?.server?.status().leader === process?.server?.memberId;
+    const survivor = must(voters.find(leads), "a leader");
+    const lost = fleet.members.filter((pod) => pod !== survivor);
+    faults.separate([survivor]);
+    for (let writes = 0; writes < 20; writes++) void ledger.write(must(survivor.process, "a process"));
+    await writeAt(sites, lost);
+    await sleep(SETTLED_MS);
+    for (const pod of lost) fleet.powerOff(pod);
+    const options = { isLossConfirmed: true, archive: sites.archive.stored };
+    expect(await forceNewCluster(sites, survivor, options)).toContain("applies them first");
+    await writeAt(sites, [survivor]);
   }));

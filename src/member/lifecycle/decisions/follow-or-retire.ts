@@ -1,6 +1,7 @@
 /** What a member does when it meets the cluster to which its replicas were promoted. ../sites/README.md has the reasons. */
 import { hexId } from "../../../api/ids.ts";
 import { asHistory, type History } from "../../../datadir/history/history-file.ts";
+import { TERM_LEAP } from "../../../datadir/recovery/force-new-cluster.ts";
 import type { Identity } from "../inspect.ts";
 import type { Presence, View } from "../joining/messages.ts";
 import { isAt, runningMembers } from "../joining/presences.ts";
@@ -42,9 +43,16 @@ export function afterMistake(promotion: History | undefined, { name, view }: Pre
 }
 
 /** Whether the cluster of this voter has run without a break since the promotion took it for lost. Terms need no clock. */
-function hasOutlived({ historyId = "", ledSinceTerm }: View, { supersedes = [], lostInTerms }: History): boolean {
-  const lostInTerm = lostInTerms?.[supersedes.indexOf(historyId)];
-  return ledSinceTerm !== undefined && lostInTerm !== undefined && ledSinceTerm <= lostInTerm;
+function hasOutlived(view: View, promotion: History): boolean {
+  const { historyId = "", ledSinceTerm } = view;
+  const { supersedes = [], lostInTerms } = promotion;
+  const earlier = asHistory(view.promotion);
+  if (ledSinceTerm === undefined || lostInTerms === undefined) return false;
+  if (supersedes.includes(historyId)) return ledSinceTerm <= (lostInTerms[supersedes.indexOf(historyId)] ?? 0);
+  // The promotion knows no term of an earlier rival. So the rival must have run since its own first election.
+  const termBefore = earlier?.lostInTerms?.[0] ?? earlier?.split?.term;
+  if (termBefore === undefined || !isSupersededBy({ historyId, promotion: earlier }, promotion)) return false;
+  return ledSinceTerm <= termBefore + TERM_LEAP + 1;
 }
 
 /** Of two promotions from one history, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */

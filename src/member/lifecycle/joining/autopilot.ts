@@ -15,6 +15,7 @@ import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting, afterMistake } from "../decisions/follow-or-retire.ts";
 import { isNamedCorrupt } from "../inspect.ts";
+import { hasReplicas } from "../sites/promotion.ts";
 import { UnbrokenService } from "../sites/unbroken-service.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
@@ -140,7 +141,9 @@ export class Autopilot implements Part {
   }
 
   ticked(): void {
-    if (this.#hasLeader) this.#life.sawLeader();
+    if (!this.#hasLeader) return;
+    if (this.#life.ledSinceTerm === undefined) this.#askSinceWhenLed().catch(this.#events.onFatal);
+    this.#life.sawLeader();
   }
 
   stop(): void {
@@ -289,9 +292,20 @@ export class Autopilot implements Part {
     const action = afterMeeting(own, other, [this.view()]);
     if (action === undefined || other.view?.promotion?.lostInTerms === undefined) return action;
     // This member may have restarted while the other voters have kept the cluster running.
-    const voterUrls = withoutReplicas(records).flatMap(({ id, urls }) => (id === memberId ? [] : urls));
-    const voters = presencesIn(await this.#context.channel.survey(voterUrls, config.electionMs));
-    return afterMeeting(own, other, [this.view(), ...voters.flatMap(({ view }) => view ?? [])]);
+    return afterMeeting(own, other, [...(await this.#viewsOfVoters()), this.view()]);
+  }
+
+  async #askSinceWhenLed(): Promise<void> {
+    if (!hasReplicas(this.view())) return;
+    const terms = (await this.#viewsOfVoters()).flatMap(({ ledSinceTerm }) => ledSinceTerm ?? []);
+    if (this.#hasLeader) this.#life.sawLeader(terms);
+  }
+
+  async #viewsOfVoters(): Promise<View[]> {
+    const own = this.view();
+    const urls = withoutReplicas(own.records).flatMap(({ id, urls }) => (id === own.memberId ? [] : urls));
+    const answers = await this.#context.channel.survey(urls, this.#replicator.config.electionMs);
+    return presencesIn(answers).flatMap(({ view }) => (view && isSameCluster(view, own) ? view : []));
   }
 
   /**

@@ -19,8 +19,9 @@ export class UnbrokenService {
     return service && env.now() - service.seenAt < BREAK_ELECTIONS * config.electionMs ? service.sinceTerm : undefined;
   }
 
-  sawLeader(): void {
+  /** `peerTerms` are the values of `ledSinceTerm` of other voters. With them, a rolling restart is no break. */
+  sawLeader(peerTerms: readonly number[] = []): void {
     const { env, role } = this.#replicator;
-    this.#service = { sinceTerm: this.ledSinceTerm ?? role.term, seenAt: env.now() };
+    this.#service = { sinceTerm: Math.min(this.ledSinceTerm ?? role.term, ...peerTerms), seenAt: env.now() };
   }
 }
