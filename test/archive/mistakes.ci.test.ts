@@ -1,5 +1,5 @@
 /** The archive after the mistakes of operators and stores. */
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
@@ -165,6 +165,31 @@ test(
     expect((await place.restore()).stdout).toContain("3 keys");
   },
 );
+
+test("force-new-cluster applies encrypted writes once the command and the member have the key", SLOW, async () => {
+  const place = await openPlace();
+  const [identity, keyFile] = [await generateIdentity(), `${scratch()}/key`];
+  writeFileSync(keyFile, identity, { mode: 0o600 });
+  const withKey = `--archive-identity-file=${keyFile}`;
+  const { cluster, startThree, joinFlags, expectKey } = await joinCluster();
+  const members = await startThree([...place.flags, `--archive-recipient=${await identityToRecipient(identity)}`]);
+  const [first, second, survivor] = members;
+  await expectKey(survivor);
+  await survivor.kill("SIGTERM");
+  await put(cluster, "late");
+  await loseDisk(first, second);
+  for (const member of members) member.start();
+  for (const member of [first, second]) await readiness(member, /has no leader/);
+  const force = (...words: string[]) => run(quorate, ["force-new-cluster", ...joinFlags, ...place.flags, ...words]);
+  expect((await force("--confirm-lost")).stderr).toMatch(/need --archive-identity-file.*nothing was changed/);
+  expect((await force(withKey)).stderr).toMatch(/refuses: it cannot apply.*nothing was changed/);
+  await survivor.kill("SIGTERM");
+  const keyed = cluster.replace(survivor, survivor.variant([withKey]));
+  keyed.start();
+  await keyed.logged("joined the cluster's peers");
+  expect(await force(withKey)).toMatchObject({ code: 0 });
+  expect(await reconnecting(() => cluster.client(keyed).text("late"))).toBeDefined();
+});
 
 test("members with directories of their own say so, and restore none of them", SLOW, async () => {
   const places = [await openPlace(), await openPlace(), await openPlace()];

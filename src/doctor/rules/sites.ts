@@ -115,9 +115,10 @@ export const superseded: Rule = ({ survey, members, hasLeader }) => {
     kind: "member-superseded",
     severity: hasLeader ? "warning" : "critical",
     title: `The cluster has continued without ${listed(all)}`,
-    meaning: "An operator has promoted the replicas. A former voter keeps its data, and serves only backups.",
-    ifIgnored: "Clients that have only the addresses of former voters can neither read nor write.",
-    nextStep: `Give the clients the addresses of the new voters, and do not force another cluster. Then go to each former voter. ${SUPERSEDED_ADVICE}.`,
+    meaning:
+      "An operator has promoted the replicas. The former voters have stopped, or the promoted members if the old site was never lost. A stopped member keeps its data, and serves only backups.",
+    ifIgnored: "Clients that have only the addresses of these members can neither read nor write.",
+    nextStep: `Give the clients the addresses of the site that serves, and do not force another cluster. Then go to each stopped member. ${SUPERSEDED_ADVICE}.`,
     manual: "sites.md#when-the-old-site-returns",
     members: namesOf(named),
   };

@@ -39,7 +39,9 @@ async function beginMove(stage: Stage, changes: number, informed: Informed): Pro
 /** Returns whether a new cluster was needed. */
 async function recoverAt(stage: Stage, left: readonly Pod[]): Promise<boolean> {
   const { fleet, random } = stage;
-  const force = () => forceNewCluster(stage, random.pick(left.filter(({ isOn }) => isOn)), { isLossConfirmed: true });
+  // The other site is only cut off, and may keep its majority.
+  const options = { isLossConfirmed: true, overridesLife: true };
+  const force = () => forceNewCluster(stage, random.pick(left.filter(({ isOn }) => isOn)), options);
   let output = await force();
   if (output.includes("has a leader. To make replicas voters, run `quorate set-voters`")) return false;
   const namedBy = (advice: RegExp) => left.filter(({ name }) => advice.exec(output)?.[1]?.split(", ").includes(name));
