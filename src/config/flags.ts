@@ -166,7 +166,7 @@ export const flags: readonly Flag[] = [
     "stop-wait",
     "durationMs",
     "20s",
-    "with --cluster-size: how long a stopping member keeps serving while the majority needs it (not in etcd)",
+    "with --cluster-size, or if given with --replica: how long a stopping member keeps serving while the majority needs it (not in etcd)",
   ),
   flag(
     "heal",

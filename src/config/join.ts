@@ -10,7 +10,7 @@ export interface JoinConfig {
   /** Undefined if peer certificates show who may join. */
   readonly tokenFile: string | undefined;
   readonly size: number | undefined;
-  /** Counts only with a size. */
+  /** 0 unless the member has a size, or --replica and --stop-wait. */
   readonly stopWaitMs: number;
   /** Counts only when the process becomes a new member. From then on, the member list has its role. */
   readonly asReplica: boolean;
@@ -34,7 +34,8 @@ const REPLACED = [
 export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   const size = flags.int("cluster-size", 0, 99) || undefined;
   const tokenFile = flags.text("join-token-file") || undefined;
-  if (flags.isSet("stop-wait") && size === undefined) throw new ConfigError("--stop-wait needs --cluster-size");
+  if (flags.isSet("stop-wait") && size === undefined && !flags.bool("replica"))
+    throw new ConfigError("--stop-wait needs --cluster-size or --replica");
   if (flags.text("join") === "") {
     if (flags.bool("replica")) throw new ConfigError("--replica needs --join, with the peer URLs of the voters");
     if (size === undefined && tokenFile === undefined) return undefined;
@@ -52,7 +53,8 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
         "with a --peer-trusted-ca-file",
     );
   }
-  return { founders, tokenFile, size, stopWaitMs: flags.ms("stop-wait"), asReplica: flags.bool("replica") };
+  const stopWaitMs = size !== undefined || flags.isSet("stop-wait") ? flags.ms("stop-wait") : 0;
+  return { founders, tokenFile, size, stopWaitMs, asReplica: flags.bool("replica") };
 }
 
 /** Throws ConfigError. White space does not count, because editors change it. */

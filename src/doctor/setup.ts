@@ -11,13 +11,20 @@ export interface Setup {
   readonly size: number | undefined;
 }
 
-export function setupOf({ id, metrics, vitals }: SurveyedMember): Setup {
+export const settingOf = ({ id, metrics }: SurveyedMember, setting: string): string | undefined =>
+  metrics?.series("quorate_setting_info").find(({ labels }) => labels["member"] === id && labels["setting"] === setting)
+    ?.labels["value"];
+
+export const hasReplicaFlag = ({ metrics }: SurveyedMember): boolean => metrics?.get("quorate_replica_flag") === 1;
+
+export const isListedIn = (join: string, { peerUrls }: SurveyedMember): boolean =>
+  peerUrls.some((url) => join.split(",").includes(url));
+
+export function setupOf(member: SurveyedMember): Setup {
+  const { metrics, vitals } = member;
   const isEtcd = vitals?.measured && vitals.measured.quorate === undefined;
   if (isEtcd) return { isEtcd, join: false, heals: false, size: undefined };
-  const told = (setting: string): string | undefined =>
-    metrics
-      ?.series("quorate_setting_info")
-      .find(({ labels }) => labels["member"] === id && labels["setting"] === setting)?.labels["value"];
+  const told = (setting: string): string | undefined => settingOf(member, setting);
   const join = told("join") !== "none" && told("join");
   const enabled = metrics?.get("quorate_heal_enabled");
   const heals = enabled === undefined ? (join ? true : undefined) : enabled === 1;

@@ -136,7 +136,7 @@ export interface MemberFlags {
   readonly replica?: boolean | undefined;
   /** 0 to 1000; the leader hands over to a healthy voter with a higher one (not in etcd). Default: `1` */
   readonly leaderPriority?: number | undefined;
-  /** With --cluster-size: how long a stopping member keeps serving while the majority needs it (not in etcd). Default: `20s` */
+  /** With --cluster-size, or if given with --replica: how long a stopping member keeps serving while the majority needs it (not in etcd). Default: `20s` */
   readonly stopWait?: string | number | undefined;
   /** Repair damaged or lost data from the other members, instead of refusing to start (not in etcd). Default: `false` */
   readonly heal?: boolean | undefined;

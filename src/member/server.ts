@@ -120,7 +120,7 @@ export interface Server {
   readonly withdrawn: AbortSignal;
   /** Returns what the last check has found, and begins the next one. */
   restartObstacles(): readonly Obstacle[];
-  readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals"> | undefined;
+  readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals" | "hasReplicaFlag"> | undefined;
 
   /** Whether this member can do the work of its clients. */
   readonly service: Readonly<

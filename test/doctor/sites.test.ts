@@ -77,7 +77,7 @@ test("a superseded site is not told to start its peers or to heal", () => {
   const former = { isSuperseded: true, vitals: vitalsOf("a", NOW, { state: "withdrawn" }) };
   const alone = { changed: { a: former, b: SILENT, c: SILENT } };
   expect(findings(alone)).toEqual(["member-superseded critical"]);
-  expect(diagnose(alone).problems[0]?.nextStep).toMatch(/snapshot save.*--replica/);
+  expect(diagnose(alone).problems[0]?.nextStep).toMatch(/snapshot save.*start it again/);
   const look = { url: "http://127.0.0.1:9", metrics: new Metrics("quorate_superseded 1") };
   expect(findings({ look })).toEqual(["member-superseded warning"]);
 });
@@ -95,6 +95,27 @@ test.each([
   });
   expect(findings({ changed: Object.fromEntries(IDS.map((id) => [id, member(id)])) })).toEqual(expected);
 });
+
+test.each([
+  ["a", "a,b,c", "b,c", "none", []],
+  ["b", "a,b,c", "b,c", "none", []],
+  ["b", "a", "b,c", "s3://backups", []],
+  ["b", "a", "b,c", "none", ["voters-outside-join warning"]],
+  ["a", "a", "a,b,c", "none", ["only-replicas-in-join notice"]],
+])(
+  "the voter %s with --join %s, --replica on %s and the archive %s gives %j",
+  (voter, join, flagged, archive, expected) => {
+    const member = (id: string) => {
+      const lines = [
+        `quorate_setting_info{member="${id}",setting="join",value="${join}"} 1`,
+        `quorate_setting_info{member="${id}",setting="archive",value="${archive}"} 1`,
+        `quorate_replica_flag ${Number(flagged.includes(id))}`,
+      ];
+      return { peerUrls: [id], metrics: new Metrics(lines.join("\n")), ...(id !== voter && REPLICA) };
+    };
+    expect(findings({ changed: Object.fromEntries(IDS.map((id) => [id, member(id)])) })).toEqual(expected);
+  },
+);
 
 test("a move that has stopped at three voters shows in the founders", () => {
   const members = [..."abcd"].map((id) => ({

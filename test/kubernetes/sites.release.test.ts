@@ -48,8 +48,6 @@ describe("voters and replicas in two releases", { timeout: STEP_MS }, () => {
 
   test("the releases swap their roles after a move", async () => {
     await quorate("west-0", "set-voters --voters west-0");
-    await deploy("west");
-    await deploy("east", { replicaOf: peerUrls("west") });
     expect(await members("east-0")).toBe("east-0 east-1 east-2 west-0*");
     expect(await quorate("east-0", "get greeting --print-value-only")).toBe("hello");
   });
@@ -58,7 +56,6 @@ describe("voters and replicas in two releases", { timeout: STEP_MS }, () => {
     await space.sh(`helm uninstall west
       kubectl delete pod west-0 --grace-period 1 --ignore-not-found`);
     await quorate("east-0", "force-new-cluster --confirm-lost --voters east-0,east-1,east-2");
-    await deploy("east");
     expect(await members("east-1")).toBe("east-0* east-1* east-2*");
     expect(await quorate("east-1", "get greeting --print-value-only")).toBe("hello");
   });

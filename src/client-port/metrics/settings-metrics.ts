@@ -7,6 +7,9 @@ export function addSettingsMetrics(page: MetricPage, { memberId, settings: check
   page.gauge("quorate_heal_enabled", "1 if this member heals by itself, with --heal or --join.", () =>
     Number(check.heals()),
   );
+  page.gauge("quorate_replica_flag", "1 if this member has --replica, whatever its role is.", () =>
+    Number(check.hasReplicaFlag()),
+  );
   page.gauge("quorate_setting_info", "The settings that must agree, of this member and its peers, as labels.", () =>
     [{ id: memberId, settings: check.own() }, ...check.peers()].flatMap(({ id, settings }) =>
       Array.from(settings, ([setting, value]) => ({ labels: { member: hexId(id), setting, value }, value: 1 })),

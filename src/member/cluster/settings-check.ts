@@ -39,6 +39,10 @@ export class SettingsCheck implements Part {
     return heal && !forceNewCluster;
   }
 
+  hasReplicaFlag(): boolean {
+    return this.#replicator.config.join?.asReplica === true;
+  }
+
   peers(): PeerSettings[] {
     return this.#known.all().flatMap((facts) => this.#compared.get(facts) ?? []);
   }

@@ -29,7 +29,8 @@ interface Case extends Situation {
   readonly peers: readonly string[];
 }
 
-const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
+const isEmpty = (peer: string): boolean =>
+  peer.startsWith("empty") || ["has just founded", "waits with --replica"].includes(peer);
 const isReplica = ({ ids, members = [] }: Finding): boolean =>
   members.some((each) => each.id === ids?.nodeID && each.role === "replica");
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
@@ -47,6 +48,8 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     const isKnownAs = (memberId: bigint) => lists.some((list) => list.own?.id === memberId && hasRun(list.own));
     switch (action.kind) {
       case "found":
+        if (peers.includes("waits with --replica"))
+          return areAllEmpty && peers.slice(0, own - 1).every((peer) => peer === "waits with --replica");
         if (action.start.clusterId !== CLUSTER) return false;
         // etcd's flags cannot wait for silent peers.
         if (join) return areAllEmpty && !hasArchivedData(given);

@@ -83,3 +83,18 @@ test.for(["both sites", "the first site"] as const)(
       await converge(stage, "the restore");
     }),
 );
+
+test("a voter with --replica and --stop-wait stays while the majority needs it", () =>
+  withSites("both sites", false, async (stage, first, second) => {
+    for (const pod of second) {
+      pod.flags = { ...pod.flags, "stop-wait": "1h" };
+      pod.process?.end("kill");
+    }
+    await converge(stage, "the new flag");
+    const [down, needed] = second as [Pod, Pod];
+    await moveVoters(stage, [...second, ...first.slice(1)]);
+    stage.fleet.powerOff(down);
+    stage.fleet.switchOff(needed);
+    await stage.sleep(LONG_MS / 2);
+    expect(needed.process?.state).toBe("serving");
+  }));

@@ -76,6 +76,7 @@ test("--cluster-size removes nobody during an interrupted move, and shrinks the 
     for (const { process } of fleet.members) process?.end("kill");
     await sleep(SETTLED_MS);
     await converge(stage, "a restart during a move", fleet.members);
+    await sleep(SETTLED_MS);
     expect(membersAt(first).map(({ id }) => id)).toEqual(ids);
     await moveVoters(stage, [first, replica]);
     await moveVoters(stage, fleet.wanted);

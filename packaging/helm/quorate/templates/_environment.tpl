@@ -27,9 +27,9 @@ replica: true
 {{- else }}
 join: {{ include "quorate.urls" (list . 2380) }}
 cluster-size: {{ .Values.replicaCount }}
+{{- end }}
 # The rest of the grace period is for handing over the leadership and finishing requests.
 stop-wait: {{ sub (include "quorate.graceSeconds" .) 25 }}s
-{{- end }}
 listen-client-urls: {{ $scheme }}://0.0.0.0:2379
 listen-peer-urls: {{ $scheme }}://0.0.0.0:2380
 listen-metrics-urls: http://0.0.0.0:2381

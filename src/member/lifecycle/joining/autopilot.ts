@@ -210,11 +210,11 @@ export class Autopilot implements Part {
   /** Runs when the member has caught up. Resolves when it is a voter, and has had the time to remove surplus members. */
   async #becomeReady(): Promise<void> {
     const { env } = this.#replicator;
-    const { founders, size } = this.#join;
+    const { founders, size, stopWaitMs } = this.#join;
     if (this.phase === "starting") this.phase = "running";
     let waitsUntil = 0;
-    if (size !== undefined) {
-      const shrinking = new Shrinking(this.#context, founders, size);
+    if (size !== undefined || stopWaitMs > 0) {
+      const shrinking = new Shrinking(this.#context, founders, size ?? Number.POSITIVE_INFINITY);
       this.#shrinking = shrinking;
       waitsUntil = env.now() + SHRINK_MS;
       const shrink = async (): Promise<boolean> => {
