@@ -156,7 +156,7 @@ export class Autopilot implements Part {
       this.#shrinking?.heard(from);
       // A call may be a recording, so only the answer to a call back counts.
       if (from !== undefined && afterMistake(this.#cluster.history.summary.history, from) !== undefined) {
-        for (const url of from.urls) this.#call(url).catch(this.#events.onFatal);
+        for (const callerUrl of from.urls) this.#call(callerUrl).catch(this.#events.onFatal);
       }
       this.#cluster.history.leftBehind.heard(from, this.view());
     }
