@@ -157,6 +157,12 @@ export const flags: readonly Flag[] = [
   flag("cluster-size", "int", "0", "with --join: members beyond this number leave; 0 means any number (not in etcd)"),
   flag("replica", "bool", "false", "with --join: join as a member that serves clients and never votes (not in etcd)"),
   flag(
+    "standby",
+    "urls",
+    "",
+    "with --join: peer URLs of the replicas that may become the voters; a new cluster needs them to be empty too (not in etcd)",
+  ),
+  flag(
     "leader-priority",
     "int",
     "1",

@@ -7,6 +7,8 @@ import { readSecret } from "./secret-file.ts";
 export interface JoinConfig {
   /** One peer URL of each founder, sorted. */
   readonly founders: readonly string[];
+  /** The peer URLs of the second site. The cluster may have moved there, so a member without usable data asks them too. */
+  readonly standby: readonly string[];
   /** Undefined if peer certificates show who may join. */
   readonly tokenFile: string | undefined;
   readonly size: number | undefined;
@@ -36,7 +38,9 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   const tokenFile = flags.text("join-token-file") || undefined;
   if (flags.isSet("stop-wait") && size === undefined && !flags.bool("replica"))
     throw new ConfigError("--stop-wait needs --cluster-size or --replica");
+  const standby = flags.text("standby") === "" ? [] : flags.urls("standby");
   if (flags.text("join") === "") {
+    if (standby.length > 0) throw new ConfigError("--standby needs --join, with the peer URLs of the first voters");
     if (flags.bool("replica")) throw new ConfigError("--replica needs --join, with the peer URLs of the voters");
     if (size === undefined && tokenFile === undefined) return undefined;
     throw new ConfigError(`--${size === undefined ? "join-token-file" : "cluster-size"} needs --join`);
@@ -45,7 +49,17 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   if (replaced.length > 0) throw new ConfigError(`--join replaces ${replaced.join(" and ")}: give only --join`);
   if (flags.isSet("heal") && !flags.bool("heal")) throw new ConfigError("--join includes --heal: remove --heal=false");
   const founders = [...flags.urls("join")].sort();
-  const urls = [...founders, ...flags.urls("listen-peer-urls"), ...flags.urls("initial-advertise-peer-urls")];
+  const twice = standby.find((url) => founders.includes(url));
+  if (twice !== undefined)
+    throw new ConfigError(
+      `--join and --standby both have ${twice}: list the first voters in --join, and replicas in --standby`,
+    );
+  const urls = [
+    ...founders,
+    ...standby,
+    ...flags.urls("listen-peer-urls"),
+    ...flags.urls("initial-advertise-peer-urls"),
+  ];
   // Without a CA file, every certificate of a public authority would do.
   if (tokenFile === undefined && !(urls.every(isSecureUrl) && flags.text("peer-trusted-ca-file") !== "")) {
     throw new ConfigError(
@@ -54,7 +68,7 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
     );
   }
   const stopWaitMs = size !== undefined || flags.isSet("stop-wait") ? flags.ms("stop-wait") : 0;
-  return { founders, tokenFile, size, stopWaitMs, asReplica: flags.bool("replica") };
+  return { founders, standby, tokenFile, size, stopWaitMs, asReplica: flags.bool("replica") };
 }
 
 /** Throws ConfigError. White space does not count, because editors change it. */

@@ -20,6 +20,7 @@ export function sharedSettings(config: Config, clients?: TlsFiles, peers?: TlsFi
   const settings = {
     // --initial-cluster is missing here, because each added member has a longer one.
     join: join?.founders.map(withoutCredentials),
+    ...(join && join.standby.length > 0 && { standby: join.standby.map(withoutCredentials) }),
     // A replica needs no size, because it does not count for it.
     ...(join && (join.size !== undefined || !join.asReplica) && { "cluster-size": join.size }),
     archive: archive && placeText(archive.place),

@@ -26,7 +26,7 @@ import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts"
 import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
-import { onlyReplicasInJoin, votersOutsideJoin } from "./rules/roles-and-settings.ts";
+import { foundersWithReplicaFlag, votersOutsideJoin } from "./rules/roles-and-settings.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
 import {
   leaderNotPreferred,
@@ -78,7 +78,9 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
-    ...(works ? [evenVoters, unfinishedMove, votersOutsideJoin, onlyReplicasInJoin, missingProtection, usersOff] : []),
+    ...(works
+      ? [evenVoters, unfinishedMove, votersOutsideJoin, foundersWithReplicaFlag, missingProtection, usersOff]
+      : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];

@@ -134,6 +134,8 @@ export interface MemberFlags {
   readonly clusterSize?: number | undefined;
   /** With --join: join as a member that serves clients and never votes (not in etcd). Default: `false` */
   readonly replica?: boolean | undefined;
+  /** With --join: peer URLs of the replicas that may become the voters; a new cluster needs them to be empty too (not in etcd) */
+  readonly standby?: string | readonly string[] | undefined;
   /** 0 to 1000; the leader hands over to a healthy voter with a higher one (not in etcd). Default: `1` */
   readonly leaderPriority?: number | undefined;
   /** With --cluster-size, or if given with --replica: how long a stopping member keeps serving while the majority needs it (not in etcd). Default: `20s` */

@@ -282,7 +282,7 @@ test("--systemd refuses files with other paths, and its advice works", async () 
   expect(read("m1/quorate.yaml")).toContain("root-password-file: /etc/quorate/m1/root-password");
 });
 
-test("the first replicas are in --join, and no later member inherits a role or a priority", async () => {
+test("replicas are no founders, and no later member inherits a role or a priority", async () => {
   const first = "a=db1 b=db2 c=db3 --replica a --leader-priority a=5,c=0";
   await certs(first);
   expect(await certs("d=db4 e=db5 --replica e")).not.toContain("differs");
@@ -290,7 +290,8 @@ test("the first replicas are in --join, and no later member inherits a role or a
   const files = [..."abcde"].map((name) => parse(read(`${name}/quorate.yaml`)));
   expect(files.map(({ replica }) => replica)).toEqual([true, undefined, undefined, undefined, true]);
   expect(files.map((file) => file["leader-priority"])).toEqual([5, undefined, 0, undefined, undefined]);
-  for (const file of files) expect(file.join).toBe("https://db1:2380,https://db2:2380,https://db3:2380");
+  for (const file of files) expect(file.join).toBe("https://db2:2380,https://db3:2380");
+  for (const file of files) expect(file.standby).toBe("https://db1:2380");
 });
 
 test("a role that would have no effect is refused", async () => {

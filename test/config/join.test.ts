@@ -18,6 +18,8 @@ test.for([
     `${TLS} --peer-trusted-ca-file=ca --listen-peer-urls=https://0.0.0.0:1,http://0.0.0.0:2`,
     "needs a --join-token-file",
   ],
+  ["--standby=http://b:2380", "--standby needs --join"],
+  ["--join=http://b:2380 --standby=http://b:2380", "both have http://b:2380"],
   ["--replica", "--replica needs --join"],
   ["--cluster-size=3", "--cluster-size needs --join"],
   [`${JOIN} --stop-wait=1m`, "--stop-wait needs --cluster-size"],
@@ -45,7 +47,7 @@ test("a token is the same however an editor has saved it", () => {
   const tokenFile = join(directory, "token");
   const read = (content?: string | Buffer) => {
     if (content !== undefined) writeFileSync(tokenFile, content);
-    return readJoinToken({ founders: [], size: undefined, stopWaitMs: 0, asReplica: false, tokenFile });
+    return readJoinToken({ founders: [], standby: [], size: undefined, stopWaitMs: 0, asReplica: false, tokenFile });
   };
   expect(() => read()).toThrow("cannot read the file (ENOENT)");
   const token = "0123456789abcdef";

@@ -97,17 +97,18 @@ test.each([
 });
 
 test.each([
-  ["a", "a,b,c", "b,c", "none", []],
-  ["b", "a,b,c", "b,c", "none", []],
-  ["b", "a", "b,c", "s3://backups", []],
-  ["b", "a", "b,c", "none", ["voters-outside-join warning"]],
-  ["a", "a", "a,b,c", "none", ["only-replicas-in-join notice"]],
+  ["a", "b,c", "b,c", "none", []],
+  ["b", "b,c", "b,c", "none", []],
+  ["b", "", "b,c", "s3://backups", []],
+  ["b", "c", "b,c", "none", ["voters-outside-join warning"]],
+  ["a", "", "a,b,c", "none", ["founder-with-replica-flag notice"]],
 ])(
-  "the voter %s with --join %s, --replica on %s and the archive %s gives %j",
-  (voter, join, flagged, archive, expected) => {
+  "the voter %s with --standby %s, --replica on %s and the archive %s gives %j",
+  (voter, standby, flagged, archive, expected) => {
     const member = (id: string) => {
       const lines = [
-        `quorate_setting_info{member="${id}",setting="join",value="${join}"} 1`,
+        `quorate_setting_info{member="${id}",setting="join",value="a"} 1`,
+        `quorate_setting_info{member="${id}",setting="standby",value="${standby}"} 1`,
         `quorate_setting_info{member="${id}",setting="archive",value="${archive}"} 1`,
         `quorate_replica_flag ${Number(flagged.includes(id))}`,
       ];

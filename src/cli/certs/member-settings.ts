@@ -11,15 +11,13 @@ import { INSTALLATION, isForService, SERVICE_DATA, SERVICE_FILES } from "./servi
 
 export const SETTINGS = "quorate.yaml";
 export const PASSWORD = "root-password";
-/**
- * The peer URLs of the first members. Later members get the same --join, or they would found a cluster of their own. Replicas are
- * listed too, because they may be the voters when the first site is installed again.
- */
+/** The peer URLs of the first voters. Later members get the same --join, or they would found a cluster of their own. */
 export const FOUNDERS = "founders";
 
 type Member = Place & { readonly name: string; readonly role: Role };
 
 const urlOf = (host: string, port: number): string => formatUrl({ kind: "tcp", isSecure: true, host, port });
+const peerUrlsOf = (places: readonly Place[]): string => places.map(({ host, port }) => urlOf(host, port + 1)).join();
 
 /** Returns what the user should know. An existing file stays, because the user may have edited it. */
 export function addSettings(folder: Folder, { holders, roles, systemd: wantsSystemd }: Request): string[] {
@@ -48,7 +46,8 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
   if (!hasFounders && voters.length === 0) {
     throw new Error("replicas cannot create a cluster: name a voter too, or use the --dir of an existing cluster");
   }
-  const founders = stored(FOUNDERS) ?? members.map(({ host, port }) => urlOf(host, port + 1)).join();
+  const founders = stored(FOUNDERS) ?? peerUrlsOf(voters);
+  const standby = hasFounders ? "" : peerUrlsOf(members.filter(({ role }) => role.replica));
   if (password !== undefined) folder.add(PASSWORD, `${password}\n`, SECRET);
   folder.add(FOUNDERS, `${founders}\n`, PUBLIC);
   const models = folder.foldersWith(SETTINGS).map((name) => `${name}/${SETTINGS}`);
@@ -70,7 +69,7 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
     if (models.length > 0)
       notes.push(...inheritSettings(folder, models, file, { ...identityOf(name, place), ...role }));
     else {
-      const cluster = { founders, hasPassword: password !== undefined, systemd };
+      const cluster = { founders, standby, hasPassword: password !== undefined, systemd };
       folder.add(file, settingsOf(folder, { name, role, ...place }, cluster), PUBLIC);
       if (hasFounders)
         notes.push(
@@ -84,8 +83,7 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
       "These files create a new cluster. To add a member to an existing cluster, use the --dir of its certificates.",
       `The password of root is in ${folder.path(PASSWORD)}`,
     );
-    if (voters.length < members.length)
-      notes.push("The cluster begins when all members have started, also the replicas.");
+    if (standby !== "") notes.push("The cluster begins when all members have started, also the replicas.");
   } else if (models.length === 0) notes.push(`The founders are still ${founders}`);
   const steps = systemd
     ? ["The folders of the members are:", ...starts, ...INSTALLATION]
@@ -134,9 +132,10 @@ function settingsOf(
   { name, role, ...place }: Member,
   {
     founders,
+    standby,
     hasPassword,
     systemd,
-  }: { readonly founders: string; readonly hasPassword: boolean; readonly systemd: boolean },
+  }: { readonly founders: string; readonly standby: string; readonly hasPassword: boolean; readonly systemd: boolean },
 ): string {
   const path = (file: string): string =>
     systemd ? `${SERVICE_FILES}/${name}/${file}` : folder.path(`${name}/${file}`);
@@ -151,6 +150,7 @@ function settingsOf(
     ...(systemd && { "listen-metrics-urls": `http://127.0.0.1:${place.port + 2}` }),
     "data-dir": systemd ? SERVICE_DATA : `${name}.etcd`,
     join: founders,
+    ...(standby !== "" && { standby }),
     ...role,
     "auto-compaction-retention": "8h",
     ...(hasPassword && { "root-password-file": path(PASSWORD) }),

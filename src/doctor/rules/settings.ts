@@ -7,6 +7,7 @@ const REFUSALS = "One member accepts requests that another one refuses.";
 const FULL = "The member with the lowest limit stops the writes of the whole cluster when it is full.";
 const EFFECTS = new Map([
   ["join", "A member that loses its disk may not find the cluster, or may found another one."],
+  ["standby", "After a move, a member that loses its disk may not find the cluster."],
   ["cluster-size", "A restart may remove a member that should stay."],
   ["archive", "Only the leader archives. After the loss of all disks, the writes under another leader may be gone."],
   ["archive-recipient", "Each leader encrypts for its own recipients, so your key may not open the whole archive."],

@@ -4,7 +4,7 @@ import { WITHOUT_REPLICA } from "../advice.ts";
 import { type Evidence, type Finding, isCutOff, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { leftBehindIn } from "../look.ts";
 import { isUpToDate, lagText, outranks } from "../roles.ts";
-import { commonSetup, hasReplicaFlag, isListedIn } from "../setup.ts";
+import { commonSetup } from "../setup.ts";
 import { wordsFor } from "../states.ts";
 import { isSuperseded } from "../survey.ts";
 import { listed } from "../wording.ts";
@@ -129,13 +129,9 @@ function signOfMove({ voters, replicas, answering }: Evidence): string | undefin
   if (voters.length % 2 === 0) return "An even number of voters is no safer than one voter less.";
   const { join } = commonSetup(answering);
   if (!join) return undefined;
-  // --join may also list the members that began as replicas. A silent replica does not tell whether it did.
-  const standby = [...voters, ...replicas].filter(
-    (each) => isListedIn(join, each) && (hasReplicaFlag(each) || (each.role === "replica" && !each.metrics)),
-  );
-  const isFounder = (member: Patient): boolean => isListedIn(join, member) && !standby.includes(member);
-  if (voters.length === 1 && join.split(",").length - standby.length > 1)
-    return "The cluster stops when its only voter fails.";
+  const founders = join.split(",");
+  const isFounder = ({ peerUrls }: Patient): boolean => peerUrls.some((url) => founders.includes(url));
+  if (voters.length === 1 && founders.length > 1) return "The cluster stops when its only voter fails.";
   return voters.some(isFounder) && replicas.some(isFounder) ? "Only some of the members in --join vote." : undefined;
 }
 

@@ -29,8 +29,7 @@ interface Case extends Situation {
   readonly peers: readonly string[];
 }
 
-const isEmpty = (peer: string): boolean =>
-  peer.startsWith("empty") || ["has just founded", "waits with --replica"].includes(peer);
+const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
 const isReplica = ({ ids, members = [] }: Finding): boolean =>
   members.some((each) => each.id === ids?.nodeID && each.role === "replica");
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
@@ -48,8 +47,6 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     const isKnownAs = (memberId: bigint) => lists.some((list) => list.own?.id === memberId && hasRun(list.own));
     switch (action.kind) {
       case "found":
-        if (peers.includes("waits with --replica"))
-          return areAllEmpty && peers.slice(0, own - 1).every((peer) => peer === "waits with --replica");
         if (action.start.clusterId !== CLUSTER) return false;
         // etcd's flags cannot wait for silent peers.
         if (join) return areAllEmpty && !hasArchivedData(given);
@@ -113,8 +110,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   },
 
   "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
-    if (!config.join?.asReplica)
-      return action.kind !== "found" || !peers.includes("waits with --replica") || action.start.entries.length === 1;
+    if (!config.join?.asReplica) return action.kind !== "found" || !peers.includes("waits with --replica");
     if (action.kind === "apply")
       return runningMembers(join?.answers).some(({ url, orders }) => url === action.url && orders !== undefined);
     return !["found", "restore", "enter"].includes(action.kind);

@@ -15,7 +15,7 @@ function withSites(listed: Listed, archives: boolean, script: Script): Promise<v
   return playOnStage({ flags: "plain", founders: 2, members: 2, replicas: 2, archives }, async (stage) => {
     const { fleet } = stage;
     for (const pod of fleet.members) {
-      if (listed === "both sites") pod.flags = { join: fleet.members.map(({ url }) => url).join() };
+      if (listed === "both sites") pod.flags = { standby: fleet.standby.map(({ url }) => url).join() };
       fleet.switchOn(pod, 0);
     }
     await converge(stage, "the founding");
@@ -37,7 +37,7 @@ async function replaceSite(stage: Stage, lost: readonly Pod[], left: readonly Po
 }
 
 test.for(["both sites", "the first site"] as const)(
-  "each lost site returns as the standby, with %s in --join",
+  "each lost site returns as the standby, with %s in the settings",
   (listed) =>
     withSites(listed, false, async (stage, first, second) => {
       await replaceSite(stage, first, second);
@@ -50,7 +50,7 @@ test.for([
   ["both sites", false, "needs all founders to be empty"],
   ["the first site", true, "a running cluster writes to the archive"],
 ] as const)(
-  "a reinstalled site waits for its link to an idle cluster, with %s in --join",
+  "a reinstalled site waits for its link to an idle cluster, with %s in the settings",
   ([listed, archives, reason]) =>
     withSites(listed, archives, async (stage, first, second) => {
       await moveVoters(stage, second);
@@ -69,7 +69,7 @@ test.for([
 );
 
 test.for(["both sites", "the first site"] as const)(
-  "the loss of all disks ends in a restore, with %s in --join",
+  "the loss of all disks ends in a restore, with %s in the settings",
   (listed) =>
     withSites(listed, true, async (stage, first, second) => {
       await moveVoters(stage, second);

@@ -191,14 +191,15 @@ test("a replica that is set back to when it was the only voter does not lead aga
     await converge(stage, "an older disk", [voter]);
   }));
 
-test("founders that all have --replica found no cluster", () =>
-  withMachines(1, 0, async (stage, [only]) => {
-    only.asReplica = true;
-    stage.fleet.switchOn(only, 0);
-    await until(stage, "m1 names the reason", () => only.process?.lastLogged.includes("has --replica") === true);
-    expect(only.hasLog).toBe(false);
-    only.asReplica = false;
-    only.process?.stop();
+test("a founder with --replica prevents the founding", () =>
+  withMachines(2, 0, async (stage, [first, second]) => {
+    second.asReplica = true;
+    for (const pod of [first, second]) stage.fleet.switchOn(pod, 0);
+    await stage.sleep(SETTLED_MS);
+    expect([first.hasLog, second.hasLog]).toEqual([false, false]);
+    await until(stage, "m1 names the reason", () => first.process?.lastLogged.includes("has --replica") === true);
+    second.asReplica = false;
+    second.process?.stop();
     await converge(stage, "the corrected flag");
   }));
 

@@ -168,6 +168,7 @@
 - snapshot-count
 - socket-reuse-address
 - socket-reuse-port
+- standby
 - stop-wait
 - strict-reconfig-check
 - tls-max-version

@@ -77,6 +77,7 @@ export class JoinEndpoint {
     this.#listensSince ??= this.#deps.env.now();
     const hasListened = this.#hasListened;
     const urls = [...this.#join.founders, ...members.flatMap(({ peerURLs }) => peerURLs), ...this.heardOf];
+    if (kind !== "intact") urls.push(...this.#join.standby);
     const answers = await this.channel.surveyAll(urls, kind === "intact" ? ASK_MS.intact : ASK_MS.other);
     for (const answer of answers.values()) if (isPresence(answer)) this.hear(answer);
     for (const [url, answer] of answers) {

@@ -1,7 +1,6 @@
 /** What follows from the answers of other processes with --join. Pure. */
 import { majority } from "../../../../raft/quorum.ts";
 import {
-  type Answer,
   type Answers,
   isPresence,
   isSilent,
@@ -127,9 +126,7 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
   if (own.urls.includes(url) && !isOwn) return "leads to another process than this one";
   if (other.phase !== "empty" && !isOwn) return "has just started, has remains of data, or knows of a member with data";
   if (!own.founders.includes(url)) return undefined;
-  const hasReplicaFlag = (answer: Answer | undefined) => isPresence(answer) && answer.application?.asReplica;
-  if (own.founders.every((founder) => hasReplicaFlag(answers.get(founder))))
-    return "has --replica, and a replica only joins a cluster that runs";
+  if (other.application?.asReplica) return "has --replica, and a replica only joins a cluster that runs";
   if (!hasUrls({ urls: other.founders }, own.founders)) return `has another --join, ${other.founders.join()}`;
   const isNamesake = (founder: string): boolean => {
     const answer = answers.get(founder);

@@ -100,7 +100,7 @@ export async function recover(recovery: Recovery): Promise<void> {
     (record) => !isAt(record, chosen.founders) && !forced.records.some(({ id }) => id === record.id),
   );
   if (forced.promotion && hasRemovedJoiner && !isAt(chosen, chosen.founders))
-    say(`If an empty member does not find the new cluster, add ${chosen.url} to its --join.`);
+    say(`If an empty member does not find the new cluster, add ${chosen.url} to its --standby.`);
   if (!keepsRevision) reportRaise(recovery, name, forced, knownRevision);
   if (hasReplicas(view)) await promoteReplicas(recovery, { ...chosen, view: forced }, voters);
 }

@@ -49,9 +49,9 @@ async function recoverAt(stage: Stage, left: readonly Pod[]): Promise<boolean> {
   for (const pod of stopped) fleet.powerOff(pod);
   if (stopped.length > 0) output = await force();
   expect(output).toContain("The revision is now");
-  const added = /add (\S+) to its --join/.exec(output)?.[1];
+  const added = /add (\S+) to its --standby/.exec(output)?.[1];
   for (const pod of [...stopped, ...namedBy(/To let (.*) join, restart each with an empty data directory/)]) {
-    if (added) pod.flags = { join: [...fleet.founders().map(({ url }) => url), added].join() };
+    if (added) pod.flags = { standby: added };
     fleet.loseDisk(pod);
     fleet.switchOn(pod);
   }
