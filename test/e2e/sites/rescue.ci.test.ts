@@ -93,22 +93,26 @@ test("the snapshot of a superseded member has the end of its log, and its store 
   await sites.client("a1").unary(rpcs.LeaseLeaseRevoke, { ID: 1n });
   await sites.client("a1").unary(rpcs.AuthRoleAdd, { name: "late" });
   await compact("a1");
-  await change("a1", ["last"]);
-  await Promise.all([member("a1").kill(), member("a2").kill()]);
+  const { leader, header } = await sites.client("a1").status();
+  const [old, follower] = leader === header?.memberId ? [member("a1"), member("a2")] : [member("a2"), member("a1")];
+  await read(old.name, "any");
+  // The leader cannot tell this write from one that its follower has acknowledged to a client.
+  await follower.kill();
+  await expect(sites.client(old.name).put("last", "a1")).rejects.toThrow();
+  await old.kill();
   await sites.command("b1", "quorate force-new-cluster --confirm-lost --config-file /etc/quorate.yaml");
   const ofB = ["a-deletes-b-changes", "both-change", "b-changes", "b-adds", "both-add-b-deletes"];
   await change("b1", ofB, ["a-changes-b-deletes", "b-deletes", "both-add-b-deletes"]);
 
-  const old = member("a1");
   const hash = () => sites.command("a1", `quorate hashkv ${old.dataDir}`);
   const before = await hash();
   // The second start has only its marker.
   for (const setLinks of [() => sites.repairLinks(), () => sites.cutLinks()]) {
     setLinks();
     old.start();
-    const errors = async () => (await sites.client("a1").status()).errors.join();
+    const errors = async () => (await sites.client(old.name).status()).errors.join();
     await expect.poll(errors, PATIENT).toContain("continued without this member");
-    await sites.command("a1", "quorate snapshot save a1.db --endpoints https://a1:2379");
+    await sites.command(old.name, `quorate snapshot save a1.db --endpoints https://${old.name}:2379`);
     await old.kill("SIGTERM");
   }
   expect(await hash()).toBe(before);
