@@ -60,7 +60,9 @@ afterAll(() => sites.destroy());
 
 test("a drill with the settings of a replica takes writes, and touches neither the cluster nor the archive", async () => {
   sites.cutLinks();
-  await expect.poll(async () => (await sites.client("b1").status()).leader, PATIENT).toBe(0n);
+  await member("b1").kill("SIGTERM");
+  member("b1").start();
+  await expect.poll(() => sites.client("b1").text("lock", { serializable: true }), PATIENT).toBe("shared");
   const { dataDir, clientPort, peerPort } = member("b1");
   const [spare, port, file] = [join(sites.directory, "drill"), await freePort(), sites.configFile("drill")];
   const copy = readFileSync(sites.configFile("b1"), "utf8")

@@ -23,7 +23,7 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
     name: "the-old-site-goes-on",
     file: "src/member/lifecycle/incarnation.ts",
     from: `this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);`,
-    to: `log.warn({ reason }, SUPERSEDED.message);`,
+    to: `Promise.resolve(log.warn({ reason }, SUPERSEDED.message));`,
     why: "The old voters keep serving after they have met their promoted replicas.",
     seenBy: ["liveness", "histories"],
     scenario: [SCHEDULES, "the old voter stays retired"],
