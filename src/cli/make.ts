@@ -139,7 +139,7 @@ function valuesOf(config: Config): [string, string][] {
 }
 
 /** A drill takes only its directory from the file. Its token gives it other ids than any member of production. Throws UsageError. */
-function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<string, string>): [string, string][] {
+export function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<string, string>): [string, string][] {
   for (const [name] of MEMBER_OPTIONS) {
     if (name !== "data-dir" && given.has(name))
       throw new UsageError(`--drill creates one member in one directory: leave out --${name}`);

@@ -63,6 +63,7 @@ export function parseConfig(
   readFile: (path: string) => string,
   findHost: () => string | undefined = defaultRouteAddress,
   availableBytes = Number.POSITIVE_INFINITY,
+  isOfDrill: (dataDir: string) => boolean = hasDrillData,
 ): ParsedConfig {
   const commandLine = readCommandLine(argv);
   if (commandLine.has("help")) return { kind: "help", text: usage() };
@@ -73,7 +74,7 @@ export function parseConfig(
   const given = readSettings(commandLine, env, { configFile, readFile }, { warnings, ignored });
   const settings = withImageDataDir(withPresentNames(given), env, warnings);
   try {
-    const isDrill = hasDrillData(dataDirOf(new FlagReader(settings)));
+    const isDrill = isOfDrill(dataDirOf(new FlagReader(settings)));
     const used = isDrill ? withoutProduction(settings, warnings) : settings;
     const config = build(
       withAdvertisedHost(withImagePeerUrl(used, env), findHost, warnings),

@@ -5,8 +5,11 @@ import { type Episode, ORDINARY } from "./episodes.ts";
 import { MISTAKES } from "./mistakes.ts";
 import { NIGHTLY_SNAPSHOTS, RETURNING_VOLUMES, STAGING_DURING_OUTAGE } from "./returning-disks.ts";
 import type { Setup } from "./scene.ts";
+import { DRILL } from "./sites/drill.ts";
+import { MISTAKEN_PROMOTION } from "./sites/mistaken-promotion.ts";
 import { MOVES } from "./sites/moves.ts";
 import { PROMOTIONS } from "./sites/promotions.ts";
+import { REINSTALLED_SITES } from "./sites/reinstalled.ts";
 import { OF_REPLICAS } from "./sites/replicas.ts";
 
 export const EPISODES: readonly Episode[] = [...ORDINARY, ...MISTAKES, NIGHTLY_SNAPSHOTS];
@@ -19,7 +22,14 @@ export const ARCHIVE_EPISODES: readonly Episode[] = [
   ...EPISODES.filter(({ name }) => name === "restart of all" || name === "lost minority"),
 ];
 
-export const SITE_EPISODES: readonly Episode[] = [...MOVES, ...PROMOTIONS, ...OF_REPLICAS];
+export const SITE_EPISODES: readonly Episode[] = [
+  ...MOVES,
+  ...PROMOTIONS,
+  ...OF_REPLICAS,
+  DRILL,
+  MISTAKEN_PROMOTION,
+  REINSTALLED_SITES,
+];
 
 export function episodesOf({ archives, replicas }: Setup): readonly Episode[] {
   const common = archives ? ARCHIVE_EPISODES : EPISODES;
@@ -51,6 +61,8 @@ export const EXPECTED_WITH_SITES: Readonly<Record<string, number>> = {
   "votes compared with roles": 10,
   "sites compared": 5,
   "last copies found": 1,
+  "meetings of two clusters": 0.2,
+  "writes beside a drill or a mistake": 0.2,
   "retired members": 0.3,
   "interrupted moves": 0.01,
   ...Object.fromEntries(SITE_EPISODES.map(({ name }) => [`whole after: ${name}`, 0.02])),

@@ -264,7 +264,7 @@ async function bringOtherData(stage: Stage): Promise<void> {
   const { fleet, faults, random, sleep, fail } = stage;
   const pod = random.pick(fleet.wanted.slice(1));
   const config = fleet.configOf(pod);
-  const join = { ...must(config.join, "--join"), founders: [pod.url] };
+  const join = { ...must(config.join, "--join"), founders: [pod.url], standby: [] };
   pod.isOn = false;
   faults.hide(pod);
   fleet.loseDisk(pod);

@@ -1,4 +1,5 @@
 import { type Config, parseConfig } from "../../../src/config/config.ts";
+import { DRILL_MARK } from "../../../src/config/drill.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { Machine } from "../machine.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
@@ -40,7 +41,7 @@ export class Pod extends Machine {
   }
 }
 
-type Settings = Pick<Pod, "name" | "url" | "size" | "flags" | "asReplica" | "priority">;
+type Settings = Pick<Pod, "name" | "url" | "size" | "flags" | "asReplica" | "priority" | "disk">;
 
 /** Starts and stops processes as an orchestrator does. It knows nothing about the cluster. */
 export class Fleet {
@@ -125,13 +126,15 @@ export class Fleet {
     this.#scene.counts.add("lost store");
   }
 
-  configOf({ name, url, size, flags: own, asReplica, priority }: Settings, founders = this.founders(size)): Config {
+  configOf({ name, url, size, flags: own, asReplica, priority, disk }: Settings, listed?: readonly Pod[]): Config {
     const { setup, hardware } = this.#scene;
+    const founders = listed ?? this.founders(size);
     const flags = {
       name,
       "data-dir": "/data",
       "initial-advertise-peer-urls": url,
       join: founders.map((founder) => founder.staleUrl ?? founder.url),
+      ...(setup.namesStandby && !listed && { standby: this.standby.map((pod) => pod.url).join() }),
       "join-token-file": "/token",
       ...(setup.flags !== "plain" && { "cluster-size": size }),
       ...(setup.archives && {
@@ -151,7 +154,8 @@ export class Fleet {
       "backend-batch-interval": `${hardware.flushMs}ms`,
     };
     const words = Object.entries(flags).flatMap(([flag, value]) => (value === "" ? [] : `--${flag}=${value}`));
-    const parsed = parseConfig(words, {}, () => "");
+    const isOfDrill = (dataDir: string): boolean => disk.paths().includes(`${dataDir}/member/${DRILL_MARK}`);
+    const parsed = parseConfig(words, {}, () => "", undefined, undefined, isOfDrill);
     if (parsed.kind !== "run") throw new Error("a configuration that does not run");
     // A second cluster has the same URLs in a network of its own. Its label gives it other member ids, as other URLs would.
     return { ...parsed.config, initialClusterToken: parsed.config.initialClusterToken + this.#scene.label };

@@ -43,6 +43,8 @@ export function drawSetup(seed: string) {
     /** The number of machines at a second site, which start with --replica. */
     replicas: 0,
     hasPriorities: false,
+    /** All members have --standby, as in the files of `quorate certs --replica`. */
+    namesStandby: false,
     /** If set, each machine crashes once, at this change of its disk during this work (faults.ts). */
     crash: undefined as { readonly work: string; readonly change: number } | undefined,
   };
@@ -51,7 +53,7 @@ export function drawSetup(seed: string) {
 /** What `--sites` changes in the setup of a seed. */
 export function drawSites(seed: string): Partial<Setup> {
   const random = new Random(seed).split("sites");
-  return { replicas: random.pick([1, 2, 3, 3]), hasPriorities: random.chance(0.6) };
+  return { replicas: random.pick([1, 2, 3, 3]), hasPriorities: random.chance(0.6), namesStandby: random.chance(0.5) };
 }
 
 export type Setup = ReturnType<typeof drawSetup>;

@@ -2,7 +2,13 @@
 import type { Message } from "../../../../raft/types.ts";
 import type { Fleet, Pod } from "../fleet.ts";
 import type { Scene } from "../scene.ts";
-import { type Stage, until } from "../stage.ts";
+import { type Stage, until, writeAt } from "../stage.ts";
+
+/** Two clusters must have found each other after this time without faults. */
+export const MEETING_MS = 8_000;
+/** Production may refuse writes for this long, because a leader may hand over to a preferred one. */
+const PAUSE_MS = 10_000;
+const PROBE_EVERY_MS = 1_000;
 
 /** Called for each message that a machine sends. A replica takes no part in elections. */
 export function checkVote({ checked, fail }: Scene, fleet: Fleet, host: number, { type }: Message): void {
@@ -32,6 +38,39 @@ export function noteCopies({ ledger, checked, fail }: Stage, pods: readonly Pod[
 
 function keysInFiles({ disk }: Pod): string[] {
   return disk.paths().flatMap((path) => disk.peek(path).toString("latin1").match(/k\d+/g) ?? []);
+}
+
+/** The link between two clusters has returned. After MEETING_MS, the ledger fails the run if one of `yielding` acknowledges a write. */
+export async function expectOneWriter(stage: Stage, staying: readonly Pod[], yielding: readonly Pod[]): Promise<void> {
+  const { faults, ledger, checked, sleep } = stage;
+  await sleep(faults.leftMs);
+  await writeAt(stage, staying);
+  await sleep(MEETING_MS);
+  ledger.takeBack(yielding);
+  for (const { process } of yielding) if (process) void ledger.write(process);
+  await writeAt(stage, staying);
+  checked.add("meetings of two clusters");
+}
+
+/** These members must take writes in their present history during `work`, and after it. */
+export async function expectServing(stage: Stage, pods: readonly Pod[], work: () => Promise<void>): Promise<void> {
+  const { world, ledger, checked, sleep, fail } = stage;
+  const { history } = ledger;
+  const probe = async (): Promise<void> => {
+    for (const pod of pods) {
+      const limit = world.schedule(undefined, PAUSE_MS, "patience", () =>
+        fail("production", `${pod.name} takes no writes: ${pod.process?.state} ${pod.process?.lastLogged}`),
+      );
+      await writeAt(stage, [pod]);
+      limit.cancel();
+      if (ledger.history !== history)
+        fail("production", `${ledger.history} has replaced ${history} without an override`);
+      checked.add("writes beside a drill or a mistake");
+    }
+  };
+  const ended = work().then(() => true);
+  while (!(await Promise.race([ended, sleep(PROBE_EVERY_MS)]))) if (!ledger.isIdle) await probe();
+  await probe();
 }
 
 /** Waits until these members have withdrawn and marked their data. The ledger fails the run if one of them serves after that. */

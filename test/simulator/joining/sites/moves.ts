@@ -23,7 +23,7 @@ async function moveAndReturn(stage: Stage): Promise<void> {
 }
 
 /** A move takes less time than lies between two random faults. So its steps cause crashes and interruptions of their own. */
-async function moveAmidFaults(stage: Stage, voters: readonly Pod[]): Promise<void> {
+export async function moveAmidFaults(stage: Stage, voters: readonly Pod[]): Promise<void> {
   const { fleet, faults, random, world, checked, sleep } = stage;
   faults.begin();
   await sleep(random.real(0, 3_000));

@@ -4,7 +4,7 @@ import { forceNewCluster, moveVoters, namesOf } from "../commands.ts";
 import { type Episode, RESTARTED_MS, relieveReplica } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";
 import { converge, type Stage, until, writeAt } from "../stage.ts";
-import { expectRetired, noteCopies } from "./checks.ts";
+import { expectOneWriter, expectRetired, noteCopies } from "./checks.ts";
 
 const RETIRED = /old site +has retired/;
 
@@ -56,12 +56,18 @@ export async function promote(
 }
 
 /** The old voters reach their successor. They must stop serving for good, and keep their data. */
-async function retire(stage: Stage, pods: readonly Pod[], reconnect: () => void): Promise<void> {
+async function retire(
+  stage: Stage,
+  pods: readonly Pod[],
+  successors: readonly Pod[],
+  reconnect: () => void,
+): Promise<void> {
   const { fleet, faults, random, sleep } = stage;
   const expectCopies = noteCopies(stage, pods);
   faults.begin();
   reconnect();
   for (const pod of pods) fleet.switchOn(pod);
+  await expectOneWriter(stage, successors, pods);
   await expectRetired(stage, pods);
   if (random.chance(0.5)) {
     const reconnectAgain = faults.separate(pods);
@@ -77,7 +83,10 @@ async function retire(stage: Stage, pods: readonly Pod[], reconnect: () => void)
 async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   const { fleet, faults } = stage;
   for (const pod of fleet.pods) fleet.loseDisk(pod);
-  for (const pod of fleet.wanted) Object.assign(pod, { asReplica: true, mayVote: false });
+  for (const pod of fleet.wanted) pod.mayVote = false;
+  // The members in --join keep their original settings.
+  const further = fleet.wanted.filter((pod) => !fleet.founders().includes(pod));
+  for (const pod of further) pod.asReplica = true;
   // Their --join names only the first site, so the new cluster must call them. It needs their present addresses for that.
   for (const { process } of fleet.standby) {
     if (!fleet.founders().every(({ url }) => process?.config.join?.founders.includes(url))) process?.end("kill");
@@ -85,7 +94,7 @@ async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   faults.begin();
   await converge(stage, "the return of the old site", voters);
   await moveVoters(stage, fleet.wanted);
-  for (const pod of fleet.wanted) {
+  for (const pod of further) {
     pod.asReplica = false;
     pod.process?.end("kill");
   }
@@ -101,7 +110,7 @@ async function loseSite(stage: Stage): Promise<void> {
   for (const pod of wanted) fleet.powerOff(pod);
   endLag();
   const voters = await promote(stage, standby);
-  await retire(stage, wanted, reconnect);
+  await retire(stage, wanted, voters, reconnect);
   expectCopies();
   await goBack(stage, voters);
 }
@@ -115,7 +124,7 @@ async function promoteDuringPartition(stage: Stage): Promise<void> {
   const voters = await promote(stage, replicas);
   await writeAt(stage, [...fleet.wanted, ...late]);
   const expectCopies = noteCopies(stage, late);
-  await retire(stage, fleet.wanted, reconnect);
+  await retire(stage, fleet.wanted, voters, reconnect);
   await writeAt(stage, late);
   ledger.takeBack(late);
   expectCopies();
@@ -138,7 +147,7 @@ async function promoteTwiceAtOnce(stage: Stage): Promise<void> {
   };
   await Promise.all([order(), order()]);
   await writeAt(stage, standby);
-  await retire(stage, wanted, reconnect);
+  await retire(stage, wanted, voters, reconnect);
   await goBack(stage, voters);
 }
 
@@ -152,7 +161,7 @@ async function promoteBothSides(stage: Stage): Promise<void> {
   await forceNewCluster(stage, rival, { isLossConfirmed: true, overridesLife: true });
   const voters = await promote(stage, replicas);
   await writeAt(stage, [rival]);
-  await retire(stage, [...fleet.wanted, rival], () => {
+  await retire(stage, [...fleet.wanted, rival], voters, () => {
     reconnectRival();
     reconnect();
   });
@@ -170,8 +179,8 @@ async function promoteInTurn(stage: Stage): Promise<void> {
   await writeAt(stage, fleet.standby);
   const reconnectFirst = giveUp(stage, [first], rest);
   const voters = await promote(stage, rest);
-  await retire(stage, fleet.wanted, reconnect);
-  await retire(stage, [first], reconnectFirst);
+  await retire(stage, fleet.wanted, voters, reconnect);
+  await retire(stage, [first], voters, reconnectFirst);
   fleet.loseDisk(first);
   await goBack(stage, voters);
 }
