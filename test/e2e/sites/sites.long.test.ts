@@ -1,12 +1,18 @@
-/** Follows docs/sites.md with two distant sites. Each test continues the previous one. bench/sites.ts measures the same steps. */
-import { appendFile, rename } from "node:fs/promises";
+/**
+ * Follows docs/sites.md with two distant sites and the files of `quorate certs`, which never change after the first start.
+ * Each test continues the previous one. bench/sites.ts measures the moves and the promotion.
+ */
+import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { SUPERSEDED } from "../../../src/api/data-lost.ts";
 import { READS_REFUSALS } from "../../../src/api/errors.ts";
-import { block, runRecorded, testThatBlocksRan } from "../../manual/blocks.ts";
+import { block, commandsOf, runRecorded, testThatBlocksRan } from "../../manual/blocks.ts";
 import { expectSameKeys, reconnecting } from "../../support/agreement.ts";
+import { MemberProcess } from "../../support/cluster.ts";
+import { freePort } from "../../support/ports.ts";
+import { generatedFiles } from "../../support/sites/generated-files.ts";
 import { loadsAt, progressOf, type SiteLoad, stopAll } from "../../support/sites/site-load.ts";
 import { SITE_A, SITE_B, Sites, STANDBY } from "../../support/sites/sites.ts";
 
@@ -14,11 +20,17 @@ const MOVE = block("quorate set-voters --voters b1,b2,b3 --config-file /etc/quor
 const MOVE_BACK = block("quorate set-voters --voters a1,a2,a3 --config-file /etc/quorate.yaml");
 const PROMOTE = block("quorate force-new-cluster --confirm-lost --config-file /etc/quorate.yaml");
 const SAVE = block("quorate snapshot save a1.db");
+const DRILL = block("quorate restore b1.db --drill");
+const RECOVER = block("quorate recover a1.db");
 const PAUSE_MS = 400;
 const SLOWLY = { interval: 2_000, timeout: 120_000 };
 
-const sites = new Sites();
+const files = await generatedFiles(STANDBY, ["--leader-priority", "a1=2"]);
+const readSettings = () => Promise.all([...SITE_A, ...SITE_B].map((name) => readFile(files.configFile(name), "utf8")));
+const firstSettings = await readSettings();
+const sites = new Sites(files);
 const { cluster, member } = sites;
+const archive = join(sites.directory, "archive");
 let atA: SiteLoad[];
 let atB: SiteLoad[];
 let lastRevisionOfA: number;
@@ -61,6 +73,12 @@ beforeEach(({ onTestFailed }) => {
   });
 });
 
+afterEach(async () => expect(await readSettings()).toEqual(firstSettings));
+
+test("the preferred voter leads", async () => {
+  await expect.poll(async () => (await cluster.leader()).name).toBe("a1");
+});
+
 test("a promotion is refused while the voters answer", async () => {
   const refusal = { code: 1, stderr: expect.stringContaining("the majority is not lost") };
   expect(await sites.tryCommand("b1", PROMOTE)).toMatchObject(refusal);
@@ -78,13 +96,56 @@ test("a planned move in each direction keeps the writes, leases and watches of b
   expect([...atA, ...atB].filter(({ compactions }) => compactions > 0)).toHaveLength(0);
 });
 
-test("a site that is cut off goes on serving, and its replicas serve their last state", async () => {
+test("a drill has the keys, leases and users of a replica, which goes on following production", async () => {
+  const { clientPort, peerPort } = member("b1");
+  const { ID } = await sites.client("b1").unary(rpcs.LeaseLeaseGrant, { TTL: 3_600 });
+  const [spare, file, port] = [join(sites.directory, "spare"), join(sites.directory, "drill.yaml"), await freePort()];
+  const settings = await readFile(sites.configFile("b1"), "utf8");
+  await writeFile(
+    file,
+    settings.replace(/^data-dir: .*/m, `data-dir: ${spare}`).replaceAll(`:${clientPort}`, `:${port}`),
+  );
+  for (const line of commandsOf(DRILL)) await runRecorded(line, () => sites.command("b1", line, "certificate"));
+  const [program, ...flags] = files.commandFor("drill.yaml");
+  const drill = new MemberProcess("drill", spare, port, peerPort, flags, program);
+  cluster.include(drill);
+  await cluster.start([drill]);
+
+  const db = sites.connect("drill", "app");
+  for (const load of atA) await load.verify(db);
+  db.close();
+  await sites.client("drill").put("of-drill", "written", { lease: ID });
+  await sites.client("a1").put("of-production", "written");
+  expect(await sites.client("b1").text("of-production")).toBe("written");
+  expect(await sites.client("b1").text("of-drill")).toBeUndefined();
+  expect(await sites.client("drill").text("of-production")).toBeUndefined();
+  for (const line of [PROMOTE, MOVE]) {
+    const refused = await sites.tryCommand("b1", line.replace("/etc/quorate.yaml", "drill.yaml"));
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("has the data of a drill") });
+  }
+
+  await drill.kill("SIGTERM");
+  cluster.exclude(drill);
+  for (const path of [spare, file, join(sites.directory, "b1.db")]) await rm(path, { recursive: true });
+  await expectRoles(SITE_A, SITE_B);
+  await progressOf(atB);
+});
+
+test("a promotion is refused while a site that is cut off writes to the archive", async () => {
   sites.cutLinks();
+  for (const name of SITE_B) await expect.poll(async () => (await sites.client(name).status()).leader).toBe(0n);
+  const refusal = { code: 1, stderr: expect.stringContaining("--even-if-alive") };
+  expect(await sites.tryCommand("b2", PROMOTE)).toMatchObject(refusal);
+});
+
+test("a site that is cut off goes on serving, and its replicas serve their last state", async () => {
+  // Site A loses the archive too. Otherwise the promotion might find the next write there.
+  await rename(archive, `${archive}-unreachable`);
+  await writeFile(archive, "");
   const { header } = await reconnecting(() => sites.client("a1").put("stranded", "only at site A"));
   lastRevisionOfA = header?.revision ?? Number.NaN;
   for (const name of SITE_A) expect(await reconnecting(() => sites.client(name).text("stranded"))).toBeDefined();
   for (const name of SITE_B) {
-    await expect.poll(async () => (await sites.client(name).status()).leader).toBe(0n);
     expect(await sites.client(name).text("app/a1/0", { serializable: true })).toBe("app/a1/0");
   }
 });
@@ -92,6 +153,9 @@ test("a site that is cut off goes on serving, and its replicas serve their last 
 test("after the loss of the site, one command promotes the replicas", async () => {
   // The operator overlooks a3, which runs on.
   await Promise.all([member("a1").kill(), member("a2").kill()]);
+  await expect.poll(async () => (await sites.client("a3").status()).leader).toBe(0n);
+  await rm(archive);
+  await rename(`${archive}-unreachable`, archive);
   const age = /at most \d+ s old/;
   const preview = await sites.tryCommand("b2", PROMOTE.replace(" --confirm-lost", ""));
   expect(preview).toMatchObject({ code: 1, stdout: expect.stringMatching(age) });
@@ -116,12 +180,9 @@ test("the old site stops serving when it returns, and keeps its data", async () 
     await expectRetired(name);
     await follow(name, SAVE.replaceAll("a1", name));
   }
-  const endpoints = "--endpoints https://b1:2379";
-  expect(await sites.command("b1", `quorate recover a3.db --prefix stranded --yes ${endpoints}`)).toContain(
-    "Recovered 1 key",
-  );
+  expect(await runRecorded(RECOVER, () => sites.command("b1", `${RECOVER} --yes`))).toContain("Recovered 1 key");
   expect(await reconnecting(() => sites.client("b2").text("stranded"))).toBe("only at site A");
-  for (const file of ["a1.db", "a2.db"]) {
+  for (const file of ["a2.db", "a3.db"]) {
     const { revision } = JSON.parse(await sites.command("a1", `quorate status ${file} -w json`));
     expect(revision, file).toBeGreaterThanOrEqual(lastRevisionOfA);
   }
@@ -132,7 +193,6 @@ test("the old site joins as replicas, and the cluster moves back", async () => {
   for (const name of SITE_A) {
     await member(name).kill("SIGTERM");
     await rename(member(name).dataDir, join(sites.directory, `former-${name}`));
-    await appendFile(sites.configFile(name), "replica: true\n");
   }
   await cluster.start(SITE_A.map(member));
   await expectRoles(SITE_B, SITE_A);
