@@ -82,6 +82,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "root-password-file",
   "cluster-size",
   "replica",
+  "standby",
   "leader-priority",
   "stop-wait",
   "scrub-interval",
