@@ -15,10 +15,10 @@ export const mistakes: readonly Mistake[] = [
   {
     name: "expire-without-confirmation",
     file: "src/member/leases/lease-keeper.ts",
-    from: `      confirmLeadership: () => replica.confirmLeadership(),
-      revoke: (ID, term) => replica.propose({ leaseRevoke: { ID } }, leaseGuard(replica, term, [ID])),`,
+    from: `      confirmLeadership: () => replicator.confirmLeadership(),
+      revoke: (ID, term) => replicator.propose({ leaseRevoke: { ID } }, leaseGuard(replicator, term, [ID])),`,
     to: `      confirmLeadership: () => Promise.resolve(),
-      revoke: (ID) => replica.propose({ leaseRevoke: { ID } }),`,
+      revoke: (ID) => replicator.propose({ leaseRevoke: { ID } }),`,
     why: "A leader that was paused ends leases to which its successor has given their full time again.",
   },
 ];
