@@ -30,13 +30,13 @@ export async function openMerge(
   const request = { key: range.key, countOnly: true };
   const { header } = await connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
   const { split } = old;
-  const isSuccessor =
-    split !== undefined && hexId(header?.clusterId ?? 0n) === old.clusterId && revision >= split.raisedTo;
-  if (!isSuccessor) return withoutSplit(old);
+  if (split === undefined || hexId(header?.clusterId ?? 0n) !== old.clusterId) return withoutSplit(old);
+  const continuedFrom = split.isGivenUp ? split.revision : split.raisedTo;
+  if (revision < continuedFrom) return withoutSplit(old);
   const deleted = new Set<string>();
-  if (revision === split.raisedTo) return afterSplit(old, split, deleted);
+  if (revision === continuedFrom) return afterSplit(old, split, deleted);
   try {
-    const deletions = replay(connection, { range, from: split.raisedTo + 1, to: revision, onlyDeletes: true }, signal);
+    const deletions = replay(connection, { range, from: continuedFrom + 1, to: revision, onlyDeletes: true }, signal);
     for await (const { pair } of deletions) {
       if (old.lastChangeOf(pair.key) > split.revision) deleted.add(pair.key);
     }

@@ -18,6 +18,8 @@ export interface Split {
   readonly isAuthEnabled: boolean;
   /** The revision that the same keys have in the promoted cluster. */
   readonly raisedTo: number;
+  /** The promoted cluster has given way, so it is the superseded one. The former cluster has continued from `revision`. */
+  readonly isGivenUp?: boolean | undefined;
 }
 
 export const isSplit = shape<Split>({
@@ -27,6 +29,7 @@ export const isSplit = shape<Split>({
   authRevision: count,
   isAuthEnabled: flag,
   raisedTo: count,
+  isGivenUp: optional(flag),
 });
 
 /** A key of the bucket `meta`, with a SupersededNote as JSON. Only snapshots have it, and a restore drops it. */

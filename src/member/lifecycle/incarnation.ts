@@ -245,11 +245,10 @@ export class Incarnation {
   }
 
   /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is cut off. */
-  #retire(data: MemberData, { reason, successor }: Retire): void {
+  #retire(data: MemberData, { reason, split }: Retire): void {
     const { disk, config, log, state } = this.#deps;
     const historyId = this.autopilot?.view().historyId ?? data.history.history?.id;
     if (this.member === undefined || historyId === undefined || state.name === "withdrawn") return;
-    const split = successor?.supersedes?.[0] === historyId ? successor.split : undefined;
     const withdrawing = this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
     this.#retiring ??= markSuperseded(disk, config, historyId, split).catch((error: unknown) => {
       const advice = "do not start it again with this data";

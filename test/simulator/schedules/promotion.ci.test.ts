@@ -199,3 +199,67 @@ test("the archive replaces entries that the survivor has never committed", () =>
     expect(await forceNewCluster(sites, survivor, options)).toContain("applies them first");
     await writeAt(sites, [survivor]);
   }));
+
+/** Returns the function that lets the processes continue. */
+function pause({ world }: Sites, pods: readonly Pod[]): () => void {
+  const processes = pods.map(({ process }) => must(process, "a process"));
+  for (const process of processes) process.heldUntil = Number.POSITIVE_INFINITY;
+  return () => {
+    for (const process of processes) world.release(process);
+  };
+}
+
+test.for([1, 3])("a site of %i that was paused during the promotion gives way", (members) =>
+  withSites({ members, archives: false }, async (sites) => {
+    const { voters, replica, sleep } = sites;
+    const reconnect = giveUp(sites, voters, [replica]);
+    const resume = pause(sites, voters);
+    await sleep(2 * SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    resume();
+    await sleep(SETTLED_MS);
+    reconnect();
+    await expectRetired(sites, voters);
+    await writeAt(sites, [replica]);
+  }),
+);
+
+test("a pause before the link fails does not count against production", () =>
+  withSites({ archives: false }, async (sites) => {
+    const { voters, replica, sleep } = sites;
+    const resume = pause(sites, voters);
+    await sleep(2 * SETTLED_MS);
+    resume();
+    await writeAt(sites, [replica]);
+    await sleep(SETTLED_MS);
+    const reconnect = giveUp(sites, [replica], voters);
+    await sleep(SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    reconnect();
+    await expectRetired(sites, [replica]);
+    await writeAt(sites, voters);
+  }));
+
+test.for([1, 2])("a site that returns with disks from %i terms ago gives way", (terms) =>
+  withSites({ archives: false }, async (sites) => {
+    const { fleet, voters, replica, sleep } = sites;
+    const voter = must(voters[0], "a voter");
+    const copy = voter.copyDisk();
+    for (let restarts = 0; restarts < terms; restarts++) {
+      voter.process?.end("kill");
+      await sleep(SETTLED_MS);
+      await writeAt(sites, [replica]);
+    }
+    const reconnect = giveUp(sites, voters, [replica]);
+    fleet.powerOff(voter);
+    await sleep(SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    voter.disk = copy;
+    fleet.switchOn(voter, 0);
+    await sleep(SETTLED_MS);
+    expect(voter.process?.state).toBe("serving");
+    reconnect();
+    await expectRetired(sites, voters);
+    await writeAt(sites, [replica]);
+  }),
+);

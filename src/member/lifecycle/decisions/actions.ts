@@ -5,6 +5,7 @@ import type { WalMetadata } from "../../../../storage/wal/wal.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { History } from "../../../datadir/history/history-file.ts";
+import type { Split } from "../../../datadir/history/split.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import type { FirstStart } from "../../../datadir/start/founding.ts";
 import type { StateName } from "../../../platform/member-state.ts";
@@ -87,8 +88,8 @@ export type Action =
 /** Starts an incarnation that only serves backups, and marks the data so that later starts do the same. */
 export interface Retire {
   readonly kind: "retire";
-  /** Undefined unless the member has just met it. */
-  readonly successor?: History;
+  /** Undefined unless the member has just met the cluster that stays, and knows their last shared state. */
+  readonly split?: Split | undefined;
   readonly reason: string;
 }
 

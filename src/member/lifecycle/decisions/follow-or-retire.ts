@@ -28,7 +28,7 @@ export function afterMeeting(own: Own, member: Presence, known: readonly View[] 
   if (!view.records.some((record) => record.id === own.replicaId && isAt(record, own.urls))) {
     return {
       kind: "retire",
-      successor,
+      split: successor.supersedes?.[0] === own.historyId ? successor.split : undefined,
       reason: `its replicas were promoted, and ${name} has the new history ${successor.id}`,
     };
   }
@@ -39,7 +39,14 @@ export function afterMeeting(own: Own, member: Presence, known: readonly View[] 
 /** A promoted member gives way to the cluster that the operator has wrongly declared lost. */
 export function afterMistake(promotion: History | undefined, { name, view }: Presence): Retire | undefined {
   if (promotion === undefined || view?.leaderId === undefined || !hasOutlived(view, promotion)) return undefined;
-  return { kind: "retire", reason: `it was promoted, but the former cluster has never stopped, as ${name} shows` };
+  const { supersedes, split } = promotion;
+  // After an election, the former cluster may have replaced the last entries that the promoted replica had.
+  const isShared = split !== undefined && supersedes?.[0] === view.historyId && view.lastTerm === split.term;
+  return {
+    kind: "retire",
+    split: isShared ? { ...split, isGivenUp: true } : undefined,
+    reason: `it was promoted, but the former cluster has never stopped, as ${name} shows`,
+  };
 }
 
 /** Whether the cluster of this voter has run without a break since the promotion took it for lost. Terms need no clock. */
@@ -48,7 +55,13 @@ function hasOutlived(view: View, promotion: History): boolean {
   const { supersedes = [], lostInTerms } = promotion;
   const earlier = asHistory(view.promotion);
   if (ledSinceTerm === undefined || lostInTerms === undefined) return false;
-  if (supersedes.includes(historyId)) return ledSinceTerm <= (lostInTerms[supersedes.indexOf(historyId)] ?? 0);
+  if (supersedes.includes(historyId)) {
+    const place = supersedes.indexOf(historyId);
+    const term = lostInTerms[place] ?? 0;
+    // A site that was set back to older disks has early terms too, but its log ends before that of the promoted replica.
+    const index = (place === 0 ? promotion.split?.index : undefined) ?? 0;
+    return ledSinceTerm <= term && (view.lastTerm > term || (view.lastTerm === term && view.lastIndex >= index));
+  }
   // The promotion knows no term of an earlier rival. So the rival must have run since its own first election.
   const termBefore = earlier?.lostInTerms?.[0] ?? earlier?.split?.term;
   if (termBefore === undefined || !isSupersededBy({ historyId, promotion: earlier }, promotion)) return false;

@@ -39,6 +39,8 @@ import { Shrinking } from "./shrinking.ts";
 const STEADY_ELECTIONS = 3;
 /** The timeout of a call to a missing member, in election timeouts. */
 const CALL_ELECTIONS = 2;
+/** A leader without a majority has stepped down after this many election timeouts. */
+const QUORUM_CHECK_ELECTIONS = 2.5;
 /** A member that is not ready after this many election timeouts asks whether a copy of it has taken its place. */
 const SLOW_START_ELECTIONS = 3;
 /**
@@ -144,6 +146,7 @@ export class Autopilot implements Part {
     if (!this.#hasLeader) return;
     if (this.#life.ledSinceTerm === undefined) this.#askSinceWhenLed().catch(this.#events.onFatal);
     this.#life.sawLeader();
+    if (this.#life.needsNewTerm) this.#replicator.enqueue({ kind: "stepDown" });
   }
 
   stop(): void {
@@ -279,8 +282,18 @@ export class Autopilot implements Part {
   async #call(url: string): Promise<void> {
     const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replicator.config.electionMs);
     if (reply instanceof NoReply || !this.#isMember) return;
-    const action = afterMistake(this.view().promotion, reply.from) ?? (await this.#meet(url, reply.from));
+    const isMistake = afterMistake(this.view().promotion, reply.from) !== undefined;
+    const action = isMistake ? await this.#confirmMistake(url) : await this.#meet(url, reply.from);
     if (action !== undefined && this.#isMember) this.#events.onSuperseded(action);
+  }
+
+  /** A leader that was paused together with its clock knows of no break. If its followers are gone, it soon has no majority. */
+  async #confirmMistake(url: string): Promise<Retire | undefined> {
+    const { config, scope } = this.#replicator;
+    await scope.sleep(QUORUM_CHECK_ELECTIONS * config.electionMs);
+    if (!this.#isMember) return undefined;
+    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * config.electionMs);
+    return reply instanceof NoReply ? undefined : afterMistake(this.view().promotion, reply.from);
   }
 
   async #meet(url: string, other: Presence): Promise<Follow | Retire | undefined> {

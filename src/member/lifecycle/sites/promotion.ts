@@ -22,7 +22,8 @@ export const WITHOUT_ARCHIVED =
 export function meetingText({ commitIndex }: View, overridesLife: boolean): string {
   return overridesLife || commitIndex === undefined
     ? "It stops by itself only when it reaches the new cluster, so you have to stop it"
-    : "If it has run on when the link returns, the NEW cluster stops. To prevent that, stop the old site, or add --even-if-alive";
+    : "If it has run on with Quorate 0.6 or later when the link returns, the NEW cluster stops. To prevent that, stop the old site, " +
+        "or add --even-if-alive. An old site with 0.5 stops instead, even if it is healthy";
 }
 
 /**

@@ -46,7 +46,7 @@ export class Rescue {
     const { backend, clusterId, machine, scope } = this.#replicator;
     await this.#applyRestOfLog();
     let note: SupersededNote = { clusterId: hexId(clusterId) };
-    if (split !== undefined && (await this.#leadsTo(split))) {
+    if (split !== undefined && (split.isGivenUp || (await this.#leadsTo(split)))) {
       const { revision, isEnabled } = machine.auth;
       const differs = revision !== split.authRevision || isEnabled !== split.isAuthEnabled;
       note = { ...note, split, hasAuthChanges: differs && machine.appliedIndex > split.index };

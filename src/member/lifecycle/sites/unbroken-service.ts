@@ -6,7 +6,7 @@ const BREAK_ELECTIONS = 10;
 /** Tells a cluster that was only cut off from one that has returned after a failure. Only the second gives way to a promotion. */
 export class UnbrokenService {
   readonly #replicator: Replicator;
-  #service: { readonly sinceTerm: number; readonly seenAt: number } | undefined;
+  #service: { readonly sinceTerm: number; readonly seenInTerm: number; readonly seenAt: number } | undefined;
 
   constructor(replicator: Replicator) {
     this.#replicator = replicator;
@@ -22,6 +22,16 @@ export class UnbrokenService {
   /** `peerTerms` are the values of `ledSinceTerm` of other voters. With them, a rolling restart is no break. */
   sawLeader(peerTerms: readonly number[] = []): void {
     const { env, role } = this.#replicator;
-    this.#service = { sinceTerm: Math.min(this.ledSinceTerm ?? role.term, ...peerTerms), seenAt: env.now() };
+    // Paused members continue in the term that they had, so the term of a break does not count.
+    const firstWholeTerm = Math.max(role.term, (this.#service?.seenInTerm ?? 0) + 1);
+    const sinceTerm = Math.min(this.ledSinceTerm ?? firstWholeTerm, ...peerTerms);
+    this.#service = { sinceTerm, seenInTerm: role.term, seenAt: env.now() };
+  }
+
+  /** Whether this member leads in a term that has had a break. Only a new term shows a later promotion that the break is over. */
+  get needsNewTerm(): boolean {
+    const { machine, memberId, role } = this.#replicator;
+    if (role.leader !== memberId || (this.ledSinceTerm ?? 0) <= role.term) return false;
+    return machine.cluster.members().some((member) => member.role === "replica");
   }
 }
