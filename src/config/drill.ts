@@ -11,7 +11,7 @@ export const DRILL_MARK = "drill";
 /** These settings lead to the members, the archive, the files or the monitoring of production. */
 const OF_PRODUCTION = [
   /^(join|discovery|initial-cluster)(-|$)/,
-  /^(replica|cluster-size|stop-wait|heal|force-new-cluster)$/,
+  /^(replica|standby|cluster-size|stop-wait|heal|force-new-cluster)$/,
   /^(archive|audit-log)(-|$)/,
   /^(wal-dir|listen-metrics-urls|socket-reuse-port)$/,
 ];

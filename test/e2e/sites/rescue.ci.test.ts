@@ -68,7 +68,8 @@ test("a drill with the settings of a replica takes writes, and touches neither t
   const copy = readFileSync(sites.configFile("b1"), "utf8")
     .replace(/^data-dir: .*/m, `data-dir: ${spare}`)
     .replaceAll(`:${clientPort}`, `:${port}`);
-  writeFileSync(file, `${copy}archive: ${sites.archive}\narchive-interval: 100ms\nwal-dir: ${dataDir}/member/wal\n`);
+  const ofProduction = `archive: ${sites.archive}\narchive-interval: 100ms\nwal-dir: ${dataDir}/member/wal\n`;
+  writeFileSync(file, `${copy}${ofProduction}standby: https://127.0.0.1:${peerPort}\n`);
   for (const line of commandsOf(DRILL)) await runRecorded(line, withoutLogin);
   const drill = new MemberProcess("drill", spare, port, peerPort, [`--config-file=${file}`], quorate);
   cluster.include(drill);
