@@ -67,6 +67,8 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   // If most members have moved, they can commit their new addresses only after they have found each other.
   if (view !== undefined && former !== undefined && !isHeld) replicator.reroute(idOf(former.id), urls);
   const joinsAsReplica = application.asReplica || (await returnsToStandby(channel, ownView(), applicant));
+  if (joinsAsReplica === undefined)
+    return { refusal: `${replicator.config.name} reaches too few voters to tell whether ${name} returns as a replica` };
   await replicator.reads.barrier(timely(replicator));
   const wanted = { ...application, asReplica: joinsAsReplica };
   const change = decideRecord(ownView().records, applicant, wanted, replicator.config.maxLearners);

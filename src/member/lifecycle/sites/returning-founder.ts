@@ -7,8 +7,15 @@ import { withoutReplicas } from "../joining/member-records.ts";
 import type { MemberRecord, Presence, View } from "../joining/messages.ts";
 import { isAt, presencesIn } from "../joining/presences.ts";
 
-/** Whether this applicant becomes a replica without --replica. A member that is still listed keeps its role instead. */
-export async function returnsToStandby(channel: Channel, view: View, applicant: Presence): Promise<boolean> {
+/**
+ * Whether this applicant becomes a replica without --replica. A member that is still listed keeps its role instead. Returns undefined
+ * if too few voters answer to tell.
+ */
+export async function returnsToStandby(
+  channel: Channel,
+  view: View,
+  applicant: Presence,
+): Promise<boolean | undefined> {
   const { records, promotion } = view;
   const { founders, name, urls } = applicant;
   const hasChangedRoles = promotion !== undefined || records.some(({ roleChanges }) => roleChanges);
@@ -19,8 +26,11 @@ export async function returnsToStandby(channel: Channel, view: View, applicant: 
   if (voters.every(({ isExtra }) => isExtra)) return false;
 
   const presences = presencesIn(await channel.survey(voters.flatMap((voter) => voter.urls)));
-  const hasReplicaFlag = (voter: MemberRecord) => presences.find((each) => isAt(voter, each.urls))?.hasReplicaFlag;
+  const answerOf = (voter: MemberRecord) => presences.find((each) => isAt(voter, each.urls));
+  const hasReplicaFlag = (voter: MemberRecord) => answerOf(voter)?.hasReplicaFlag;
   // A voter that does not tell its flag may be at the second site only if it has been a replica.
   const isAtFirstSite = (voter: MemberRecord) => isAt(voter, founders) && !(hasReplicaFlag(voter) ?? voter.roleChanges);
-  return voters.some(hasReplicaFlag) && !voters.some(isAtFirstSite);
+  if (voters.some(isAtFirstSite)) return false;
+  if (voters.some(hasReplicaFlag)) return true;
+  return 2 * voters.filter(answerOf).length > voters.length ? false : undefined;
 }
