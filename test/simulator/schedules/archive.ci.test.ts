@@ -62,7 +62,8 @@ test("an empty founder waits while the store answers everything with nothing", (
     await startAndWrite(founder, stage);
     archive.stored.lie = new Lie(random, counts, "empty answer");
     restartEmpty(founder);
-    await sleep(10_000);
+    // An empty answer also looks like the pulse of a running cluster, which delays the founder for a limited time.
+    await sleep(90_000);
     archive.stored.lie = undefined;
     await founder.serves();
     expect(founder.count("key")).toBe(3);
