@@ -271,7 +271,11 @@ export function chooseSurvivor(answers: Answers, voters: readonly string[] = [])
   const led = survivors.find(({ view }) => view.leaderId !== undefined);
   if (led !== undefined) {
     const advice = hasReplicas(led.view) ? ". To make replicas voters, run `quorate set-voters`" : "";
-    throw refusal(`the majority is not lost: ${led.name} has a leader${advice}`);
+    const hasLeaderAnswered = survivors.some(({ view }) => view.memberId === led.view.leaderId);
+    const doubt = hasLeaderAnswered
+      ? ""
+      : ". That leader does not answer: if it has just failed, run this command again in a few seconds";
+    throw refusal(`the majority is not lost: ${led.name} has a leader${advice}${doubt}`);
   }
   const rival = survivors.find(({ view }) => !isSameCluster(view, chosen.view));
   if (rival !== undefined)
