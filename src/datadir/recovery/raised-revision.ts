@@ -10,10 +10,16 @@ export const LEAST_RAISE = 1e9;
 export const MAX_RAISABLE = Number.MAX_SAFE_INTEGER - 4 * LEAST_RAISE;
 
 const CLOCK_START_MS = Date.UTC(2025, 0, 1);
-/** More than a cluster writes on average. For thirty years the result has at most 14 digits, which clients in Lua print exactly. */
+/** More than a cluster writes on average. */
 const REVISIONS_PER_MS = 100;
-/** A later time is taken for a wrong clock, because it could use up the revisions below 2^53. */
-const CLOCK_END_MS = Date.UTC(2200, 0, 1);
+/**
+ * Lua's cjson rounds numbers of more than 14 digits, and a revision never falls again. So the clock's revision grows more slowly
+ * from this time on. It ends at 8.1e13, which leaves room for sixty years of 10,000 writes a second.
+ */
+const CLOCK_SLOWS_MS = Date.UTC(2045, 0, 1);
+const SLOW_REVISIONS_PER_MS = 10;
+/** A later time is taken for a wrong clock. */
+const CLOCK_END_MS = Date.UTC(2100, 0, 1);
 
 /**
  * For a recovery on one machine. `known` is the highest revision of which the recovery knows. The result is at least LEAST_RAISE
@@ -26,8 +32,13 @@ const CLOCK_END_MS = Date.UTC(2200, 0, 1);
  * 3. A fixed distance would give both clusters the same revisions. The time has grown faster than those of the first cluster.
  */
 export function raisedByClock(known: number, wallClockMs: number): number {
-  const ofClock = Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS;
+  const ofClock = revisionAt(Math.floor(wallClockMs));
   return Math.max(known + LEAST_RAISE + offsetAt(ofClock - known), wallClockMs < CLOCK_END_MS ? ofClock : 0);
+}
+
+function revisionAt(timeMs: number): number {
+  const slowMs = Math.max(0, Math.min(timeMs, CLOCK_END_MS) - CLOCK_SLOWS_MS);
+  return (timeMs - CLOCK_START_MS - slowMs) * REVISIONS_PER_MS + slowMs * SLOW_REVISIONS_PER_MS;
 }
 
 /**

@@ -60,8 +60,8 @@ export const regressions: readonly Regression[] = [
   {
     name: "a-second-recovery-ignores-the-time",
     file: "src/datadir/recovery/raised-revision.ts",
-    from: `Math.floor(wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS`,
-    to: `0 * (wallClockMs - CLOCK_START_MS) * REVISIONS_PER_MS`,
+    from: `revisionAt(Math.floor(wallClockMs))`,
+    to: `0 * revisionAt(Math.floor(wallClockMs))`,
     scenario: ["simulator/schedules/revisions", "a copy from before an earlier raise"],
   },
   {
