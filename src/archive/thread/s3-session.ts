@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { S3Client } from "@aws-sdk/client-s3";
 import { explained, StoreError, withoutCredentials } from "./s3-errors.ts";
 import { readSettings } from "./s3-settings.ts";
-import { type Exchange, exchanges, transport } from "./s3-transport.ts";
+import { type Exchange, exchanges, transport, trustForContainerCredentials } from "./s3-transport.ts";
 
 export interface Patience {
   /** Whether an earlier thread has had a proper answer. */
@@ -26,15 +26,20 @@ async function connect() {
   process.env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] = "true";
   const settings = await readSettings();
+  const requestHandler = transport(settings.ca);
+  trustForContainerCredentials(settings.ca);
+  // The client passes this setting to its providers of credentials. That for single sign-on would not use the client's handler.
+  const forProviders = { clientConfig: { requestHandler } };
   const client = new S3Client({
     ...settings.client,
+    ...forProviders,
     followRegionRedirects: true,
     // Other checksums than MD5 need headers and an encoding that several providers refuse.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     // The SDK would send large bodies through another agent, which has no CA bundle.
     expectContinueHeader: false,
-    requestHandler: transport(settings.ca),
+    requestHandler,
   });
   return { client, settings };
 }

@@ -5,6 +5,7 @@ import { externalDataInterceptor, getHomeDir, parseKnownFiles } from "@smithy/co
 import { codeOf } from "../../../storage/is-error.ts";
 import { isUrl } from "../../platform/network/is-url.ts";
 import { decodeText } from "../../platform/text-encoding.ts";
+import { systemAuthorities } from "../../platform/tls/system-authorities.ts";
 
 type Section = Readonly<Record<string, string | undefined>>;
 export type S3Settings = Awaited<ReturnType<typeof readSettings>>;
@@ -31,6 +32,7 @@ export async function readSettings() {
     variable("AWS_PROFILE") !== undefined &&
     (sections[name ?? ""] === undefined || Object.keys(profile).some((key) => CREDENTIAL_SOURCE.test(key)));
   const credentials = usesProfile ? undefined : keysOfVariables();
+  const bundle = readBundle(variable("AWS_CA_BUNDLE") ?? profile["ca_bundle"]);
   return {
     client: {
       region: variable("AWS_REGION") ?? variable("AWS_DEFAULT_REGION") ?? profile["region"] ?? "us-east-1",
@@ -40,7 +42,8 @@ export async function readSettings() {
       ...(endpoint && { endpoint }),
       ...(credentials && { credentials }),
     },
-    ca: readBundle(variable("AWS_CA_BUNDLE") ?? profile["ca_bundle"]),
+    /** The trusted CAs, in PEM. */
+    ca: bundle ? [bundle] : systemAuthorities(process.env),
     /** These two are for messages. */
     endpointSetting,
     keySetting: credentials ? "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" : `${ofProfile} in ${files.join(" or ")}`,

@@ -1,5 +1,7 @@
 /** Carries the requests of the SDK, directly or through a proxy, and records what the SDK does not report about them. */
+import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
+import * as tls from "node:tls";
 import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
@@ -29,7 +31,8 @@ export const exchanges = new WeakMap<object, Exchange>();
 /** Connections outlive the client, which is replaced after a failure. */
 const handlers = new Map<string, NodeHttpHandler>();
 
-export function transport(ca: string | undefined): Pick<NodeHttpHandler, "handle"> {
+export function transport(ca: string[]): Pick<NodeHttpHandler, "handle"> {
+  const trust = createHash("sha256").update(ca.join()).digest("hex");
   return {
     async handle(request, options) {
       const { method, protocol, hostname, port, path } = request;
@@ -37,7 +40,7 @@ export function transport(ca: string | undefined): Pick<NodeHttpHandler, "handle
       exchange.request = `${method} ${protocol}//${hostname}${port ? `:${port}` : ""}${path}`;
       exchange.answer = undefined;
       exchange.proxySetting = proxySettingFor(protocol === "https:", hostname, port);
-      const key = `${exchange.proxySetting} ${ca}`;
+      const key = `${exchange.proxySetting} ${trust}`;
       const handler = handlers.get(key) ?? createHandler(exchange.proxySetting, ca);
       handlers.set(key, handler);
       const { response } = await handler.handle(request, options);
@@ -49,6 +52,14 @@ export function transport(ca: string | undefined): Pick<NodeHttpHandler, "handle
       return { response };
     },
   };
+}
+
+/** The SDK fetches the credentials of a container with a handler of its own, which trusts the default CAs of this thread. */
+export function trustForContainerCredentials(ca: string[]): void {
+  if (!/^https:/i.test(process.env["AWS_CONTAINER_CREDENTIALS_FULL_URI"] ?? "")) return;
+  // Node has this function since version 22.19.
+  const { setDefaultCACertificates } = tls as { setDefaultCACertificates?: (pems: string[]) => void };
+  setDefaultCACertificates?.(ca);
 }
 
 async function readDocument(body: Readable): Promise<Buffer> {
@@ -70,9 +81,10 @@ function proxySettingFor(isSecure: boolean, hostname: string, port = isSecure ? 
   return setting && !bypassesProxy({ host, port }, process.env) ? setting : undefined;
 }
 
-function createHandler(proxySetting: string | undefined, ca: string | undefined): NodeHttpHandler {
+function createHandler(proxySetting: string | undefined, ca: string[]): NodeHttpHandler {
   const timeouts = { connectionTimeout: CONNECT_MS, socketTimeout: SILENCE_MS };
-  const options = { keepAlive: true, ...(ca && { ca }) };
+  // With the option `ca`, each connection would parse all CAs of the system again.
+  const options = { keepAlive: true, secureContext: tls.createSecureContext({ ca, allowPartialTrustChain: true }) };
   if (proxySetting === undefined) return new NodeHttpHandler({ ...timeouts, httpsAgent: options });
   const value = process.env[proxySetting]?.trim() ?? "";
   const url = value.includes("://") ? value : `http://${value}`;
