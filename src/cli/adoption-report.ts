@@ -3,6 +3,7 @@ import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../storage/disk/node-lock.ts";
 import { hexId } from "../api/ids.ts";
 import { type AdoptableMember, checkAdoption } from "../datadir/etcd/adoption-check.ts";
+import { CLIENTS_WITHOUT_LOGIN } from "../datadir/etcd/member-list-login.ts";
 import { oldEtcdIn } from "../datadir/etcd/peer-check.ts";
 import type { DataDirs } from "../datadir/files/state-files.ts";
 import type { JoinDeps } from "../datadir/start/join.ts";
@@ -31,12 +32,13 @@ export async function reportAdoption(
   const all = [...(compared?.obstacles ?? []), ...obstacles];
   const lines = [...(compared?.lines ?? []), ...(found === undefined ? [] : describe(place, found))];
   const list = (title: string, items: readonly string[]) => lines.push(title, ...items.map((item) => `- ${item}`));
-  if (found !== undefined) list("Not checked:", unchecked(found, compared));
-  if (found === undefined || all.length > 0) list("This prevents the adoption:", all);
-  else {
+  if (found !== undefined) {
+    list("Not checked:", unchecked(found, compared));
+    // An obstacle may lead to an import, after which the same things stop working.
     list("This will stop working:", losses(place, found));
-    lines.push("Nothing prevents the adoption: start Quorate with the flags of this etcd and --adopt-etcd.");
   }
+  if (found === undefined || all.length > 0) list("This prevents the adoption:", all);
+  else lines.push("Nothing prevents the adoption: start Quorate with the flags of this etcd and --adopt-etcd.");
   deps.out(`${lines.join("\n")}\n`);
   return all.length === 0;
 }
@@ -76,6 +78,7 @@ function losses({ dataDir }: DataDirs, found: AdoptableMember): string[] {
     "etcd's own etcdutl on this directory: use quorate defrag and quorate hashkv",
     "dashboards and alerts on metrics that only etcd has: see docs/compatibility.md",
   ];
+  if (found.mayNeedLogins) items.push(CLIENTS_WITHOUT_LOGIN);
   if (!found.committed.isAtLeast(3, 6)) items.push("clients of the v2 API, if this etcd serves it (--enable-v2)");
   if (oldEtcdIn(found) !== undefined)
     items.push("etcd 3.4 on this data, even after quorate adopt --back: keep a backup");

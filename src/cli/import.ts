@@ -6,6 +6,7 @@ import type { LogPoint } from "../../storage/wal/wal.ts";
 import { lookAtWal, type ReadOnlyWal, readWal } from "../../storage/wal/wal-look.ts";
 import type { Config } from "../config/config.ts";
 import { newestSnapshot } from "../datadir/etcd/etcd-snap-files.ts";
+import { CLIENTS_WITHOUT_LOGIN } from "../datadir/etcd/member-list-login.ts";
 import { v2KeysAfter, v2KeysText } from "../datadir/etcd/v2-keys.ts";
 import { applyWhole } from "../datadir/recovery/apply-whole.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
@@ -46,7 +47,7 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
     if ((await fingerprintOf(etcd)) === before) return;
     throw new RestoreError(`an etcd runs on ${source} (its files changed while they were read): stop it first`);
   };
-  return await makeMember(config, deps, bumpRevision, async (backend) => {
+  const made = await makeMember(config, deps, bumpRevision, async (backend) => {
     try {
       const file = await sourceDisk.open(etcd.database);
       if (file === undefined) throw new RestoreError(`open ${etcd.database}: no such file or directory`);
@@ -62,6 +63,8 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
     }
     await refuseChanged();
   });
+  if (made.isAuthEnabled) deps.progress.say(`warning: this will stop working: ${CLIENTS_WITHOUT_LOGIN}`);
+  return made;
 }
 
 /** The database of etcd 3.4 has only the index of its last entry, so the term is taken from the log. */

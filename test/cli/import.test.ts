@@ -110,6 +110,7 @@ describe("quorate import", () => {
     const { out, err } = await importInto("new");
     expect(out).toContain("new: revision 3, 2 keys, 0 leases;");
     expect(err).toContain('warning: the keys of the v2 API are not imported: "/v2/keys/PUT"\n');
+    expect(err).not.toContain("member list");
   });
 
   test("refuses a directory that a running member of Quorate uses", async () => {
@@ -128,6 +129,7 @@ describe("quorate import", () => {
     // Neither command has a user, so etcd has refused both.
     expect(out).toContain("new: revision 2, 1 key, 0 leases;");
     expect(err).toContain("authentication is enabled: clients need the users and passwords of the old cluster");
+    expect(err).toContain("Patroni 4.1.0 and older: the member list will need a login");
   });
 });
 

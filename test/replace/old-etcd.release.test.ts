@@ -33,6 +33,19 @@ test("the only member cannot be joined, but can be adopted", async () => {
   expect(await etcdctl([adopted.endpoint], "user", "list")).toBe("ann\n");
 });
 
+test("the check of a cluster with authentication says that the member list will need a login", async () => {
+  const cluster = await startForTest(3, [], OLD);
+  for (const words of ["user add root:secret", "user grant-role root root", "auth enable"]) {
+    await etcdctl([cluster.member(0).endpoint], ...words.split(" "));
+  }
+  await etcdctl([cluster.member(0).endpoint], "--user=root:secret", "put", "key", "old");
+  expect(await etcdctl([cluster.member(0).endpoint], "member", "list")).toContain("m1");
+  await cluster.member(0).kill("SIGTERM");
+  const { code, stdout } = await run(quorate, ["adopt", "--check", cluster.member(0).dataDir]);
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/the member list will need a login.*This prevents the adoption.*quorate import/s);
+});
+
 test("a founder that has started before the old ones stays apart from them", async () => {
   const cluster = await createForTest(3, [], [quorate, OLD, OLD]);
   const founder = cluster.member(0);

@@ -72,6 +72,8 @@ export interface EtcdMember extends WalMetadata {
   readonly later: readonly Entry[];
   readonly listed: KnownCluster;
   readonly isAuthEnabled: boolean;
+  /** Also true if only the log has enabled authentication so far. */
+  readonly mayNeedLogins: boolean;
   /** Why Quorate cannot continue as this member. Empty if it can. */
   readonly obstacles: readonly string[];
 }
@@ -156,8 +158,14 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
     later,
     listed: database.listed,
     isAuthEnabled: database.isAuthEnabled,
+    mayNeedLogins: database.isAuthEnabled || later.some(enablesAuth),
     obstacles,
   };
+}
+
+function enablesAuth({ type, data }: Entry): boolean {
+  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  return command?.kind === "command" && command.request.authEnable !== undefined;
 }
 
 function stopsMember({ type, data }: Entry): boolean {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { AuthEnableRequest, AuthUserAddRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { clusterAfter, correctMembers, NO_CLUSTER } from "../../../src/datadir/etcd/adopted-cluster.ts";
 import { checkAdoption } from "../../../src/datadir/etcd/adoption-check.ts";
 import { hasEtcdDatabase } from "../../../src/datadir/etcd/etcd-data.ts";
@@ -361,6 +361,16 @@ describe("versions", () => {
     expect(found?.asked.answers).toEqual([{ name: "m7", server: "3.5.36", cluster: "3.5.0" }]);
     expect(found?.asked.failures).toEqual([expect.stringMatching(`^m8: .*${why}`)]);
   });
+});
+
+test("the check sees authentication that only the log has enabled", async () => {
+  const applied = { index: 3, term: 2 };
+  await writeEtcd({ applied }, [...FOUNDING, state(2, 3)]);
+  expect((await check()).found?.mayNeedLogins).toBe(false);
+  machine = new Machine();
+  const data = encodeCommand({ authEnable: AuthEnableRequest.create() }, 1n, 1_000) as Buffer;
+  await writeEtcd({ applied }, [...FOUNDING, { type: 0, term: 2, index: 4, data }, state(2, 4)]);
+  expect((await check()).found).toMatchObject({ isAuthEnabled: false, mayNeedLogins: true });
 });
 
 test("a key of the v2 API that is only in the log prevents the adoption until it is deleted", async () => {
