@@ -16,6 +16,8 @@ export interface Container {
   readonly mountInfo: string;
   /** Whether this is the data directory of a member. Undefined if the user of this process cannot know. */
   hasData(directory: string): boolean | undefined;
+  /** Undefined if the user of this process cannot know. */
+  hasFile(path: string): boolean | undefined;
 }
 
 interface Mount {
@@ -36,27 +38,32 @@ const ANONYMOUS = /\/[0-9a-f]{64}(\/_data)?$/;
 
 const REMEDY = "set ETCD_DATA_DIR, or data-dir in a configuration file, to the absolute path of the right directory";
 
-/**
- * The image sets QUORATE_IN_IMAGE. Its entry point sets QUORATE_DEFAULT_DATA_DIR, but a pod with a `command` skips the entry
- * point. Throws ConfigError.
- */
+/** The image sets the first variable. Its entry point sets the second, but a pod with a `command` skips the entry point. */
+export const isInImage = (env: Environment): boolean =>
+  Boolean(env["QUORATE_IN_IMAGE"] || env["QUORATE_DEFAULT_DATA_DIR"]);
+
+/** Throws ConfigError. */
 export function withImageDataDir(
   settings: Settings,
   env: Environment,
   warnings: string[],
   openContainer = thisContainer,
 ): Settings {
+  if (!isInImage(env)) return settings;
   const flags = new FlagReader(settings);
-  const [given, fallback] = [flags.text("data-dir"), env["QUORATE_DEFAULT_DATA_DIR"]];
-  if (posix.isAbsolute(given) || !(fallback || env["QUORATE_IN_IMAGE"])) return settings;
+  const given = flags.text("data-dir");
   const container = openContainer();
-  const relative = given || `${flags.text("name")}.etcd`;
-  const below = (folder: string): string => posix.resolve(folder, relative);
-  const usual = posix.resolve(container.workingDirectory, given || fallback || relative);
-  const ofEtcd = [container.workingDirectory, ...WORKING_DIRECTORIES].map(below);
-  const forNewData = given ? ofEtcd : [BITNAMI, ...ofEtcd, ...VOLUMES.map(below)];
-  const forOldData = given ? ofEtcd : [...forNewData, ...VOLUMES, ...OTHER_VOLUMES];
-  const value = choose(container, { usual, forNewData, forOldData }, warnings);
+  const known = knownDirectories(container, flags.text("name"));
+  if (posix.isAbsolute(given)) {
+    warnIfBesideVolume(container, posix.resolve(given), known, warnings);
+    return settings;
+  }
+  const usual = posix.resolve(
+    container.workingDirectory,
+    given || env["QUORATE_DEFAULT_DATA_DIR"] || `${flags.text("name")}.etcd`,
+  );
+  const relative = belowWorkingDirectories(container, given);
+  const value = choose(container, usual, given ? { forNewData: relative, forOldData: relative } : known, warnings);
   const walDir = flags.text("wal-dir");
   if (walDir !== "" && !posix.isAbsolute(walDir) && value !== usual) {
     throw new ConfigError(
@@ -67,21 +74,73 @@ export function withImageDataDir(
   return new Map(settings).set("data-dir", { name: "data-dir", value });
 }
 
+/**
+ * Returns the reasons why a member with this data directory must not found a cluster. Another image may have ignored the setting that
+ * names the directory, as Bitnami's image does with ETCD_DATA_DIR.
+ */
+export function dataOnOtherVolumes(container: Container, dataDir: string, name: string): string[] {
+  const { forOldData } = knownDirectories(container, name);
+  return othersWithData(container, posix.resolve(container.workingDirectory, dataDir), forOldData).map((directory) =>
+    container.hasData(directory)
+      ? `${directory} has data, but the data directory is ${dataDir}: ${REMEDY}. For an empty cluster, remove that volume ` +
+        `from the container, or rename ${directory}/member`
+      : `${cannotSee(directory)}, or remove that volume from the container`,
+  );
+}
+
+const cannotSee = (directory: string): string =>
+  `cannot see whether ${directory} has data: run this container as the owner of that volume, ` +
+  "which is user 1001 after Bitnami's image and user 0 after etcd's";
+
 interface Directories {
-  /** The directory of a container without volumes. */
-  readonly usual: string;
   /** In the order of preference. */
   readonly forNewData: readonly string[];
   readonly forOldData: readonly string[];
 }
 
-function choose(container: Container, { usual, forNewData, forOldData }: Directories, warnings: string[]): string {
-  const mounts = mountsIn(container.mountInfo);
+function belowWorkingDirectories({ workingDirectory }: Container, relative: string): string[] {
+  return [workingDirectory, ...WORKING_DIRECTORIES].map((folder) => posix.resolve(folder, relative));
+}
+
+function knownDirectories(container: Container, name: string): Directories {
+  const inVolumes = VOLUMES.map((folder) => posix.resolve(folder, `${name}.etcd`));
+  const forNewData = [BITNAMI, ...belowWorkingDirectories(container, `${name}.etcd`), ...inVolumes];
+  return { forNewData, forOldData: [...forNewData, ...VOLUMES, ...OTHER_VOLUMES] };
+}
+
+function volumesOf({ mountInfo }: Container) {
+  const mounts = mountsIn(mountInfo);
   const mountOf = (directory: string) => mounts.findLast(({ path }) => `${directory}/`.startsWith(`${path}/`));
-  const isKept = (directory: string): boolean => mountOf(directory)?.keepsWrites === true;
-  const withData = [...new Set(forOldData)].filter(
-    (directory) => directory !== usual && mountOf(directory) !== undefined && container.hasData(directory) !== false,
+  return { mountOf, isKept: (directory: string): boolean => mountOf(directory)?.keepsWrites === true };
+}
+
+/** Includes the directories into which this process cannot look. */
+function othersWithData(container: Container, own: string, directories: readonly string[]): string[] {
+  const { mountOf } = volumesOf(container);
+  return [...new Set(directories)].filter(
+    (directory) => directory !== own && mountOf(directory) !== undefined && container.hasData(directory) !== false,
   );
+}
+
+function warnIfBesideVolume(container: Container, dataDir: string, known: Directories, warnings: string[]): void {
+  const { isKept } = volumesOf(container);
+  if (isKept(dataDir)) return;
+  const unused = [...othersWithData(container, dataDir, known.forOldData), ...known.forNewData].find(isKept);
+  if (unused === undefined) return;
+  warnings.push(
+    `the data directory ${dataDir} is lost with this container, and the volume for ${unused} is not used: ${REMEDY}`,
+  );
+}
+
+/** `usual` is the directory of a container without volumes. */
+function choose(
+  container: Container,
+  usual: string,
+  { forNewData, forOldData }: Directories,
+  warnings: string[],
+): string {
+  const { mountOf, isKept } = volumesOf(container);
+  const withData = othersWithData(container, usual, forOldData);
   const fresh = [usual, ...forNewData].find(isKept) ?? usual;
 
   if (container.hasData(usual) !== false) {
@@ -92,12 +151,7 @@ function choose(container: Container, { usual, forNewData, forOldData }: Directo
     return usual;
   }
   const unreadable = withData.find((directory) => container.hasData(directory) === undefined);
-  if (unreadable !== undefined) {
-    throw new ConfigError(
-      `cannot see whether ${unreadable} has data: run this container as the owner of that volume, ` +
-        `which is user 1001 after Bitnami's image and user 0 after etcd's, or ${REMEDY}`,
-    );
-  }
+  if (unreadable !== undefined) throw new ConfigError(`${cannotSee(unreadable)}, or ${REMEDY}`);
   if (withData.length > 1) throw new ConfigError(`several volumes have data (${withData.join(", ")}): ${REMEDY}`);
   const meant = withData[0] ?? fresh;
   // The other volume may be the outdated source of an import.
@@ -117,16 +171,19 @@ function mountsIn(mountInfo: string): Mount[] {
     .sort((a, b) => a.path.length - b.path.length);
 }
 
-function thisContainer(): Container {
+export function thisContainer(): Container {
   return {
     workingDirectory: process.cwd(),
     mountInfo: readFileSync("/proc/self/mountinfo", "utf8"),
-    hasData(directory) {
-      try {
-        return statSync(`${directory}/member`).isDirectory();
-      } catch (error) {
-        return codeOf(error) === "ENOENT" || codeOf(error) === "ENOTDIR" ? false : undefined;
-      }
-    },
+    hasData: (directory) => ifVisible(() => statSync(`${directory}/member`).isDirectory()),
+    hasFile: (path) => ifVisible(() => statSync(path).isFile()),
   };
+}
+
+function ifVisible(look: () => boolean): boolean | undefined {
+  try {
+    return look();
+  } catch (error) {
+    return codeOf(error) === "ENOENT" || codeOf(error) === "ENOTDIR" ? false : undefined;
+  }
 }

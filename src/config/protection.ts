@@ -1,10 +1,13 @@
 /**
  * Finds settings that ask for a protection which the member does not give. Such a member founds no cluster. In an existing
- * cluster it runs, because a refusal could cost the majority, and reports them.
+ * cluster it runs, because a refusal could cost the majority, and reports them. A member also founds no cluster beside data that
+ * it was probably meant to serve.
  */
 import { isLocal, isSecureUrl } from "../platform/network/address.ts";
+import { dataOfVariables, isYes, unreadConfigFile, unusedClientUrls, withMeantPath } from "./bitnami-settings.ts";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError } from "./flag-values.ts";
+import { dataOnOtherVolumes, isInImage, thisContainer } from "./image-volumes.ts";
 import { isMisspelling } from "./misspelling.ts";
 import { isRunByBitnami } from "./root-password.ts";
 import { type Ignored, labelOf, type Settings } from "./settings.ts";
@@ -18,6 +21,8 @@ export interface ProtectionGap {
   readonly isClosedByLogins?: boolean;
   /** A new cluster closes the gap by itself. */
   readonly allowsFounding?: boolean;
+  /** A new cluster would lack data. This is no gap of an existing cluster. */
+  readonly isAboutData?: boolean;
 }
 
 export interface ProtectionSource {
@@ -31,19 +36,26 @@ export interface ProtectionSource {
 type Endpoint = keyof typeof TLS_FLAGS;
 const ENDPOINTS = ["client", "peer"] as const;
 const ALLOWS_NONE = "ALLOW_NONE_AUTHENTICATION";
-const isYes = (value = ""): boolean => /^(yes|true|1)$/i.test(value);
 const ENABLE = "add the user root with the role root, and run `quorate auth enable`";
 
-export function protectionGaps(source: ProtectionSource): readonly ProtectionGap[] {
-  const { flags, ignored } = source;
+export function protectionGaps(source: ProtectionSource, openContainer = thisContainer): readonly ProtectionGap[] {
+  const { flags, env, given, ignored } = source;
+  const container = isInImage(env) ? openContainer() : undefined;
   const archives = flags.isSet("archive") && !flags.bool("archive-read-only");
   const recipient = archives ? emptySetting(source, "archive-recipient") : undefined;
   const reasons = [
     ...ENDPOINTS.flatMap((endpoint) => tlsGap(source, endpoint) ?? []),
     ...(recipient ? [`${recipient} is empty, so the archive is not encrypted: set a key, or remove the setting`] : []),
+    ...unusedClientUrls(flags, ignored),
+    ...(container ? unreadConfigFile(container, given) : []),
+  ];
+  const unusedData = [
+    ...(container ? dataOnOtherVolumes(container, flags.text("data-dir"), flags.text("name")) : []),
+    ...dataOfVariables(flags, env, ignored),
   ];
   return [
-    ...[...ignored, ...strayVariables(source.env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
+    ...unusedData.map((reason) => ({ reason, isAboutData: true })),
+    ...[...ignored.map(withMeantPath), ...strayVariables(env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
   ];
@@ -60,14 +72,20 @@ function strayVariables(env: Environment): Ignored[] {
 
 /** The reasons of the gaps that a running member has. */
 export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean): string[] {
-  return gaps.filter(({ isClosedByLogins }) => !(isClosedByLogins && isAuthEnabled)).map(({ reason }) => reason);
+  return gaps
+    .filter(({ isClosedByLogins, isAboutData }) => !isAboutData && !(isClosedByLogins && isAuthEnabled))
+    .map(({ reason }) => reason);
 }
 
 /** Throws ConfigError. */
 export function refuseUnprotectedFounding(gaps: readonly ProtectionGap[]): void {
-  const reasons = gaps.filter(({ allowsFounding }) => !allowsFounding).map(({ reason }) => reason);
-  if (reasons.length === 0) return;
-  throw new ConfigError(`a new cluster would lack protection that its settings ask for: ${reasons.join("; ")}`);
+  const refusals = gaps.filter(({ allowsFounding }) => !allowsFounding);
+  const clause = (lack: string, isAboutData: boolean): string[] => {
+    const reasons = refusals.filter((gap) => Boolean(gap.isAboutData) === isAboutData).map(({ reason }) => reason);
+    return reasons.length === 0 ? [] : [`a new cluster would lack ${lack}: ${reasons.join("; ")}`];
+  };
+  const clauses = [...clause("existing data", true), ...clause("protection that its settings ask for", false)];
+  if (clauses.length > 0) throw new ConfigError(clauses.join(". Also, "));
 }
 
 /** Returns the name of a setting that is there without a value, as a template leaves it if its input is missing. */

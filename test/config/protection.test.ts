@@ -11,6 +11,7 @@ function gapsOf(line: string, file?: string) {
 }
 
 const HTTPS = "--cert-file=c --key-file=k --listen-client-urls=https://0.0.0.0:1";
+const OPEN = "--listen-client-urls=http://0.0.0.0:1";
 const SECTION = "client-transport-security:\n  cert-file: c\n  key-file: k\n";
 const FILE = `listen-client-urls: https://0.0.0.0:1\n${SECTION}`;
 
@@ -48,6 +49,17 @@ test.each<[string, string, string?]>([
   ["a later key with the same name", "", `${FILE}  client-cert-auth: true\n${SECTION}`],
   ["the merge key", "", `${FILE}  client-cert-auth: true\n  <<: {client-cert-auth: false}`],
   ["client-cert-auth in f is ignored", "", `client-cert-auth: true\n${FILE}  client-cert-auth: false`],
+  ["ETCD_CFG_CLIENT_CERT_AUTH is ignored, because only Bitnami's", `${HTTPS} ETCD_CFG_CLIENT_CERT_AUTH=true`],
+  ["--cert-file is not in effect", "ETCD_CFG_CERT_FILE=c"],
+  ["--auto-tls is not in effect", "ETCD_CFG_CLIENT_AUTO_TLS=true"],
+  ["--trusted-ca-file is not in effect", "ETCD_CFG_CA_FILE=ca", FILE],
+  ["--peer-client-cert-auth is not in effect", `${HTTPS} --client-cert-auth ETCD_CFG_PEER_CLIENT_CERT_AUTH=true`],
+  ["--peer-cert-file is not in effect", `${HTTPS} ETCD_CFG_PEER_CERT_FILE=c`],
+  ["--host-whitelist is not in effect", "ETCD_CFG_HOST_WHITELIST=a"],
+  ["--client-cert-auth is not in effect", `${HTTPS} ETCD_CLIENT_CERT_AUTH_FILE=sesame`],
+  ["--trusted-ca-file is not in effect", `${HTTPS} ETCD_TRUSTED_CA_FILE_FILE=sesame`],
+  ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_CFG_LISTEN_CLIENT_URLS=http://127.0.0.1:1`],
+  ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_LISTEN_CLIENT_URLS_FILE=sesame`],
   ["it comes after ---", "", `${FILE}---\nclient-cert-auth: true`],
 ])("no cluster is founded: %s", (reason, line, file) => {
   const gaps = gapsOf(line, file);
@@ -57,6 +69,10 @@ test.each<[string, string, string?]>([
 
 test.each<[string, string?]>([
   ["MYSQL_ROOT_PASSWORD=p QUORATE_SERVICE_HOST=h QUORATE_PORT=1"],
+  ["ETCD_START_FROM_SNAPSHOT=no ETCD_DISASTER_RECOVERY=no ETCD_INIT_SNAPSHOT_FILENAME=db"],
+  ["ETCD_CFG_LOG_LEVEL=debug ETCD_CFG_CLIENT_CERT_AUTH=false ETCD_CFG_INITIAL_CLUSTER_STATE=new"],
+  [`${OPEN} ETCD_CFG_LISTEN_CLIENT_URLS=http://0.0.0.0:2 --data-dir=/d ETCD_CFG_DATA_DIR=/d`],
+  ["ETCD_DAEMON_USER=etcd ETCD_DISASTER_RECOVERY=yes ETCD_CFG_CERT_FILE=c ETCD_CFG_INITIAL_CLUSTER=a", FILE],
   ["ETCD_ROOT_PASSWORD= ALLOW_NONE_AUTHENTICATION=yes"],
   ["ETCD_TRUSTED_CA_FILE= ETCD_CERT_FILE= ETCD_CLIENT_CERT_AUTH=false ETCD_AUTO_TLS=false"],
   ["ETCD_CONF_FILE=c ETCD_CA_CERT_FILE=c ETCD_CORES=2 ETCD_SERVICE_HOST=h ETCD_PASSWORD=p"],
@@ -81,4 +97,24 @@ test.each([
   const gaps = gapsOf(line);
   expect(() => refuseUnprotectedFounding(gaps)).not.toThrow();
   expect([openGaps(gaps, false), openGaps(gaps, true)]).toEqual([[expect.stringContaining("which is off")], []]);
+});
+
+test.each([
+  ["ETCD_START_FROM_SNAPSHOT asks for the data of a snapshot", "ETCD_START_FROM_SNAPSHOT=yes"],
+  ["ETCD_START_FROM_SNAPSHOT asks", "ETCD_START_FROM_SNAPSHOT=true ETCD_DAEMON_USER=etcd"],
+  ["ETCD_START_FROM_SNAPSHOT_FILE asks", "ETCD_START_FROM_SNAPSHOT_FILE=f"],
+  ["ETCD_DISASTER_RECOVERY is ignored", "ETCD_DISASTER_RECOVERY=yes"],
+  ["ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d"],
+  ["ETCD_CFG_INITIAL_CLUSTER is ignored", "ETCD_CFG_INITIAL_CLUSTER=a"],
+  ["ETCD_CFG_INITIAL_CLUSTER_STATE is ignored", "ETCD_CFG_INITIAL_CLUSTER_STATE=existing"],
+  ["ETCD_INITIAL_CLUSTER_FILE is ignored", "ETCD_INITIAL_CLUSTER_FILE=f"],
+])("no empty cluster is founded, and an existing one lacks nothing: %s", (reason, line) => {
+  const gaps = gapsOf(line);
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(`a new cluster would lack existing data: ${reason}`);
+  expect(openGaps(gaps, false)).toEqual([]);
+});
+
+test("one refusal names both the data and the protection", () => {
+  const gaps = gapsOf("ETCD_START_FROM_SNAPSHOT=yes ETCD_CFG_AUTO_TLS=true");
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(/ETCD_START_FROM_SNAPSHOT.*lack protection.*ETCD_CFG_AUTO_TLS/);
 });
