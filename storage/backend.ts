@@ -32,6 +32,8 @@ export interface Backend {
   get(bucket: Bucket, key: string): Uint8Array | undefined;
   /** The length of a value of the bucket `key`, without a read of the disk. */
   lengthOf?(key: string): number | undefined;
+  /** The part of `inUseBytes` or `stagedBytes` that such a row takes, also without a read. */
+  diskBytesOf?(key: string): number | undefined;
   /** With false, the store empties its cache, and keeps it empty. */
   keepCache?(isKept: boolean): void;
   /**

@@ -70,7 +70,7 @@ interface Generation extends Linked<Generation> {
  */
 const KEY_BYTES = 104;
 const END_BYTES = 16;
-const PART_BYTES = 56;
+export const PART_BYTES = 56;
 export const REVISION_BYTES = 24;
 
 /** V8 stores a number from 2^31 on in an object of its own, unless it is in an array. A recovery raises revisions that far. */

@@ -76,6 +76,20 @@ export interface Operations {
   compactedRows: number;
 }
 
+/** The estimated bytes that a compaction to this revision frees. */
+export interface CompactionGain {
+  readonly revision: number;
+  readonly disk: number;
+  readonly memory: number;
+}
+
+export interface HistorySurvey {
+  /** Visits about `maxItems` keys and as many revisions. Returns true when the survey is complete. */
+  slice(maxItems: number): boolean;
+  /** In ascending order. The last gain is the size of the whole history. */
+  gains(): readonly CompactionGain[];
+}
+
 export interface Mvcc {
   /** The revision of the last completed change-set, or 1 if there was none. */
   readonly currentRevision: number;
@@ -192,6 +206,9 @@ export interface Mvcc {
   pin(revision: number): { release(): void };
   /** The lowest pinned revision. */
   readonly oldestPin: number | undefined;
+
+  /** Measures the history up to currentRevision. No compaction may be pending until the survey is complete. */
+  surveyHistory(): HistorySurvey;
 
   readonly operations: Operations;
   /** As of currentRevision. */

@@ -11,6 +11,7 @@ import {
 } from "../schema.ts";
 import { Compaction, type LoneTombstones } from "./compaction.ts";
 import { eventAt, type Gap, gapAt, readPut, readRevision } from "./history.ts";
+import { HistorySizes } from "./history-sizes.ts";
 import {
   addedHeapBytes,
   isLive,
@@ -27,6 +28,7 @@ import type {
   CountSlice,
   HeldRevision,
   HistorySlice,
+  HistorySurvey,
   KeyEvent,
   KeyVersion,
   Mvcc,
@@ -443,6 +445,10 @@ export class Store implements Mvcc {
     this.#compaction = undefined;
     if (isLatest) this.pendingCompaction = undefined;
     return true;
+  }
+
+  surveyHistory(): HistorySurvey {
+    return new HistorySizes(this.#tree, this.#backend, this.currentRevision);
   }
 
   pin(revision: number): { release(): void } {

@@ -59,6 +59,16 @@ export class BlockIndex {
     return this.#firstRows.floor(row);
   }
 
+  /** The rows `from` to `to` - 1 of the block with this row, and its size. */
+  around(row: number): { readonly from: number; readonly to: number; readonly bytes: number } {
+    const block = this.withRow(row);
+    return {
+      from: this.firstRow(block),
+      to: this.firstRow(block + 1),
+      bytes: this.offset(block + 1) - this.offset(block),
+    };
+  }
+
   withOffset(offset: number): number {
     return this.#offsets.floor(offset);
   }

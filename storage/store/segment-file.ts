@@ -91,6 +91,10 @@ export class SegmentFile {
     return this.#blocks.rows;
   }
 
+  blockOf(row: number): { readonly from: number; readonly to: number; readonly bytes: number } {
+    return this.#blocks.around(row);
+  }
+
   get bytes(): number {
     return this.#blocks.bytes;
   }

@@ -173,6 +173,11 @@ export class SegmentStore implements Backend {
     return segments.find(mainOf(key), changeOf(key))?.index.length(segments.foundRow);
   }
 
+  diskBytesOf(key: string): number | undefined {
+    const { segments } = this.#files;
+    return segments.find(mainOf(key), changeOf(key))?.diskBytes(segments.foundRow);
+  }
+
   keepCache(isKept: boolean): void {
     this.#cache.keep(isKept);
   }

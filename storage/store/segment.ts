@@ -95,6 +95,16 @@ export class Segment {
     return this.#droppedSize / this.size;
   }
 
+  /** The row's part of its compressed block. A row that is not written yet counts with its length. */
+  diskBytes(row: number): number {
+    const { index, file } = this;
+    if (row >= file.rows) return index.length(row);
+    const { from, to, bytes } = file.blockOf(row);
+    return (
+      (bytes * (index.length(row) + ENTRY_BYTES)) / (index.start(to) - index.start(from) + ENTRY_BYTES * (to - from))
+    );
+  }
+
   append(main: number, change: number, value: Uint8Array): void {
     const used = this.#tailAt(this.index.count);
     if (used + value.length > this.#tail.length) this.#moveTail(this.#tailRow, 2 * (used + value.length));
