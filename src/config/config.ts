@@ -203,6 +203,7 @@ function build(
      */
     autoDisarmNospace: flags.isSet("auto-disarm-nospace") ? flags.bool("auto-disarm-nospace") : undefined,
     autoCompaction: parseAutoCompaction(flags.text("auto-compaction-mode"), flags.text("auto-compaction-retention")),
+    compactsBeforeQuota: flags.bool("auto-compaction-before-quota"),
     /** 0 turns the check off. */
     scrubIntervalMs: flags.ms("scrub-interval"),
     /** 0 turns the check off. */

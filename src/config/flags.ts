@@ -244,6 +244,12 @@ export const flags: readonly Flag[] = [
   ),
   flag("auto-compaction-mode", "text", "periodic", "'periodic' or 'revision'"),
   flag("auto-compaction-retention", "text", "0", "history to keep: 90m, 2 (hours) or a number of revisions; 0 is all"),
+  flag(
+    "auto-compaction-before-quota",
+    "bool",
+    "false",
+    "compact the oldest history before the disk or memory quota is reached (not in etcd)",
+  ),
   flag("corrupt-check-time", "durationMs", "1m", "how often the leader compares the stores of all members; 0 is never"),
   flag("compact-hash-check-time", "durationMs", "1m", "how often hashes of compactions are compared; 0 is never"),
   flag(

@@ -31,6 +31,8 @@ export function sharedSettings(config: Config, clients?: TlsFiles, peers?: TlsFi
       "archive-recipient": archive.recipients.map((key) => `age1...${key.slice(-8)}`),
     }),
     "quota-backend-bytes": config.quotaBytes,
+    // A replica never compacts.
+    ...(!join?.asReplica && { "auto-compaction-before-quota": String(config.compactsBeforeQuota) }),
     "max-request-bytes": config.maxRequestBytes,
     "max-txn-ops": config.maxTxnOps,
     "max-learners": config.maxLearners,

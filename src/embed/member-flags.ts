@@ -200,6 +200,8 @@ export interface MemberFlags {
   readonly autoCompactionMode?: string | undefined;
   /** History to keep: 90m, 2 (hours) or a number of revisions; 0 is all. Default: `0` */
   readonly autoCompactionRetention?: string | undefined;
+  /** Compact the oldest history before the disk or memory quota is reached (not in etcd). Default: `false` */
+  readonly autoCompactionBeforeQuota?: boolean | undefined;
   /** How often the leader compares the stores of all members; 0 is never. Default: `1m` */
   readonly corruptCheckTime?: string | number | undefined;
   /** How often hashes of compactions are compared; 0 is never. Default: `1m` */

@@ -18,7 +18,7 @@ export interface PeerMeasurements {
 export function measure(
   replicator: Replicator,
   { hub }: Watches,
-  { memory }: Upkeep,
+  { memory, historyLimit }: Upkeep,
   history: HistoryKeeper,
   archiver?: Archiver,
 ) {
@@ -43,6 +43,8 @@ export function measure(
     /** The estimated heap of the keys, leases, users and roles, and the limit above which writes are refused. */
     stateHeapBytes: machine.mvcc.heapBytes + machine.leases.heapBytes + machine.auth.heapBytes,
     stateHeapQuotaBytes: memory.quotaBytes,
+    /** Only known near a quota. */
+    historyShares: historyLimit.shares,
     ...(archiver && { archive: archiver.status }),
     missingProtections: openGaps(replicator.config.protectionGaps, machine.auth.isEnabled),
     peers: peersOf(replicator),

@@ -121,6 +121,7 @@ const boolFlags: readonly { flag: string; key?: keyof Config; fallback?: boolean
   { flag: "pre-vote", key: "preVote", fallback: true },
   { flag: "strict-reconfig-check", key: "strictReconfigCheck", fallback: true },
   { flag: "auto-disarm-nospace", key: "autoDisarmNospace" },
+  { flag: "auto-compaction-before-quota", key: "compactsBeforeQuota", fallback: false },
   { flag: "enable-pprof", key: "hasProfiles", fallback: false },
   { flag: "enable-grpc-gateway" },
   { flag: "unsafe-no-fsync", key: "unsafeNoFsync", fallback: false },

@@ -20,6 +20,7 @@ test("members of all releases tell these texts, which have no secrets", () => {
     "archive-retention": "604800s",
     "archive-recipient": "age1...23456789",
     "quota-backend-bytes": "2147483648",
+    "auto-compaction-before-quota": "false",
     "max-request-bytes": "1572864",
     "max-txn-ops": "128",
     "max-learners": "1",

@@ -52,6 +52,11 @@ export function addDiskMetrics(page: MetricPage, server: Server, observer: Obser
     stateHeapBytes: ["quorate_state_heap_bytes", "Estimated heap that keys and leases take."],
     stateHeapQuotaBytes: ["quorate_state_heap_quota_bytes", "Estimated heap above which writes are refused."],
   });
+  page.gauge(
+    "quorate_history_ratio",
+    "The part of the used disk or memory that is history. Measured near a quota.",
+    () => Object.entries(server.measure().historyShares ?? {}).map(([quota, value]) => ({ labels: { quota }, value })),
+  );
   page.fields("gauge", () => server.measure().log, {
     firstIndex: ["quorate_log_first_index", "First entry in the log on disk."],
     lastIndex: ["quorate_log_last_index", "Last entry in the log on disk."],

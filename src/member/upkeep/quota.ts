@@ -1,9 +1,11 @@
+import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Limits } from "../../config/limits.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
+import type { HistoryLimit } from "./history-limit.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
@@ -21,7 +23,8 @@ export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "m
   /** Resolves when this member has applied all entries that the cluster has committed before the call. */
   readonly caughtUp: () => Promise<void>;
   /** `pendingCompaction` is defined while compacted revisions are being removed. */
-  readonly history: { readonly compactRevision: number; readonly pendingCompaction: number | undefined };
+  readonly history: Pick<Mvcc, "currentRevision" | "compactRevision" | "pendingCompaction">;
+  readonly historyLimit: Pick<HistoryLimit, "makeRoom" | "explain">;
   readonly defragmenter: Pick<Defragmenter, "consider" | "reclaim">;
   readonly requestTimeoutMs: number;
   readonly limits: Limits;
@@ -31,6 +34,8 @@ export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "m
 const REMEASURE_MS = 500;
 /** Space is freed again if another compaction arrives or a removal ends meanwhile, but only this often: they may never stop. */
 const FREE_ROUNDS = 3;
+/** A member that others keep filling raises the alarm after this many compactions of its own. A client's write waits for its timeout. */
+const COMPACT_ROUNDS = 10;
 /** The response to an applied command waits at most this long for a member that frees space. */
 const RESPONSE_WAIT_MS = 1_000;
 /** A member that cannot catch up raises the alarm at this multiple of its memory quota. It must stop at twice the quota. */
@@ -51,6 +56,7 @@ const REMOVAL_CHECK_MS = 20;
  * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.
  * 3. It waits until the compacted revisions are removed.
  * 4. It reclaims their disk space.
+ * 5. With --auto-compaction-before-quota, it compacts the oldest history, and continues with step 2.
  *
  * Its clients wait meanwhile. The other members are not affected.
  */
@@ -85,19 +91,24 @@ export class Quota {
    * still freeing space after the time that a request may take, counted from `since`.
    */
   waitForRoom(costBytes: number, since = this.#deps.env.now()): Promise<void> {
-    return this.#waitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes));
+    return this.#waitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes), costBytes);
   }
 
-  #waitUntil(deadline: number, fits: () => boolean): Promise<void> {
+  #waitUntil(deadline: number, fits: () => boolean, costBytes = 0): Promise<void> {
     const { env } = this.#deps;
-    return withTimeout(env, this.#makeRoom(fits, deadline), Math.max(0, deadline - env.now()), errors.timeout);
+    return withTimeout(
+      env,
+      this.#makeRoom(fits, deadline, costBytes),
+      Math.max(0, deadline - env.now()),
+      errors.timeout,
+    );
   }
 
-  async #makeRoom(fits: () => boolean, deadline: number): Promise<void> {
+  async #makeRoom(fits: () => boolean, deadline: number, costBytes: number): Promise<void> {
     if (await this.#fitsFlushed(fits)) return;
     // With an alarm, the command would be refused anyway.
     if (!this.#deps.alarm.isActive) {
-      if (await this.#fitsFreed(fits, deadline)) return;
+      if (await this.#fitsCompacted(fits, deadline, costBytes)) return;
       await this.#raise();
     }
     throw errors.noSpace;
@@ -168,7 +179,7 @@ export class Quota {
   async #isFreedInTime(): Promise<boolean> {
     const { env, limits, memory, history } = this.#deps;
     try {
-      return await this.#fitsFreed(() => this.isWithin);
+      return await this.#fitsCompacted(() => this.isWithin, Number.POSITIVE_INFINITY, 0);
     } catch (error) {
       if (error !== errors.timeout) throw error;
       this.#behindSince ??= env.now();
@@ -206,8 +217,22 @@ export class Quota {
     return false;
   }
 
+  /** Steps 2 to 5. Other writes may take the freed space first, so the steps are repeated while the store changes. */
+  async #fitsCompacted(fits: () => boolean, callerDeadline: number, costBytes: number): Promise<boolean> {
+    const { env, history, historyLimit, pendingBytes } = this.#deps;
+    for (let round = 0; round < COMPACT_ROUNDS || Number.isFinite(callerDeadline); round++) {
+      const { currentRevision, compactRevision } = history;
+      if (await this.#fitsFreed(fits, callerDeadline)) return true;
+      const canHelp = await historyLimit.makeRoom(costBytes);
+      const hasChanged = history.currentRevision !== currentRevision || history.compactRevision !== compactRevision;
+      if (!canHelp || (!hasChanged && pendingBytes() === 0)) break;
+      if (env.now() >= callerDeadline) throw errors.timeout;
+    }
+    return fits();
+  }
+
   /** Steps 2 to 4. Concurrent callers share each step. */
-  async #fitsFreed(fits: () => boolean, callerDeadline = Number.POSITIVE_INFINITY): Promise<boolean> {
+  async #fitsFreed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
     const { caughtUp, history, memory, defragmenter } = this.#deps;
     for (let round = 0; round < FREE_ROUNDS; round++) {
       await caughtUp();
@@ -251,16 +276,17 @@ export class Quota {
   }
 
   #raise(): Promise<void> {
-    const { log, memberId, quotaBytes, knownBytes, memory, alarm } = this.#deps;
+    const { log, memberId, quotaBytes, knownBytes, memory, alarm, historyLimit } = this.#deps;
     const member = { "local-member-id": hexId(memberId) };
     return alarm.raise(() => {
       this.#clearFrom = this.#deps.env.now() + this.#deps.limits.quotaCheckMs;
       if (memory.hasRoom) {
         log.warn(
-          { ...member, "quota-bytes": quotaBytes, "store-bytes": knownBytes() },
+          { ...member, "quota-bytes": quotaBytes, "store-bytes": knownBytes(), ...historyLimit.explain("disk") },
           "the store has reached its quota; raising the alarm NOSPACE",
         );
-      } else log.warn(member, `${memory.explanation}; raising the alarm NOSPACE`);
+      } else
+        log.warn({ ...member, ...historyLimit.explain("memory") }, `${memory.explanation}; raising the alarm NOSPACE`);
     });
   }
 }

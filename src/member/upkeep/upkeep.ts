@@ -14,6 +14,7 @@ import { Compactor } from "./compactor.ts";
 import { CorruptionAlarm } from "./corruption-alarm.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Defragmenter } from "./defragmenter.ts";
+import { HistoryLimit } from "./history-limit.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { MemoryQuota } from "./memory-quota.ts";
 import { NospaceAlarm } from "./nospace-alarm.ts";
@@ -36,6 +37,7 @@ export class Upkeep implements Part {
   readonly hashes: KvHashes;
   readonly databases: Databases;
   readonly memory: MemoryQuota;
+  readonly historyLimit: HistoryLimit;
   readonly quota: Quota;
   readonly corruptionCheck: CorruptionCheck;
   readonly #replicator: Replicator;
@@ -55,20 +57,19 @@ export class Upkeep implements Part {
     this.hashes = createHashes(replicator);
     this.defragmenter = createDefragmenter(replicator, () => this.#compactor.finished());
     this.#compactor = this.#createCompactor(onFatal);
-    this.memory = new MemoryQuota(heapBytes, {
-      stateBytes: () => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes,
-      pendingBytes: () => proposals.heapBytes,
-    });
+    const stateBytes = (): number => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes;
+    const knownBytes = (): number => backend.inUseBytes + backend.stagedBytes;
+    this.memory = new MemoryQuota(heapBytes, { stateBytes, pendingBytes: () => proposals.heapBytes });
     this.#nospaceAlarm = new NospaceAlarm({ ...common, note: nospaceNote, autoDisarm: config.autoDisarmNospace });
+    this.historyLimit = this.#createHistoryLimit(knownBytes, stateBytes);
     this.quota = new Quota({
       ...common,
       alarm: this.#nospaceAlarm,
       memory: this.memory,
-      knownBytes: () => backend.inUseBytes + backend.stagedBytes,
+      knownBytes,
       pendingBytes: () => proposals.bytes + proposals.copiedBytes,
-      flushed: () => replicator.flushed(),
-      caughtUp: () => replicator.reads.sharedBarrier(),
       history: mvcc,
+      historyLimit: this.historyLimit,
       defragmenter: this.defragmenter,
     });
     this.#autoCompaction = new AutoCompaction({
@@ -89,6 +90,22 @@ export class Upkeep implements Part {
       storedHashes: () => this.hashes.stored,
       checkMs: config.corruptCheckMs,
       compactionCheckMs: config.compactHashCheckMs,
+    });
+  }
+
+  #createHistoryLimit(knownBytes: () => number, stateBytes: () => number): HistoryLimit {
+    const { config, memberId, machine, backend } = this.#replicator;
+    return new HistoryLimit({
+      ...commonDeps(this.#replicator),
+      isEnabled: config.compactsBeforeQuota,
+      quotas: { disk: config.quotaBytes ?? Number.POSITIVE_INFINITY, memory: this.memory.quotaBytes },
+      usedBytes: (quota) => (quota === "disk" ? knownBytes() : stateBytes()),
+      droppedBytes: () => backend.droppedBytes,
+      mvcc: machine.mvcc,
+      mayCompact: () =>
+        machine.cluster.member(memberId)?.role !== "replica" && !machine.alarms.isActive(AlarmType.CORRUPT, memberId),
+      hasOwnAlarm: () => this.#nospaceAlarm.mayClearOwn,
+      isRemoving: () => this.#compactor.isRemoving,
     });
   }
 
@@ -119,6 +136,7 @@ export class Upkeep implements Part {
     this.#compactor.resume();
     this.defragmenter.consider();
     this.quota.observe();
+    this.historyLimit.observe();
     this.#autoCompaction.start();
     this.corruptionCheck.start();
   }
@@ -132,6 +150,7 @@ export class Upkeep implements Part {
     this.memory.check();
     this.corruptionAlarm.applied();
     this.quota.observe();
+    this.historyLimit.observe();
   }
 
   /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */
@@ -192,6 +211,8 @@ function commonDeps(replicator: Replicator) {
     quotaBytes: config.quotaBytes,
     requestTimeoutMs: requestTimeoutMs(config),
     isLeader: () => replicator.isLeader,
+    flushed: () => replicator.flushed(),
+    caughtUp: () => replicator.reads.sharedBarrier(),
     propose: (command: Command) =>
       replicator.propose(command.alarm ? { alarm: alarmProposal(command.alarm, machine.cluster) } : command),
   };

@@ -29,13 +29,14 @@ let disk: number;
 let garbage: number;
 let known: number;
 let pending: number;
-let history: { compactRevision: number; pendingCompaction: number | undefined };
+let history: { currentRevision: number; compactRevision: number; pendingCompaction: number | undefined };
 let active: AlarmMember[];
 let asked: string[];
 let warnings: string[];
 let failure: Error | undefined;
 let flushFailure: Error | undefined;
 let caughtUp: () => Promise<void>;
+let makeRoom: (costBytes: number) => Promise<boolean>;
 let onReclaim: () => void;
 /** The heap that the state takes, and that pending proposals may add. */
 let heap: { state: number; pending: number };
@@ -80,6 +81,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     },
     caughtUp: () => caughtUp(),
     history,
+    historyLimit: { makeRoom: (costBytes) => makeRoom(costBytes), explain: (quota) => ({ advice: `about ${quota}` }) },
     defragmenter: {
       consider: () => undefined,
       reclaim: async () => {
@@ -107,8 +109,9 @@ beforeEach(async () => {
   files = new MemoryDisk();
   await files.makeDirectory("/member");
   note = await openNospaceNote(files, "/member");
+  makeRoom = async () => false;
   garbage = 0;
-  history = { compactRevision: 0, pendingCompaction: undefined };
+  history = { currentRevision: 100, compactRevision: 0, pendingCompaction: undefined };
   warnings = [];
   flushFailure = undefined;
   caughtUp = async () => undefined;
@@ -243,6 +246,20 @@ test.each([
     expect(alarmChanges()).toEqual(changes);
   },
 );
+
+test.each([
+  [3, []],
+  [Number.POSITIVE_INFINITY, ["raise 5"]],
+])("a full member compacts its history again while others fill it, but not for ever: %d", async (rounds, changes) => {
+  resize(1_500);
+  makeRoom = async () => {
+    if (++history.compactRevision >= rounds) garbage = 1_000;
+    return true;
+  };
+  open(1_000);
+  await env.advance(quotaCheckMs);
+  expect(alarmChanges()).toEqual(changes);
+});
 
 test.each<[string, () => unknown]>([
   ["takes too long", () => env.advance(freeWaitMs)],

@@ -11,6 +11,7 @@
 - audit-log
 - auth-token
 - auth-token-ttl
+- auto-compaction-before-quota
 - auto-compaction-mode
 - auto-compaction-retention
 - auto-disarm-nospace
