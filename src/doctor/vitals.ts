@@ -151,12 +151,12 @@ function archiveIn(metrics: Metrics, condition: Condition | undefined): ToldArch
 function measuredOf(metrics: Metrics, condition: Condition | undefined) {
   const value = (name: string): number => metrics.get(name) ?? 0;
   const time = (seconds: number | undefined): number | undefined => seconds && seconds * 1_000;
-  const ofPeer = (name: string, label: string, id: string): number | undefined =>
+  const labelled = (name: string, label: string, id: string): number | undefined =>
     metrics.series(name).find(({ labels }) => labels[label] === id)?.value;
   const peers = metrics.series("etcd_network_active_peers").map(({ labels: { Remote: id = "" }, value }) => {
-    const receivedBytes = ofPeer("etcd_network_peer_received_bytes_total", "From", id) ?? 0;
-    const sentBytes = ofPeer("etcd_network_peer_sent_bytes_total", "To", id);
-    const lostAt = time(ofPeer("quorate_peer_lost_timestamp_seconds", "Remote", id)) || undefined;
+    const receivedBytes = labelled("etcd_network_peer_received_bytes_total", "From", id) ?? 0;
+    const sentBytes = labelled("etcd_network_peer_sent_bytes_total", "To", id);
+    const lostAt = time(labelled("quorate_peer_lost_timestamp_seconds", "Remote", id)) || undefined;
     return [id, { isActive: value > 0, receivedBytes, sentBytes, lostAt }] as const;
   });
   const build = metrics.series("quorate_build_info").at(0);
@@ -180,6 +180,11 @@ function measuredOf(metrics: Metrics, condition: Condition | undefined) {
       coreWait: metrics.get("quorate_core_wait_ratio"),
       heap: value("quorate_state_heap_bytes"),
       heapQuota: value("quorate_state_heap_quota_bytes"),
+      /** The parts of the store and of the heap that are history. A member measures them only near a quota. */
+      history: {
+        disk: labelled("quorate_history_ratio", "quota", "disk"),
+        memory: labelled("quorate_history_ratio", "quota", "memory"),
+      },
       /** 0 if there was no backup since the start. */
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
       archive: archiveIn(metrics, condition),

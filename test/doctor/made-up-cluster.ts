@@ -17,6 +17,7 @@ export const QUORATE = {
   coreWait: 0,
   heap: 0,
   heapQuota: 1e9,
+  history: { disk: undefined, memory: undefined },
   backupAt: NOW,
   certificates: [],
   missingProtections: [],

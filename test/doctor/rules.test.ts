@@ -135,6 +135,24 @@ test("NOSPACE for a lack of memory points to the memory, and is one problem", ()
   expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);
 });
 
+test("the warning and the alarm say which share is history, and name the setting if the member has it", () => {
+  const meaning = (value: string | undefined, all: Changes): string | undefined => {
+    const info = `quorate_setting_info{member="a",setting="auto-compaction-before-quota",value="${value}"} 1\n`;
+    return diagnose({ all, changed: { a: { metrics: new Metrics(value ? info : "") } } }).problems[0]?.meaning;
+  };
+  const history = { disk: 0.97, memory: 0.5 };
+  const disk = { sizeInUse: 9e8, measured: { quorate: { ...QUORATE, history } } };
+  const memory = { measured: { quorate: { ...QUORATE, history, heap: 1e9 } } };
+  for (const alarms of [[], [{ type: "NOSPACE", memberId: "a" }]]) {
+    expect(meaning("false", { ...disk, alarms })).toContain(
+      "97 % of that is history. With --auto-compaction-before-quota",
+    );
+    expect(meaning("false", { ...memory, alarms })).toContain("50 % of that is history. With --auto-compaction-before");
+    expect(meaning("true", { ...disk, alarms })).toContain("--auto-compaction-before-quota is set");
+    expect(meaning(undefined, { sizeInUse: 9e8, alarms })).not.toMatch(/is history|before-quota/);
+  }
+});
+
 test("no command compacts or clears alarms while the alarm CORRUPT is active", () => {
   const alarms = ["NOSPACE", "CORRUPT"].map((type) => ({ type, memberId: "b" }));
   for (const sizeInUse of [1e6, 1e9]) {

@@ -15,6 +15,10 @@ const EFFECTS = new Map([
   ["archive-retention", "The longest retention counts, but a leader of 0.4.0 or earlier prunes by its own."],
   ["quota-backend-bytes", FULL],
   ["memory-limit", FULL],
+  [
+    "auto-compaction-before-quota",
+    "One member drops the history of all, and the others may still raise the alarm NOSPACE.",
+  ],
   ["trusted-ca-file", "One member accepts client certificates that another one refuses."],
   ["peer-trusted-ca-file", "Members may refuse each other's certificates at their next connection."],
 ]);

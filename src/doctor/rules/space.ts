@@ -4,11 +4,13 @@ import { sizeText } from "../../cli/size-text.ts";
 import { corruptionAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
+import { settingOf } from "../setup.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
 
 const QUOTA = "capacity.md#disk-quota";
 const MEMORY = "capacity.md#memory";
+const SETTING = "auto-compaction-before-quota";
 const NEARLY_FULL = 0.8;
 /** Below this share of the quota, unused space and history matter only if they are huge. */
 const NOTABLE = 0.4;
@@ -51,6 +53,23 @@ const compaction = (evidence: Evidence, revision: number): string =>
 
 const defrag = (evidence: Evidence, members?: readonly Answering[]): string =>
   commandOf(evidence, ["defrag", "--command-timeout=10m"], members);
+
+/** Undefined for etcd, for replicas and for earlier releases, which do not have the setting. */
+function compactsBeforeQuota(member: Answering): boolean | undefined {
+  const value = settingOf(member, SETTING);
+  return value === undefined ? undefined : value === "true";
+}
+
+/** Returns sentences that follow one about the used disk or memory. */
+function aboutHistory(member: Answering, quota: "disk" | "memory"): string {
+  const share = member.vitals.measured?.quorate?.history[quota];
+  const size = share === undefined ? "" : ` ${percent(share)} of that is history.`;
+  const isSet = compactsBeforeQuota(member);
+  if (isSet === undefined) return size;
+  return isSet
+    ? `${size} --${SETTING} is set, so only current data can fill the quota.`
+    : `${size} With --${SETTING}, the members compact the oldest history before a quota is reached.`;
+}
 
 /** Chooses the remedy by what fills the store. */
 function makeRoom(evidence: Evidence, { vitals }: Answering, ...more: string[]): Pick<Finding, "nextStep" | "command"> {
@@ -103,8 +122,8 @@ function noSpace(evidence: Evidence): Finding | undefined {
     title: `The cluster refuses writes: the alarm NOSPACE is active${members.length > 0 ? ` for ${listed(members)}` : ""}`,
     meaning:
       short === undefined
-        ? `${name} uses ${sizeText(usedOf(vitals))}${ofQuota}.`
-        : `${name} is out of memory for keys, not of disk space. Its limit is --max-old-space-size in NODE_OPTIONS.`,
+        ? `${name} uses ${sizeText(usedOf(vitals))}${ofQuota}.${hasRoom ? "" : aboutHistory(fullest, "disk")}`
+        : `${name} is out of memory for keys, not of disk space. Its limit is --max-old-space-size in NODE_OPTIONS.${heapOf(vitals) > 0 ? ` Keys, history and leases take ${sizeText(heapOf(vitals))}.` : ""}${aboutHistory(fullest, "memory")}`,
     ifIgnored: "Puts and new leases fail. Reads, deletes and compactions work.",
     ...(hasRoom
       ? { nextStep: "There is room again. Clear the alarm:", command: disarm }
@@ -123,7 +142,7 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
     kind: "quota-nearly-full",
     severity: "warning",
     title: `The store of ${name} takes ${percent(shareOf(vitals))} of its quota`,
-    meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (--quota-backend-bytes), including the history.`,
+    meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (--quota-backend-bytes), including the history.${aboutHistory(worst, "disk")}`,
     ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, shareOf)}`,
     ...makeRoom(evidence, worst),
     manual: QUOTA,
@@ -139,7 +158,7 @@ function memoryNearlyFull(evidence: Evidence): Finding | undefined {
     kind: "memory-nearly-full",
     severity: "warning",
     title: `The keys of ${worst.name} take ${percent(heapShareOf(worst.vitals))} of the memory for them`,
-    meaning: `Keys, history and leases take ${sizeText(heapOf(worst.vitals))}. Their limit follows from --max-old-space-size in NODE_OPTIONS.`,
+    meaning: `Keys, history and leases take ${sizeText(heapOf(worst.vitals))}.${aboutHistory(worst, "memory")} The limit follows from --max-old-space-size in NODE_OPTIONS.`,
     ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, heapShareOf)}`,
     ...makeRoom(evidence, worst),
     manual: MEMORY,
@@ -150,17 +169,19 @@ function memoryNearlyFull(evidence: Evidence): Finding | undefined {
 function neverCompacted(evidence: Evidence): Finding | undefined {
   const vitals = above(evidence, ({ measured, revision }) => (measured ? revision : 0), 1)[0]?.vitals;
   if (vitals?.measured === undefined || vitals.measured.compactRevision > 0) return undefined;
+  if (evidence.answering.some(compactsBeforeQuota)) return undefined;
   const { revision, measured } = vitals;
   const old = revision - measured.keys;
   const isNotable = old > measured.keys && vitals.sizeInUse >= NOTABLE * (vitals.quota ?? Number.POSITIVE_INFINITY);
   if (!isNotable && old < HUGE.oldRevisions) return undefined;
+  const canCompactBeforeQuota = evidence.answering.some((member) => compactsBeforeQuota(member) === false);
   return {
     kind: "never-compacted",
     severity: "notice",
     title: `The history was never compacted: ${counted(revision, "revision")} for ${counted(measured.keys, "key")}`,
     meaning: `The store keeps every earlier value, and has grown to ${sizeText(vitals.sizeInUse)}.`,
     ifIgnored: "It grows with each write until it reaches the quota, and the cluster then refuses writes.",
-    nextStep: "Give the members --auto-compaction-retention=8h. This drops the older revisions now, for good:",
+    nextStep: `Give the members --auto-compaction-retention=8h${canCompactBeforeQuota ? ` and --${SETTING}` : ""}. This drops the older revisions now, for good:`,
     command: compaction(evidence, revision - Math.min(KEPT_REVISIONS, Math.floor(revision / 10))),
     manual: "capacity.md#compact-the-history",
   };

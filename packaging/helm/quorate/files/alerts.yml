@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
-          description: Compact the history, delete keys, or raise --quota-backend-bytes on all members.
+          description: Set --auto-compaction-before-quota, delete keys, or raise --quota-backend-bytes. `quorate doctor` says which share is history.
           runbook_url: DOCS/capacity.md#disk-quota
 
       - alert: QuorateMemoryAlmostFull
@@ -153,7 +153,7 @@ groups:
           severity: warning
         annotations:
           summary: The keys of {{ $labels.instance }} take {{ $value | humanizePercentage }} of the memory for them.
-          description: At 100 %, the cluster accepts no writes. Delete keys, or raise --max-old-space-size.
+          description: At 100 %, the cluster accepts no writes. Set --auto-compaction-before-quota, delete keys, or raise --max-old-space-size.
           runbook_url: DOCS/capacity.md#memory
 
       - alert: QuorateSlowDisk
