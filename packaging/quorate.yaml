@@ -8,6 +8,10 @@
 name: quorate1
 data-dir: /var/lib/quorate
 
+# Drops the oldest revisions before they fill the disk quota or the memory. One member with this setting compacts the history of
+# the whole cluster, so a member that joins a cluster must have the same value as the others.
+auto-compaction-before-quota: true
+
 # Clients. For other machines, add an address such as http://10.0.0.1:2379, and advertise that one.
 listen-client-urls: http://127.0.0.1:2379
 advertise-client-urls: http://127.0.0.1:2379

@@ -55,10 +55,11 @@ function putFiles(program, tree, version) {
   const changelog = `quorate (${version}) unstable; urgency=medium\n\n  * Made by npm run release.\n\n -- ${MAINTAINER}  ${date}\n`;
   const licenses = readFileSync(join(program, "LICENSES.txt"), "utf8");
   for (const [path, content] of Object.entries({
-    "etc/quorate.yaml": source("packaging/quorate.yaml"),
     "etc/needrestart/conf.d/quorate.conf": source("packaging/debian/needrestart.conf"),
     // systemd reads /usr/lib, whether or not /lib is a link to it.
     "usr/lib/systemd/system/quorate.service": unit,
+    // postinst copies it to /etc.
+    "usr/share/quorate/quorate.yaml": source("packaging/quorate.yaml"),
     "usr/share/doc/quorate/copyright": `${source("packaging/debian/copyright")}${licenses}`,
     "usr/share/doc/quorate/quorate.cdx.json": readFileSync(join(program, "quorate.cdx.json")),
     "usr/share/doc/quorate/changelog.gz": gzipSync(changelog, { level: 9 }),

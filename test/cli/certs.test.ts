@@ -265,6 +265,7 @@ test.each(["m1", "quorate"])(
       expect(parse(read(`${name}/quorate.yaml`))).toMatchObject({
         "data-dir": "/var/lib/quorate",
         "auto-compaction-retention": "8h",
+        "auto-compaction-before-quota": true,
         "listen-metrics-urls": "http://127.0.0.1:2381",
         "root-password-file": `/etc/quorate/${name}/root-password`,
         "peer-transport-security": { "key-file": `/etc/quorate/${name}/tls.key` },
@@ -280,6 +281,17 @@ test("--systemd refuses files with other paths, and its advice works", async () 
   fs.rmSync(at("m1/quorate.yaml"));
   await certs("--systemd m1=db1");
   expect(read("m1/quorate.yaml")).toContain("root-password-file: /etc/quorate/m1/root-password");
+});
+
+test("a later member does not begin to compact the history of an existing cluster", async () => {
+  const SETTING = "auto-compaction-before-quota";
+  await certs("a=db1");
+  await certs("b=db2");
+  expect(parse(read("b/quorate.yaml"))[SETTING]).toBe(true);
+  for (const name of "ab") fs.rmSync(at(`${name}/quorate.yaml`));
+  await certs("c=db3");
+  await certs("c=db3 d=db4");
+  for (const name of "cd") expect(read(`${name}/quorate.yaml`)).not.toContain(SETTING);
 });
 
 test("replicas are no founders, and no later member inherits a role or a priority", async () => {

@@ -6,6 +6,7 @@ import { parse, parseAllDocuments } from "yaml";
 import { parseConfig } from "../../src/config/config.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
+import { type Existing, startKubernetesApi } from "./lookup-api.ts";
 
 const CHART = "packaging/helm/quorate";
 const EVERYTHING =
@@ -59,6 +60,26 @@ test("all replicas are in --join, and settings keep their values", async () => {
     ETCD_AUTO_COMPACTION_RETENTION: "0",
   });
 });
+
+test("only a new cluster compacts before the quota without being asked, and an upgrade keeps the value", async () => {
+  const name = "ETCD_AUTO_COMPACTION_BEFORE_QUOTA";
+  const valueWith = async (existing: Existing, ...words: string[]) => {
+    await using api = await startKubernetesApi(existing);
+    const connected = ["--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${api.kubeconfig}`];
+    return (await environment(...connected, ...words))[name];
+  };
+  const on = { variables: [{ name, value: "true" }] };
+  expect(await valueWith({ claims: ["data-other-0"] })).toBe("true");
+  expect(await valueWith({})).toBe("true");
+  expect(await valueWith({ claims: ["data-db-quorate-1"] })).toBeUndefined();
+  expect(await valueWith({}, "--is-upgrade")).toBeUndefined();
+  expect(await valueWith({ variables: [] }, "--is-upgrade")).toBeUndefined();
+  expect(await valueWith(on, "--is-upgrade")).toBe("true");
+  expect(await valueWith(on, "--is-upgrade", "--set=settings.auto-compaction-before-quota=false")).toBe("false");
+  // Tools that only render the chart also upgrade this way.
+  expect((await environment())[name]).toBeUndefined();
+  expect((await environment("--set=settings.auto-compaction-before-quota=true"))[name]).toBe("true");
+}, 120_000);
 
 test("only members may reach the peer port", async () => {
   const { NetworkPolicy, StatefulSet } = await render("--set=networkPolicy.clientsFrom[0].podSelector.matchLabels.a=b");

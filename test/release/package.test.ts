@@ -63,6 +63,29 @@ test("the package installs beside those of etcd and starts nothing; its sample s
   expect(left).toBe("/var/lib/quorate\nmember\n");
 });
 
+test("only a new installation compacts before the quota: not an upgrade, and not an installation over data", async () => {
+  createMachine();
+  const SETTING = /^auto-compaction-before-quota: true$/m;
+  const install = `dpkg --install /mnt/release/${file}`;
+  // In earlier packages the settings were a conffile, which dpkg replaces unless it was edited.
+  await machine.run(`dpkg-deb --raw-extract /mnt/release/${file} /tmp/older; cd /tmp/older
+      grep -v ^auto-compaction usr/share/quorate/quorate.yaml >etc/quorate.yaml
+      echo /etc/quorate.yaml >>DEBIAN/conffiles
+      sed -i 's/^Version: .*/Version: 0.0.1/' DEBIAN/control
+      dpkg-deb -Znone --build . /tmp/older.deb; dpkg --install /tmp/older.deb`);
+  const older = machine.read("/etc/quorate.yaml");
+  expect(older).not.toMatch(SETTING);
+  await machine.run(install);
+  expect(machine.read("/etc/quorate.yaml")).toBe(older);
+
+  await machine.run("mkdir /var/lib/quorate/member; dpkg --purge quorate");
+  expect(await machine.run(install)).toContain("auto-compaction-before-quota is off");
+  expect(machine.read("/etc/quorate.yaml")).not.toMatch(SETTING);
+
+  await machine.run(`rmdir /var/lib/quorate/member; dpkg --purge quorate; ${install}`);
+  expect(machine.read("/etc/quorate.yaml")).toMatch(SETTING);
+}, 400_000);
+
 test("no acknowledged write is lost from a clone to the package, to a newer package, and through removal and purge", async () => {
   createMachine();
   await installClone();
@@ -104,11 +127,11 @@ test("no acknowledged write is lost from a clone to the package, to a newer pack
   };
 
   // The package does not stop a member that it has not installed.
-  const install = `dpkg --force-confold --install /mnt/release/${file}`;
+  const install = `dpkg --install /mnt/release/${file}`;
   await machine.run(`${install}; dpkg --remove quorate`);
   expect(systemd.newChanges()).toEqual([]);
 
-  const advice = await machine.type(block("dpkg --force-confold"));
+  const advice = await machine.type(block("sudo dpkg --install"));
   expect(advice).toContain("Run: rm /usr/local/bin/quorate");
   expect(advice).toContain(`rm ${OWN_UNIT} && systemctl reenable quorate`);
   expect(systemd.newChanges()).toEqual(["reenable quorate"]);

@@ -24,6 +24,8 @@ settings:
   # The volume is mounted at /data.
   data-dir: /data/quorate
   auto-compaction-retention: 1h
+  # `helm install` turns this on for a new cluster, and `helm upgrade` keeps its value. With `helm template`, set it yourself.
+  # auto-compaction-before-quota: true
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

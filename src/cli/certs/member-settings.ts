@@ -16,6 +16,15 @@ export const FOUNDERS = "founders";
 
 type Member = Place & { readonly name: string; readonly role: Role };
 
+interface ClusterFacts {
+  readonly founders: string;
+  readonly standby: string;
+  readonly hasPassword: boolean;
+  readonly systemd: boolean;
+  /** The files of this run create the cluster. */
+  readonly isNew: boolean;
+}
+
 const urlOf = (host: string, port: number): string => formatUrl({ kind: "tcp", isSecure: true, host, port });
 const peerUrlsOf = (places: readonly Place[]): string => places.map(({ host, port }) => urlOf(host, port + 1)).join();
 
@@ -69,7 +78,7 @@ export function addSettings(folder: Folder, { holders, roles, systemd: wantsSyst
     if (models.length > 0)
       notes.push(...inheritSettings(folder, models, file, { ...identityOf(name, place), ...role }));
     else {
-      const cluster = { founders, standby, hasPassword: password !== undefined, systemd };
+      const cluster = { founders, standby, hasPassword: password !== undefined, systemd, isNew: !hasFounders };
       folder.add(file, settingsOf(folder, { name, role, ...place }, cluster), PUBLIC);
       if (hasFounders)
         notes.push(
@@ -130,12 +139,7 @@ function identityOf(name: string, { host, port }: Place): Identity {
 function settingsOf(
   folder: Folder,
   { name, role, ...place }: Member,
-  {
-    founders,
-    standby,
-    hasPassword,
-    systemd,
-  }: { readonly founders: string; readonly standby: string; readonly hasPassword: boolean; readonly systemd: boolean },
+  { founders, standby, hasPassword, systemd, isNew }: ClusterFacts,
 ): string {
   const path = (file: string): string =>
     systemd ? `${SERVICE_FILES}/${name}/${file}` : folder.path(`${name}/${file}`);
@@ -153,6 +157,8 @@ function settingsOf(
     ...(standby !== "" && { standby }),
     ...role,
     "auto-compaction-retention": "8h",
+    // One further member with this setting would compact the history of an existing cluster.
+    ...(isNew && { "auto-compaction-before-quota": true }),
     ...(hasPassword && { "root-password-file": path(PASSWORD) }),
     "client-transport-security": tls("trusted-ca.crt"),
     "peer-transport-security": tls("ca.crt"),

@@ -71,6 +71,30 @@ archive-identity-file: /etc/quorate/archive-identity
 {{- end }}
 {{- end -}}
 
+{{/*
+The value of --auto-compaction-before-quota if the user gives none, or nothing. It is no default in values.yaml, because an upgrade
+would then drop the history of an existing cluster. So an upgrade keeps the value of the StatefulSet, and only an installation
+without earlier volumes turns it on. In `helm template` every release looks new, but `lookup` then returns not even an empty list.
+*/}}
+{{- define "quorate.compactsBeforeQuota" -}}
+{{- $variable := "ETCD_AUTO_COMPACTION_BEFORE_QUOTA" -}}
+{{- $isGiven := hasKey .Values.settings "auto-compaction-before-quota" -}}
+{{- range .Values.extraEnv }}{{ if eq .name $variable }}{{ $isGiven = true }}{{ end }}{{ end -}}
+{{- if not $isGiven -}}
+  {{- $name := include "quorate.name" . -}}
+  {{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+  {{- if $existing -}}
+    {{- range (first $existing.spec.template.spec.containers).env }}{{ if eq .name $variable }}{{ .value }}{{ end }}{{ end -}}
+  {{- else if and .Release.IsInstall (not .Values.replicaOf) -}}
+    {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
+    {{- $isNew := not (empty $claims) -}}
+    {{- $pattern := printf "^%s-%s-[0-9]+$" .Values.persistence.name $name -}}
+    {{- range $claims.items }}{{ if regexMatch $pattern .metadata.name }}{{ $isNew = false }}{{ end }}{{ end -}}
+    {{- if $isNew }}true{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* All settings are variables, so that the commands of `kubectl exec` have them too. */}}
 {{- define "quorate.environment" -}}
 - name: POD_NAME
@@ -81,6 +105,10 @@ archive-identity-file: /etc/quorate/archive-identity
 {{- range $flag, $value := merge (include "quorate.ownSettings" . | fromYaml) .Values.settings }}
 - name: ETCD_{{ $flag | upper | replace "-" "_" }}
   value: {{ include "quorate.text" $value | quote }}
+{{- end }}
+{{- with include "quorate.compactsBeforeQuota" . }}
+- name: ETCD_AUTO_COMPACTION_BEFORE_QUOTA
+  value: {{ quote . }}
 {{- end }}
 - name: ETCDCTL_ENDPOINTS
   value: {{ include "quorate.urls" (list . 2379) }}
