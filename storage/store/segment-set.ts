@@ -119,7 +119,10 @@ export class SegmentSet {
   }
 
   get droppedBytes(): number {
-    return Math.ceil(sum(this.segments.all, ({ file, droppedShare }) => file.bytes * droppedShare));
+    const { all } = this.segments;
+    // Until a rewrite is committed, `bytes` has the sizes of its originals.
+    const replaced = Math.max(0, this.bytes - sum(all, ({ file }) => file.bytes));
+    return replaced + Math.ceil(sum(all, ({ file, droppedShare }) => file.bytes * droppedShare));
   }
 
   /**
