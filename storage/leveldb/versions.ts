@@ -67,7 +67,8 @@ function leastOf(sources: readonly Source[]): Source | undefined {
   return least;
 }
 
-function versionsInLog(bytes: Buffer): RowVersion[] {
+/** Returns the changes before the first damage, in the order of LevelDB. */
+export function versionsInLog(bytes: Buffer): RowVersion[] {
   const versions: RowVersion[] = [];
   for (const { data } of readLog(bytes).records) {
     const reader = new Reader(data);

@@ -87,6 +87,6 @@ export class BlockIndex {
   }
 }
 
-function chained(checksum: number, ofNextBlock: number): number {
+export function chained(checksum: number, ofNextBlock: number): number {
   return (Math.imul(checksum, 31) + ofNextBlock) >>> 0;
 }

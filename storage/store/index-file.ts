@@ -20,7 +20,11 @@ export function indexNameOf(segmentName: string): string {
 
 /** The size of the entry for the block with the header at this position. */
 export function entryBytesOf(header: Buffer, at = 0): number {
-  return HEAD_BYTES + directoryBytesOf(header, at);
+  return entryBytesFor(directoryBytesOf(header, at));
+}
+
+export function entryBytesFor(directoryBytes: number): number {
+  return HEAD_BYTES + directoryBytes;
 }
 
 export class IndexFile {

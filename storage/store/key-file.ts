@@ -11,7 +11,7 @@ import { readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import { valueFieldOf } from "../mvcc/stored-pair.ts";
 import { copy } from "../short-copy.ts";
-import { checksumOfRow, copyOutline, directoryBytesOf, HEADER_BYTES } from "./block.ts";
+import { blockBytesAt, checksumOfRow, copyOutline, directoryBytesOf, HEADER_BYTES } from "./block.ts";
 
 /** A checksum, the size of the part, and the offsets at which its blocks begin and end. */
 const PART_HEAD_BYTES = 16;
@@ -25,9 +25,15 @@ export function keyNameOf(segmentName: string): string {
   return segmentName.replace(/\.seg$/, ".key");
 }
 
+/** The name of the key file after damage was found in its segment. Only a restore reads it, to name the keys of lost rows. */
+export function asideNameOf(segmentName: string): string {
+  return `${keyNameOf(segmentName)}.old`;
+}
+
 export class KeyFile {
-  /** Whether the disk may have the file. */
+  /** Whether the disk may have the file, and one that was set aside. */
   mayExist = false;
+  mayBeAside = false;
   /** After an error or damage, no more blocks are added. */
   isAbandoned = false;
   /** The offset in the segment of the next block to add. */
@@ -150,10 +156,21 @@ export class KeyFile {
 
   /** Starts to remove the file for good. It does not wait for a write, because the process may be about to exit. */
   remove(): void {
+    this.#abandon(() => this.#unlink());
+    if (this.mayBeAside) this.#inTurn(() => ignoring(["ENOENT"], this.#disk.remove(asideNameOf(this.#path))));
+  }
+
+  /** Like `remove`, but keeps the content under another name. */
+  setAside(): void {
+    this.mayBeAside ||= this.mayExist;
+    this.#abandon(() => this.#disk.rename(this.#path, asideNameOf(this.#path)));
+  }
+
+  #abandon(takeAway: () => Promise<void>): void {
     this.isAbandoned = true;
     if (!this.mayExist) return;
     this.mayExist = false;
-    const atOnce = Promise.allSettled([this.#unlink()]);
+    const atOnce = Promise.allSettled([takeAway()]);
     // A write may still create it. This also reports an error.
     this.#inTurn(() => atOnce.then(() => this.#unlink()));
   }
@@ -215,15 +232,46 @@ function visitEntries(part: Buffer, onEntry: (at: number, directoryEnd: number, 
   }
 }
 
+/** A block as the key file describes it. Each stub is a row without its value. */
+export interface KeyedBlock {
+  readonly offset: number;
+  /** The header and the directory. */
+  readonly outline: Buffer;
+  readonly stubs: readonly Buffer[];
+}
+
+/** Yields the blocks in the intact parts at the start of the key file with this path. */
+export async function* keyedBlocks(disk: Disk, path: string): AsyncGenerator<KeyedBlock, undefined, undefined> {
+  const file = new KeyFile(disk, path, undefined);
+  await file.open(Number.POSITIVE_INFINITY, () => undefined);
+  let offset = 0;
+  for await (const part of file.parts()) {
+    const blocks: KeyedBlock[] = [];
+    const reader = new Reader(part);
+    visitEntries(part, (at, directoryEnd, end) => {
+      const stubs: Buffer[] = [];
+      visitStubsBetween(part, reader, directoryEnd, end, (from, to) => stubs.push(part.subarray(from, to)));
+      blocks.push({ offset, outline: part.subarray(at, directoryEnd), stubs });
+      offset += blockBytesAt(part, at);
+    });
+    yield* blocks;
+  }
+  return undefined;
+}
+
+type OnStub = (from: number, to: number, checksum: number) => void;
+
 /** Calls `onStub` for each row of a part: with the position of its pair, which lacks the value, and the CRC-32C of the whole row. */
-export function visitStubs(part: Buffer, onStub: (from: number, to: number, checksum: number) => void): void {
+export function visitStubs(part: Buffer, onStub: OnStub): void {
   const reader = new Reader(part);
-  visitEntries(part, (_, directoryEnd, end) => {
-    for (let at = directoryEnd + NUMBER_BYTES; at < end; ) {
-      const checksum = part.readUInt32LE(at);
-      reader.position = at + NUMBER_BYTES;
-      at = reader.limit();
-      onStub(reader.position, at, checksum);
-    }
-  });
+  visitEntries(part, (_, directoryEnd, end) => visitStubsBetween(part, reader, directoryEnd, end, onStub));
+}
+
+function visitStubsBetween(part: Buffer, reader: Reader, directoryEnd: number, end: number, onStub: OnStub): void {
+  for (let at = directoryEnd + NUMBER_BYTES; at < end; ) {
+    const checksum = part.readUInt32LE(at);
+    reader.position = at + NUMBER_BYTES;
+    at = reader.limit();
+    onStub(reader.position, at, checksum);
+  }
 }

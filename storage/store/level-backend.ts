@@ -9,6 +9,7 @@ import type { Disk, DiskFile } from "../disk/disk.ts";
 import { nodeDiskUsage } from "../disk/disk-usage.ts";
 import { writeNewFile } from "../disk/files.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../disk/node-disk.ts";
+import { isUnreadable } from "../disk/unreadable.ts";
 import { withoutSync } from "../disk/unsynced-disk.ts";
 import { checkedFiles, isLevelName, type LevelFiles } from "../leveldb/manifest.ts";
 import { BackendError, openError } from "./errors.ts";
@@ -25,7 +26,7 @@ import type { NextSlice } from "./table.ts";
  */
 const MARK = "CURRENT";
 const FORMAT = "quorate 5";
-const TABLE = "table";
+export const TABLE = "table";
 
 export interface LevelBackendOptions extends Omit<Partial<StoreOptions>, "directory"> {
   /** Called from time to time with the number of rows while a store of format 4 is converted. */
@@ -46,8 +47,8 @@ export async function openLevelBackend(directory: string, given: LevelBackendOpt
       await prepare(options, await checkedFiles(directory), given.onCopied);
       await mark(disk, directory);
     };
-    const isFormat4 = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
-    await (isFormat4 ? whileLocked(directory, create) : create());
+    const isOlder = (await disk.list(directory)).includes(MARK) && !(await isMarked(disk, directory));
+    await (isOlder ? whileLocked(directory, create) : create());
     const table = await readLevelTable(join(directory, TABLE), false, given.nextSlice);
     const store = await SegmentStore.open(options, table);
     const opened = table.open().then(async () => {
@@ -120,6 +121,14 @@ async function isMarked(disk: Disk, directory: string): Promise<boolean> {
     `the state store ${directory} has format ${JSON.stringify(format)}, this program knows ${JSON.stringify(FORMAT)}: ` +
       "run the version that wrote it, or let this member join again with an empty data directory",
   );
+}
+
+/** Whether the directory has a store of format 4, which may be damaged. Throws BackendError for a later format. */
+export async function isFormat4(disk: Disk, directory: string): Promise<boolean> {
+  const isMarkIntact = await isMarked(disk, directory).catch((error: unknown) => {
+    if (!isUnreadable(error)) throw error;
+  });
+  return !isMarkIntact && (await disk.list(directory)).some((name) => name !== MARK && isLevelName(name));
 }
 
 async function mark(disk: Disk, directory: string): Promise<void> {

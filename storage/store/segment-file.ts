@@ -433,7 +433,7 @@ export class SegmentFile {
     const { message } = this.#describe(this.#blocks.offset(block), bytes, readBytes);
     this.damage.set(block, message);
     // The next start must find the damage too.
-    this.keyFile.remove();
+    this.keyFile.setAside();
     this.#settings.onDamage?.(message);
     return false;
   }

@@ -2,7 +2,7 @@ import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
 import { indexNameOf } from "./index-file.ts";
-import { keyNameOf } from "./key-file.ts";
+import { asideNameOf, keyNameOf } from "./key-file.ts";
 import { bytesOfRecord, Segment, type SegmentState, Segments } from "./segment.ts";
 import type { FileSettings } from "./segment-file.ts";
 import { rangeOf } from "./segment-walk.ts";
@@ -16,8 +16,8 @@ export interface SegmentSettings extends FileSettings {
 }
 
 /** The rows of the table with the records of the segments. The name of the file follows. */
-const RECORDS = "segments/";
-const NAME = /^\d+\.(seg|idx|key)$/;
+export const RECORDS = "segments/";
+const NAME = /^\d+\.(seg|idx|key|key\.old)$/;
 /**
  * A segment of a large store is full at this share of the store. So 32 GiB take fewer than 100 open files, and a rewrite needs no
  * more free space than this share.
@@ -86,6 +86,7 @@ export class SegmentSet {
         const segment = new Segment(this.#settings, name);
         all.push(segment);
         segment.file.keyFile.mayExist = hasKeyFile;
+        segment.file.keyFile.mayBeAside = names.includes(asideNameOf(name));
         return segment.open(Buffer.from(record), usesKeyFile);
       };
       try {
@@ -98,7 +99,9 @@ export class SegmentSet {
       }
     }
     all.sort((a, b) => a.index.compare(0, b.index.main(0), b.index.change(0)));
-    const listed = new Set([...records.keys()].flatMap((name) => [name, indexNameOf(name), keyNameOf(name)]));
+    const listed = new Set(
+      [...records.keys()].flatMap((name) => [name, indexNameOf(name), keyNameOf(name), asideNameOf(name)]),
+    );
     this.#unlisted = names.filter((name) => !listed.has(name));
     this.#lastNumber = Math.max(0, ...names.map((name) => Number.parseInt(name, 10)));
   }

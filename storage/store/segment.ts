@@ -22,7 +22,7 @@ export function before(main: number | undefined, states: readonly SegmentState[]
 }
 
 /** A record begins with the size of the file and its checksum. */
-const RECORD_BYTES = 8;
+export const RECORD_BYTES = 8;
 /** The usual size of a row besides its value, in the directory of its block. */
 const ENTRY_BYTES = 4;
 

@@ -94,7 +94,7 @@ export async function knownOfWal(disk: Disk, directory: string): Promise<KnownOf
 }
 
 /** After an interrupted repair, returns the files that it will put in place. */
-async function remainingSegments(disk: Disk, directory: string): Promise<SegmentName[]> {
+export async function remainingSegments(disk: Disk, directory: string): Promise<SegmentName[]> {
   const names = await disk.list(directory);
   const repaired = names.includes(REPAIRING_NAME) ? repairedAmong(directory, names) : [];
   return [

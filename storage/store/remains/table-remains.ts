@@ -1,0 +1,89 @@
+/** Reads what the table of a store still has. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Disk } from "../../disk/disk.ts";
+import { isUnreadable } from "../../disk/unreadable.ts";
+import { messageOf } from "../../is-error.ts";
+import type { LevelFiles } from "../../leveldb/manifest.ts";
+import { damageOfTable, type RowVersion } from "../../leveldb/tables.ts";
+import { newestRows, versionsInLog } from "../../leveldb/versions.ts";
+import { DamageError } from "../errors.ts";
+import { readLevelTable } from "../level-table.ts";
+import { SEAL, Table, type TableCopy } from "../table.ts";
+import { unlessUnreadable } from "./blocks.ts";
+
+export interface TableRemains {
+  /** Without `whole`, any of them may be missing or outdated. */
+  readonly rows: ReadonlyMap<string, string>;
+  /** Defined if the rows are those after one flush. With `damage`, there may have been later flushes. */
+  readonly whole: TableCopy | undefined;
+  readonly damage: string | undefined;
+}
+
+export async function tableRemains(disk: Disk, path: string): Promise<TableRemains> {
+  try {
+    const file = await readLevelTable(path);
+    return { rows: file.rows, whole: new Table(file).copy(), damage: undefined };
+  } catch (error) {
+    if (!(error instanceof DamageError || isUnreadable(error))) throw error;
+    const rows = await rowsIn(path, await readableFiles(disk, path));
+    return { rows, whole: ifSealed(rows), damage: `${path}: ${messageOf(error)}` };
+  }
+}
+
+/**
+ * Returns the table as it was before the first flush that has written a row for which `isTooLate` is true. LevelDB keeps the
+ * recent flushes in its log. If that flush is older, the result is the table before all of those.
+ */
+export async function earlierTable(
+  disk: Disk,
+  path: string,
+  isTooLate: (key: string, value: Buffer) => boolean,
+): Promise<TableRemains> {
+  const files = await readableFiles(disk, path);
+  const rows = await rowsIn(path, { ...files, logs: [] });
+  const versions: RowVersion[][] = [];
+  for (const name of files.logs) versions.push(versionsInLog(await readFile(join(path, name))));
+  const changes = versions.flat().sort((a, b) => a.sequence - b.sequence);
+  const late = changes.findIndex(({ key, value }) => value !== undefined && isTooLate(key, value));
+  // The seal is the last row of each flush.
+  const end = changes.findLastIndex(({ key }, at) => key === SEAL && at < late) + 1;
+  for (const { key, value } of changes.slice(0, end)) {
+    if (value === undefined) rows.delete(key);
+    else rows.set(key, value.toString("latin1"));
+  }
+  return { rows, whole: ifSealed(rows), damage: undefined };
+}
+
+/** Ignores the MANIFEST, and returns all intact tables and all logs. A log is read up to its first damage. */
+async function readableFiles(disk: Disk, path: string): Promise<LevelFiles> {
+  const logs: string[] = [];
+  const tables = [];
+  const smallest = { key: "", sequence: 0, value: undefined };
+  for (const name of await disk.list(path)) {
+    if (!/^\d+\.(ldb|sst|log)$/.test(name)) continue;
+    const bytes = await readFile(join(path, name)).catch(unlessUnreadable);
+    if (bytes === undefined) continue;
+    if (name.endsWith(".log")) logs.push(name);
+    else if (damageOfTable(bytes) === undefined) tables.push({ name, smallest });
+  }
+  return { logs, tables, tableBytes: 0 };
+}
+
+async function rowsIn(path: string, files: LevelFiles): Promise<Map<string, string>> {
+  const rows = new Map<string, string>();
+  for await (const slice of newestRows(path, files)) {
+    for (const [key, value] of slice) rows.set(key, value.toString("latin1"));
+  }
+  return rows;
+}
+
+function ifSealed(rows: Map<string, string>): TableCopy | undefined {
+  const nothing = async (): Promise<void> => undefined;
+  try {
+    return rows.size === 0 ? undefined : new Table({ rows, write: nothing, close: nothing }).copy();
+  } catch (error) {
+    if (error instanceof DamageError) return undefined;
+    throw error;
+  }
+}
