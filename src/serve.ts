@@ -8,9 +8,11 @@ import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
 import type { PeerOptions } from "./config/peer-options.ts";
 import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
+import { isDamage } from "./datadir/repair/damaged-data.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
+import { restoreAdvice } from "./member/lifecycle/restore-advice.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
 import { setVoters } from "./member/lifecycle/sites/set-voters.ts";
 import { createNodeHost, peerAccess } from "./node-host.ts";
@@ -67,7 +69,7 @@ export async function healOnce(words: readonly string[]): Promise<void> {
     const runner = new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) });
     const warn = (text: string): void => logger.warn({}, text);
     // A signal ends the process at once, which is as safe as a crash.
-    await changeAsOwner(config, warn, () => runner.heal());
+    await changeAsOwner(config, warn, () => runner.heal()).catch(advising(config, host));
     logger.info({}, "start the member as usual");
     await exit(0);
   };
@@ -119,6 +121,30 @@ function failWith(line: string): void {
   process.exitCode = 1;
 }
 
+/** An error with further fields for its log line. */
+class AdvisedError extends Error {
+  readonly fields: object;
+
+  constructor(cause: Error, fields: object) {
+    super(cause.message, { cause });
+    this.fields = fields;
+  }
+}
+
+/** Returns a handler that throws the error again, with the way to the readable data if the error is about damage. */
+function advising(config: Config, host: Host): (error: unknown) => Promise<never> {
+  return async (error) => {
+    if (!isDamage(error)) throw error;
+    // A disk that fails again must not hide the first error.
+    const fields = await restoreAdvice(config, host, Boolean(process.env["QUORATE_IN_IMAGE"])).catch(
+      (cause: unknown) => ({
+        advice: `see quorate restore --help. The exact command is unknown: ${messageOf(cause)}`,
+      }),
+    );
+    throw fields === undefined ? error : new AdvisedError(error, fields);
+  };
+}
+
 type Run = (log: PinoLog, exit: Exit) => Promise<void>;
 
 async function runWithLog(opening: Promise<PinoLog>, run: Run, failure: string): Promise<void> {
@@ -130,7 +156,8 @@ async function runWithLog(opening: Promise<PinoLog>, run: Run, failure: string):
       endProcess(ending);
     });
   } catch (error) {
-    log.fatal({ error: messageOf(error), advice: ADVICE[codeOf(error) ?? ""] }, failure);
+    const advice = error instanceof AdvisedError ? error.fields : { advice: ADVICE[codeOf(error) ?? ""] };
+    log.fatal({ error: messageOf(error), ...advice }, failure);
     await log.flush(LOG_FLUSH_MS);
     process.exit(1);
   }
@@ -188,6 +215,6 @@ async function runMember(config: Config, pino: PinoLog, exit: Exit, words: reado
   process.once("disconnect", () => onSignal("SIGTERM"));
   await host.waitForPredecessor();
   if (isStopping) return;
-  await member.start();
+  await member.start().catch(advising(config, host));
   if (!isStopping && !hasEnded) await serviceManager.ready();
 }

@@ -34,5 +34,7 @@ export const RESTORE_OPTIONS: readonly Option[] = [
   ...MOMENT_FLAGS.map(({ name, help }) => [name, "", help] as const),
   ["drill", "false", "create a cluster of one that never uses other members or an archive, whatever its settings"],
   ["before-entry", "", "restore a data directory to the state before the log entry with this index"],
-  ["source-wal-dir", "", "with --before-entry: the --wal-dir of that member, if it has one"],
+  ["source-wal-dir", "", "for a data directory: the --wal-dir of that member, if it has one"],
+  ["root-password-file", "", "for a data directory: enable authentication, with this password for root"],
+  ["yes", "false", "for a data directory: do not ask before current data is given up"],
 ];

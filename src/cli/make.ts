@@ -169,7 +169,7 @@ function argumentsOf(
   return { source, config, bumpRevision, skipHashCheck, etcdWalDir: value("etcd-wal-dir") || undefined };
 }
 
-function checkedBool(flag: string, text: string): boolean {
+export function checkedBool(flag: string, text: string): boolean {
   const parsed = boolOf(text);
   if (parsed !== undefined) return parsed;
   throw new UsageError(`invalid argument "${text}" for "--${flag}" flag: not true or false`);

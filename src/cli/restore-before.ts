@@ -22,10 +22,8 @@ const LISTED_ENTRIES = 20;
 const USE_ANOTHER =
   "use the entry-index in the member's log, or a copy of the directory of a member that has logged it";
 
-export async function restoreBefore(
-  { source, config, bumpRevision, given }: Arguments,
-  deps: SourceDeps,
-): Promise<Made> {
+export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<Made> {
+  const { source, config, given } = args;
   const { sourceDisk: disk, progress, signal } = deps;
   const flag = (name: string): string => given.get(name) ?? "";
   const before = wholeNumber("before-entry", flag("before-entry"));
@@ -37,14 +35,11 @@ export async function restoreBefore(
         "--source-wal-dir if its log is elsewhere",
     );
   }
-  // Another member may have applied the entry and later ones, and may have shown their revisions to clients.
-  const raise = (latest: number): number => raisedForRestore(latest, config.initialCluster.length, Date.now()) - latest;
-  const bump = given.has("bump-revision") ? bumpRevision : raise;
   if (config.initialCluster.length > 1) {
     progress.say("note: restore all members with the same release of Quorate, or they may get different cluster ids");
   }
   // The source is checked again before the new directory becomes usable.
-  return await makeMember(config, deps, bump, (backend) =>
+  return await makeMember(config, deps, bumpOf(args), (backend) =>
     openStopped(place, { ...deps, disk }, async (stored, { entries }) => {
       const applied = storedPoint(stored).index;
       const last = entries.at(-1)?.index ?? applied;
@@ -75,8 +70,14 @@ export async function restoreBefore(
   );
 }
 
+/** Clients may have seen the revisions of entries that the restored state lacks. */
+export function bumpOf({ config, bumpRevision, given }: Arguments): number | ((latest: number) => number) {
+  if (given.has("bump-revision")) return bumpRevision;
+  return (latest) => raisedForRestore(latest, config.initialCluster.length, Date.now()) - latest;
+}
+
 /** In an archive, the new history replaces the former one, unless that has entries after `index`. */
-function descentOf({ id, descent }: History, index: number): string {
+export function descentOf({ id, descent }: History, index: number): string {
   const parent = { history: id, index };
   // The former history may not have reached the archive yet.
   return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });

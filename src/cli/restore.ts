@@ -16,11 +16,12 @@ import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { RESTORE_OPTIONS } from "./make-options.ts";
 import { restoreBefore } from "./restore-before.ts";
+import { isDataDirectory, restoreDirectory } from "./restore-directory.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export const restore = makerCommand({
   names: ["restore", "snapshot restore"],
-  usage: "restore FILE|URL",
+  usage: "restore FILE|URL|DATA-DIR",
   about: [
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
@@ -31,6 +32,10 @@ export const restore = makerCommand({
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
     "",
+    "  The data directory of a stopped member, even a damaged one, restores the newest state that can be read in it, with a",
+    "  raised revision. The command says what is lost, and asks before it gives up current data. With --root-password-file,",
+    "  it also sets a new password for root. The directory is not changed.",
+    "",
     "  With --before-entry, the source is the data directory of a stopped member that dies while it applies that entry of",
     "  its log. The new cluster lacks that entry and all later ones, and its revision is raised in the same way. The",
     "  member's own data is not changed.",
@@ -38,12 +43,21 @@ export const restore = makerCommand({
   noSource: "snapshot restore requires exactly one argument",
   ownOptions: RESTORE_OPTIONS,
   async make(args, deps) {
-    if (args.given.has("before-entry")) return await restoreBefore(args, deps);
-    if (args.given.has("source-wal-dir")) throw new UsageError("--source-wal-dir needs --before-entry");
-    if (isArchiveUrl(args.source)) return await restoreUrl(args, deps);
+    const { source, given } = args;
+    const isDirectory = !isArchiveUrl(source) && (await isDataDirectory(source, deps.sourceDisk));
+    if (isDirectory && !given.has("before-entry")) return await restoreDirectory(args, deps);
+    if (given.has("root-password-file")) {
+      throw new UsageError(
+        "--root-password-file needs the data directory of a member as the source, and no --before-entry",
+      );
+    }
+    if (given.has("before-entry")) return await restoreBefore(args, deps);
+    if (given.has("source-wal-dir"))
+      throw new UsageError("--source-wal-dir needs the data directory of a member as the source");
+    if (isArchiveUrl(source)) return await restoreUrl(args, deps);
     const made = await restoreFile(args, deps);
     // The other sources raise the revision by default. A drill has no earlier clients.
-    if (!args.given.has("bump-revision") && !args.isDrill) deps.progress.say(reusedRevisionsNote(made.revision));
+    if (!given.has("bump-revision") && !args.isDrill) deps.progress.say(reusedRevisionsNote(made.revision));
     return made;
   },
 });

@@ -1,13 +1,16 @@
 /** Whether a member with damaged data heals, first asks for a place in the cluster, or gives up. */
 
+import { LostDataError } from "../../../datadir/repair/damaged-data.ts";
 import type { Damaged } from "../inspect.ts";
 import { conflictWith, knowsNoPeer } from "../survey.ts";
-import { type Action, refuse, type Situation } from "./actions.ts";
+import type { Action, Situation } from "./actions.ts";
 import { withJoin } from "./which-cluster-to-join.ts";
 import { fromPeers } from "./which-peer-heals.ts";
 
 /** Former data is never deleted. A disk that is damaged this often needs a person, before the copies fill it. */
 const MAX_COPIES = 10;
+
+const refuse = (reason: string): Action => ({ kind: "refuse", error: new LostDataError(reason) });
 
 /** Damaged data is repaired from the peers. With --join, a member that no peer lists at its address asks for a record first. */
 export function withDamage(situation: Situation, { cause, ids, formerCopies, isTried }: Damaged): Action {
