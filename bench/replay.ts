@@ -4,9 +4,7 @@
  *
  * usage: node --import tsx bench/replay.ts   after `npm run build`, on Linux
  */
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { must } from "../raft/assert.ts";
 import { quorate } from "../test/support/cluster.ts";
@@ -16,6 +14,7 @@ import { until } from "../test/support/until.ts";
 import { median } from "./judge.ts";
 import { type MeasureOptions, measure } from "./measure.ts";
 import { startServers } from "./servers.ts";
+import { timedRestore } from "./timed-restore.ts";
 import { CALL_KEYS, VALUE_BYTES, workloads } from "./workloads.ts";
 
 const ROUNDS = 6;
@@ -53,23 +52,6 @@ async function writeArchive(url: string) {
   return rounds;
 }
 
-async function restore(words: readonly string[]) {
-  const startedAt = performance.now();
-  const child = spawn(quorate, ["restore", ...words], { stdio: ["ignore", "ignore", "pipe"] });
-  let [printed, peakKib] = ["", 0];
-  child.stderr.on("data", (text) => (printed += text));
-  const timer = setInterval(() => {
-    peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))?.[1] ?? peakKib);
-  }, 20);
-  const [code] = await once(child, "exit").finally(() => clearInterval(timer));
-  if (code !== 0) throw new Error(printed);
-  return {
-    seconds: (performance.now() - startedAt) / 1_000,
-    peakKib,
-    entries: Number(/and (\d+) entries/.exec(printed)?.[1]),
-  };
-}
-
 await withFolder(async (folder) => {
   const url = `file://${folder}`;
   const rounds = await writeArchive(url);
@@ -78,11 +60,12 @@ await withFolder(async (folder) => {
     `put-1000: ${Math.round(puts)} a second\n\n| Entries | Seconds | Times put-1000 | Peak memory, MiB |\n|---|---|---|---|`,
   );
   for (const { revision } of rounds) {
-    const { seconds, peakKib, entries } = await restore([
+    const { seconds, peakKib, printed } = await timedRestore([
       url,
       `--to-revision=${revision}`,
       `--data-dir=${folder}/${revision}`,
     ]);
+    const entries = Number(/and (\d+) entries/.exec(printed)?.[1]);
     console.log(`| ${entries} | ${seconds.toFixed(1)} | ${(entries / seconds / puts).toFixed(1)} | ${peakKib >> 10} |`);
   }
 });

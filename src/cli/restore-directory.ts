@@ -92,11 +92,11 @@ async function copyState(place: DataDirs, backend: Backend, { config }: Argument
   });
 }
 
-async function betterSourcesOf(place: DataDirs, { voters }: Outcome, disk: Disk): Promise<string[]> {
+async function betterSourcesOf(place: DataDirs, { hasOtherMembers }: Outcome, disk: Disk): Promise<string[]> {
   const lines: string[] = [];
-  if (voters.length > 1) {
+  if (hasOtherMembers) {
     lines.push(
-      `warning: this data is from a cluster of ${voters.length} voters. The others may have later writes, which quorate heal would ` +
+      "warning: the cluster of this data has other members. They may have later writes, which quorate heal would " +
         "keep. The restore founds a new cluster, so stop all members of the old one",
     );
   }

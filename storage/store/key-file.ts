@@ -163,7 +163,7 @@ export class KeyFile {
   /** Like `remove`, but keeps the content under another name. */
   setAside(): void {
     this.mayBeAside ||= this.mayExist;
-    this.#abandon(() => this.#disk.rename(this.#path, asideNameOf(this.#path)));
+    this.#abandon(async () => await this.#disk.rename(this.#path, asideNameOf(this.#path)));
   }
 
   #abandon(takeAway: () => Promise<void>): void {

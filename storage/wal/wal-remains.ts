@@ -1,10 +1,11 @@
 /** Reads the entries that a damaged log still has, for a restore. It changes nothing, and keeps no entries in memory. */
+import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import type { Entry, EntryType } from "../../raft/types.ts";
 import type { Disk } from "../disk/disk.ts";
 import type { LogPoint } from "./wal.ts";
-import { ENTRY, HARD_STATE, SNAPSHOT } from "./wal-record.ts";
+import { ENTRY, HARD_STATE, METADATA, SNAPSHOT } from "./wal-record.ts";
 import { entryFault } from "./wal-rules.ts";
 import { remainingSegments } from "./wal-salvage.ts";
 import { contentOf, type Found, Scan } from "./wal-scan.ts";
@@ -22,6 +23,7 @@ export class LogRemains {
   readonly damage: string[] = [];
   /** Whether there is damage after the last readable entry. A torn write is no damage. */
   isEndDamaged = false;
+  memberId: bigint | undefined;
   readonly #disk: Disk;
   readonly #segments: readonly SegmentName[];
   /** The readable entries that no later record has replaced, in ascending order. */
@@ -89,6 +91,7 @@ export class LogRemains {
   }
 
   #accept(found: Found): void {
+    this.memberId ??= contentOf(found, METADATA, Metadata)?.nodeID;
     if (found.kind === "segment") this.#named = found.segment.index - 1;
     if (found.kind === "gap" || (found.kind === "spoiled" && found.type === ENTRY)) this.#acceptLoss();
     this.#commit = Math.max(this.#commit, contentOf(found, HARD_STATE, raftpb.HardState)?.commit ?? 0);

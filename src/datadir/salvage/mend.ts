@@ -48,10 +48,13 @@ export async function mendKeys(
     return { ...lists, revision: salvaged.appliedRevision, newLeases: 0 };
   }
   await backend.flush();
-  const { mvcc, leased } = await restoreMvcc(backend, (rows) => {
+  const onRows = (rows: number): void => {
     signal.throwIfAborted();
     progress.log.info({ rows }, "checking the keys");
-  });
+  };
+  const { mvcc, leased } = salvaged.mvcc
+    ? { mvcc: salvaged.mvcc, leased: new Map<string, bigint>() }
+    : await restoreMvcc(backend, onRows);
   const revision = mvcc.currentRevision;
   const lost: string[] = [];
   await writeNewFile(disk, listPath, listKeys(mvcc, salvaged, lists, lost));

@@ -38,6 +38,9 @@ export interface Remains {
   close(): Promise<void>;
 }
 
+/** Whether any file of the store shows a revision above this one. */
+export const hasLaterRows = ({ store }: Remains, revision: number): boolean => (store?.lastRevision ?? 0) > revision;
+
 /** Rejects with RestoreError if no state can be read. */
 export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promise<Remains> {
   const { sourceDisk: disk } = deps;

@@ -1,7 +1,7 @@
 /** Says what a restore of a damaged data directory loses. Pure. */
 import type { RevisionRange } from "../../../storage/store/remains/holes.ts";
 import { type KeyList, type Mended, NEW_LEASE_SECONDS } from "./mend.ts";
-import type { Remains } from "./remains.ts";
+import { hasLaterRows, type Remains } from "./remains.ts";
 import type { Salvaged } from "./salvage.ts";
 
 const SHOWN_RANGES = 10;
@@ -19,8 +19,8 @@ export interface Report {
 
 /** Whether the member had applied or acknowledged entries after those in the state. */
 function laterEntries({ remains, appliedIndex, appliedRevision }: Outcome): "none" | "possible" | "lost" {
-  const { log, lastKnownIndex, lacksLog, store } = remains;
-  if (lastKnownIndex > appliedIndex || (store?.lastRevision ?? 0) > appliedRevision || lacksLog) return "lost";
+  const { log, lastKnownIndex, lacksLog } = remains;
+  if (lastKnownIndex > appliedIndex || hasLaterRows(remains, appliedRevision) || lacksLog) return "lost";
   // The log has lost its end, and the store has more. Nothing shows how far the log went.
   if (log.lastKnown < appliedIndex) return "possible";
   return log.isEndDamaged ? "lost" : "none";
@@ -31,7 +31,7 @@ export function mayHaveLostAuth(outcome: Outcome, hasRoot: boolean): boolean {
   const { remains, hasLaterAuth, appliedRevision } = outcome;
   if (laterEntries(outcome) === "none") return hasRoot && remains.isTableDamaged;
   // A table whose end is cut off looks intact, but then the segments are ahead of it.
-  const isTableBehind = remains.isTableDamaged || (remains.store?.lastRevision ?? 0) > appliedRevision;
+  const isTableBehind = remains.isTableDamaged || hasLaterRows(remains, appliedRevision);
   // Authentication cannot be enabled without root.
   return isTableBehind || hasLaterAuth || hasRoot;
 }
@@ -49,8 +49,9 @@ export function reportOf(outcome: Outcome): Report {
       `warning: the state ends with revision ${revision}. If the member has acknowledged later writes, they are lost with the end of ` +
         "its log. The data does not show whether there were any",
     );
-  } else if (losses.length === 0) {
-    lines.push(`no current data is lost: the state ends with revision ${revision}, and the data shows no later write`);
+  } else if (later === "none") {
+    const verdict = losses.length === 0 ? "no current data is lost" : "note";
+    lines.push(`${verdict}: the state ends with revision ${revision}, and the data shows no later write`);
   }
   return { lines, losesCurrentData: losses.length > 0 };
 }

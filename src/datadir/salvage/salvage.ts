@@ -9,6 +9,7 @@
 import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
 import type { Backend, RowSource } from "../../../storage/backend.ts";
 import { closing } from "../../../storage/disk/files.ts";
+import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { mainOf, revisionKey } from "../../../storage/schema.ts";
 import { Holes, type RevisionRange } from "../../../storage/store/remains/holes.ts";
 import type { LogRemains } from "../../../storage/wal/wal-remains.ts";
@@ -18,15 +19,15 @@ import type { StateMachine } from "../../state/machine.ts";
 import { applyWhole, finishCompaction } from "../recovery/apply-whole.ts";
 import { restoreMachine } from "../start/restored-machine.ts";
 import { doubtfulBelow, isOnlyHistory, ReplayGuard } from "./doubts.ts";
-import type { Remains, SalvageDeps } from "./remains.ts";
+import { hasLaterRows, type Remains, type SalvageDeps } from "./remains.ts";
 
 export interface Salvaged {
   /** The last entry whose whole effect the state has. */
   readonly appliedIndex: number;
   /** The revision after that entry. */
   readonly appliedRevision: number;
-  /** The names of the voters after that entry. */
-  readonly voters: readonly string[];
+  /** Whether the cluster has other members after that entry. */
+  readonly hasOtherMembers: boolean;
   /** Whether a readable entry after it shows that authentication was enabled. */
   readonly hasLaterAuth: boolean;
   /** The holes of the base, and those of step 3. */
@@ -35,6 +36,8 @@ export interface Salvaged {
   readonly lostWrites: readonly RevisionRange[];
   /** A key whose last write is below this revision may have an outdated value, or may have been deleted. */
   readonly doubtfulBelow: number;
+  /** The index of the keys, unless step 3 has added rows or a key has a lease that does not exist. */
+  readonly mvcc: Mvcc | undefined;
 }
 
 export async function salvage(
@@ -45,7 +48,7 @@ export async function salvage(
 ): Promise<Salvaged> {
   const base = await copyAndReplay(remains, backend, config, deps);
   const { store, base: source } = remains;
-  if (store === undefined || store.lastRevision <= base.appliedRevision) return base;
+  if (store === undefined || !hasLaterRows(remains, base.appliedRevision)) return base;
   const holes = new Holes();
   let last = base.appliedRevision;
   for await (const rows of store.rowsAfter(base.appliedRevision, source === "store", holes)) {
@@ -66,7 +69,7 @@ export async function salvage(
   };
 }
 
-/** Steps 1 and 2. The index of the keys leaves the memory when this returns. */
+/** Steps 1 and 2. */
 async function copyAndReplay(remains: Remains, backend: Backend, config: Config, deps: SalvageDeps): Promise<Salvaged> {
   const holes = new Holes();
   await copyBase(remains, backend, holes, deps);
@@ -93,14 +96,16 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
       finishCompaction(machine);
     } else hasLaterAuth ||= showsAuth(entry);
   }
+  const members = machine.cluster.members();
   return {
     appliedIndex: machine.appliedIndex,
     appliedRevision: mvcc.currentRevision,
-    voters: machine.cluster.members().flatMap(({ name, role }) => (role === "voter" ? name : [])),
+    hasOtherMembers: members.length > 1 || members.some(({ id }) => id !== (remains.log.memberId ?? id)),
     hasLaterAuth,
     holes: [holes],
     lostWrites,
     doubtfulBelow: below,
+    mvcc: hasLaterRows(remains, mvcc.currentRevision) || !machine.leases.knowsEveryKey ? undefined : mvcc,
   };
 }
 

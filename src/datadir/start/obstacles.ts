@@ -75,7 +75,7 @@ export function errorOf(dirs: DataDirs, obstacle: Obstacle): Error {
       );
     }
     case "nothingToForce":
-      return new ConfigError(
+      return new LostDataError(
         `--force-new-cluster needs the data of a member, but there is no log of one in ${walDir}: start with the ` +
           "--data-dir (and --wal-dir) of a remaining member; quorate inspect DATA-DIR... shows which has the most recent data",
       );

@@ -88,7 +88,7 @@ async function peerAdvice(config: Config, host: Host): Promise<string[]> {
   if (urls.length === 0) return [];
   const answers = await Promise.all(urls.map((url) => askMembers(url, ASK_MS.other, host)));
   const running = urls.filter((_, at) => answers[at] !== undefined && !("error" in answers[at]));
-  const heal = "run quorate heal with the flags of this member, which loses nothing";
+  const heal = "run quorate heal with the flags of this member";
   return running.length > 0
     ? [`Other members are running (${running.join(", ")}), so ${heal}`]
     : [

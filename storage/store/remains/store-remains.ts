@@ -99,6 +99,10 @@ export class StoreRemains {
 
   /** Describes the first damage in each file. Files that a whole table does not list are left from a crash. */
   get damage(): string[] {
+    if (this.isTableOutdated) {
+      const names = this.#listed.flatMap((segment) => (hasRows(segment) ? [] : segment.name)).join(", ");
+      return [this.table.damage ?? `${this.#directory}: its table is outdated, and lists missing files (${names})`];
+    }
     const used = this.#segments.filter(({ record }) => record !== undefined || this.table.whole === undefined);
     return [this.table, ...used].flatMap(({ damage }) => damage ?? []);
   }

@@ -2,10 +2,12 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { isDamage } from "../../../src/datadir/repair/damaged-data.ts";
+import { release } from "../../../src/datadir/start/member-data.ts";
 import { effort } from "../../support/effort.ts";
 import { directoryForTest } from "../../support/fixtures.ts";
 import { createRandom, type Random } from "../../support/random.ts";
-import { type Life, type LivedMember, live } from "./lived-member.ts";
+import { type Life, type LivedMember, live, openData } from "./lived-member.ts";
 import { contentOf, filesIn, fingerprintOf, restore } from "./restored.ts";
 
 const KINDS = {
@@ -74,7 +76,7 @@ async function check(
   if (life.hasAuth && kinds.join() !== "log") expect(isAuthEnabled, context).toBe(true);
   for (const { lease } of pairs.values()) if (lease !== 0n) expect(leases, context).toContain(lease);
 
-  const revision = Number(/(?:ends with|the writes after) revision (\d+)/.exec(report)?.[1] ?? last);
+  const revision = Number(/(?:ends with|the writes after) revision (\d+)/.exec(report)?.[1]);
   // A log whose end has become zeros may look intact.
   if (!kinds.includes("log") && !report.includes("lost: the writes after")) expect(revision, context).toBe(last);
   const hasWholeLog = !life.cutsLog && !kinds.includes("log");
@@ -116,5 +118,8 @@ test.each(seeds)("seed %i", { timeout: 600_000 }, async (seed) => {
     const done: string[] = [];
     for (const kind of kinds) done.push(damage(join(root, "damaged"), kind, random, done[0]));
     await check(member, life, root, kinds, done.join(", and "));
+    // A member logs the command of the restore for these errors.
+    const refusal = await openData(join(root, "damaged")).then(release, (error: unknown) => error);
+    if (refusal !== undefined) expect(isDamage(refusal), `${done}: ${refusal}`).toBe(true);
   }
 });

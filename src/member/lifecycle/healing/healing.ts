@@ -100,7 +100,8 @@ export class Healing {
     this.#isAnnounced = true;
     log.warn({ cause, "data-dir": dataDir }, "healing this member");
     if (urls.size > 0 || isRequested || !join || join.size === 1) return;
-    const advice = "if the cluster has no other member, restore a backup";
+    const advice =
+      "if the cluster has no other member, restore a backup, or its readable data with quorate restore DATA-DIR";
     log.error({ cause, advice }, "this member knows no other one, and waits for a call");
   }
 

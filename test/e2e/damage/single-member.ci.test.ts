@@ -1,0 +1,54 @@
+/** A member without peers serves again with nothing but the commands in its log. */
+import { spawnSync } from "node:child_process";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { archived } from "../../archive/disaster.ts";
+import { type MemberProcess, quorate } from "../../support/cluster.ts";
+import { directoryForTest, startForTest } from "../../support/fixtures.ts";
+
+function typed(command: string, input = "") {
+  const env = { ...process.env, PATH: `${dirname(quorate)}:${process.env.PATH}` };
+  return spawnSync("sh", ["-c", command], { env, input, encoding: "utf8" });
+}
+
+async function refusalOf(member: MemberProcess): Promise<{ advice: string; command: string; "next-command": string }> {
+  return JSON.parse((await member.failToStart()).trimEnd().split("\n").at(-1) as string);
+}
+
+test("the refusal names the archive first, and its commands ask before a loss and keep the old data", async () => {
+  const cluster = await startForTest(1, [`--archive=file://${directoryForTest()}`]);
+  const member = cluster.member(0);
+  await cluster.client().put("a", "1");
+  await archived(cluster);
+  await member.kill("SIGTERM");
+  rmSync(join(member.dataDir, "member/wal"), { recursive: true });
+
+  const { advice, command, "next-command": nextCommand } = await refusalOf(member);
+  expect(advice).toMatch(/^The archive has this data up to revision 2, /);
+  expect((await refusalOf(member.variant(["--heal"]))).command).toBe(command);
+  expect(typed(command)).toMatchObject({ status: 1, stderr: expect.stringContaining("--yes skips the question") });
+  expect(typed(nextCommand).status).not.toBe(0);
+  expect(readdirSync(member.dataDir)).toEqual(["member"]);
+
+  expect(typed(command, "y\n")).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining("the writes after revision 2"),
+  });
+  expect(typed(nextCommand).status).toBe(0);
+  expect(readdirSync(member.dataDir)).toEqual(["before-restore-1", "member"]);
+  await cluster.start();
+  expect(String((await cluster.client().get("a"))?.value)).toBe("1");
+  await cluster.client().put("b", "1");
+});
+
+test("the refusal of a member with peers names them first", async () => {
+  const cluster = await startForTest(2);
+  const member = cluster.member(0);
+  await member.kill("SIGTERM");
+  const path = join(member.dataDir, "member/state/table/CURRENT");
+  writeFileSync(path, readFileSync(path).fill(0));
+  expect((await refusalOf(member)).advice).toContain(
+    `Other members are running (${cluster.member(1).peerUrl}), so run quorate heal`,
+  );
+});
