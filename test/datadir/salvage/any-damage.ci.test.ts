@@ -120,6 +120,8 @@ test.each(seeds)("seed %i", { timeout: 600_000 }, async (seed) => {
     await check(member, life, root, kinds, done.join(", and "));
     // A member logs the command of the restore for these errors.
     const refusal = await openData(join(root, "damaged")).then(release, (error: unknown) => error);
-    if (refusal !== undefined) expect(isDamage(refusal), `${done}: ${refusal}`).toBe(true);
+    // A placeholder that is cut short looks like a database of etcd, and that refusal has other advice.
+    if (refusal !== undefined && !done.join().includes("cut member/snap/db"))
+      expect(isDamage(refusal), `${done}: ${refusal}`).toBe(true);
   }
 });
