@@ -37,6 +37,9 @@ interface Survey {
   readonly used: ByQuota;
   readonly history: ByQuota;
   readonly gains: readonly CompactionGain[];
+  /** The plan depends on these, and they change without a new revision. */
+  readonly hasOwnAlarm: boolean;
+  readonly compacts: boolean;
 }
 
 const SETTING = "--auto-compaction-before-quota";
@@ -49,8 +52,8 @@ const USUAL_REST = { ms: 10_000, share: 0.01 };
 const ALARM_REST = { ms: 1_000, share: 0.1 };
 /** A store that has grown by less is not measured again before that. */
 const GROWTH_SHARE = 0.005;
-/** Without the setting, the alarm waits this long for the share of the history. */
-const EXPLAIN_WAIT_MS = 1_000;
+/** Without the setting, the alarm waits this long for the share of the history. The response to a write waits longer for the alarm. */
+const EXPLAIN_WAIT_MS = 300;
 /** The time for watchers to receive the newest revisions, before a compaction that keeps hardly any history. */
 const LEAP_WAIT_MS = 5_000;
 
@@ -109,8 +112,7 @@ export class HistoryLimit {
       this.#hasWarned = false;
       return;
     }
-    const isCurrent = this.shares !== undefined && this.#survey?.revision === mvcc.currentRevision;
-    if ((isCurrent && !this.#hasFailed) || scope.hasEnded) return;
+    if ((this.#isCurrent && !this.#hasFailed) || scope.hasEnded) return;
     if (mvcc.pendingCompaction === undefined && this.#isDue()) void this.#check();
     else this.#pause();
   }
@@ -123,7 +125,7 @@ export class HistoryLimit {
     const { mvcc, scope, isRemoving } = this.#deps;
     if (mvcc.pendingCompaction !== undefined) return this.#compacts && isRemoving();
     if (!this.#compacts) {
-      if (this.shares !== undefined && this.#survey?.revision === mvcc.currentRevision) return false;
+      if (this.#isCurrent) return false;
       const wait = scope.child();
       await Promise.race([this.#check(), wait.sleep(EXPLAIN_WAIT_MS)]).finally(() => wait.end());
       return false;
@@ -138,6 +140,13 @@ export class HistoryLimit {
     if (this.#hasFailed) throw errors.timeout;
     const survey = this.#survey;
     return survey === undefined || QUOTAS.every((name) => canHelp(this.#usage(survey, name, costBytes)));
+  }
+
+  get #isCurrent(): boolean {
+    const { mvcc, hasOwnAlarm } = this.#deps;
+    const survey = this.#survey;
+    if (survey?.revision !== mvcc.currentRevision || survey.compactRevision !== mvcc.compactRevision) return false;
+    return survey.hasOwnAlarm === hasOwnAlarm() && survey.compacts === this.#compacts;
   }
 
   get #compacts(): boolean {
@@ -208,7 +217,7 @@ export class HistoryLimit {
 
   /** Returns undefined if a compaction changes the history meanwhile. */
   async #measure(): Promise<Survey | undefined> {
-    const { env, scope, mvcc, flushed } = this.#deps;
+    const { env, scope, mvcc, flushed, hasOwnAlarm } = this.#deps;
     // Changes that are not flushed count uncompressed.
     await flushed();
     const startedAt = env.now();
@@ -223,7 +232,8 @@ export class HistoryLimit {
     } while (!walk.slice(SLICE_WORK / ITEM_WORK));
     this.#surveyMs = env.now() - startedAt;
     const gains = walk.gains();
-    return { revision, compactRevision, used, gains, history: byQuota((name) => gains.at(-1)?.[name] ?? 0) };
+    const history = byQuota((name) => gains.at(-1)?.[name] ?? 0);
+    return { revision, compactRevision, used, gains, history, hasOwnAlarm: hasOwnAlarm(), compacts: this.#compacts };
   }
 
   #warnIfDue({ used }: Survey): void {

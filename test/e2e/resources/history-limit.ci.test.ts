@@ -100,6 +100,17 @@ test("current data that fills the quota is not compacted for nothing, and a dele
   await client.put("k", VALUE);
 });
 
+test("the alarm for a write that is too large ends, although the store does not change", async () => {
+  const cluster = await startForTest(1, [QUOTA, SETTING]);
+  const [member, client] = [cluster.member(0), cluster.client()];
+  await put(client, 44, (i) => `k${i}`);
+  await put(client, 4, () => "k0");
+  await expect(client.put("large", VALUE.repeat(10))).rejects.toThrow("database space exceeded");
+  await member.logged(RAISED);
+  await until(async () => (await alarmsOf(client)).length === 0);
+  await client.put("k0", VALUE);
+});
+
 test("a follower with a smaller quota compacts, even if the leader runs etcd", async () => {
   const flags = ({ name }: { name: string }) => (name === "m2" ? [...NEVER_LEADS, QUOTA, SETTING] : []);
   const cluster = await startForTest(2, flags, [etcdBinary, quorate]);
