@@ -26,5 +26,5 @@ test("after two exceptions in one entry, a member names it, and its command cont
   await refuses("not a whole number", source, "--before-entry=");
   await refuses("needs the URL of an archive", source, "--before-entry=3", "--to-revision=2");
   await refuses("needs the data directory", quorate, "--before-entry=3");
-  await refuses("needs --before-entry", source, "--source-wal-dir=wal");
+  await refuses("--source-wal-dir needs the data directory", quorate, "--source-wal-dir=wal");
 });
