@@ -91,6 +91,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "wal-segment-bytes",
   "adopt-etcd",
   "auto-disarm-nospace",
+  "auto-compaction-before-quota",
   "grpc-processes",
   "client-cert-allowed-cn",
 ]);
