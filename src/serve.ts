@@ -8,7 +8,7 @@ import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
 import type { PeerOptions } from "./config/peer-options.ts";
 import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
-import { isDamage } from "./datadir/repair/damaged-data.ts";
+import { isRestorable } from "./datadir/repair/damaged-data.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
@@ -134,7 +134,7 @@ class AdvisedError extends Error {
 /** Returns a handler that throws the error again, with the way to the readable data if the error is about damage. */
 function advising(config: Config, host: Host): (error: unknown) => Promise<never> {
   return async (error) => {
-    if (!isDamage(error)) throw error;
+    if (!isRestorable(error)) throw error;
     // A disk that fails again must not hide the first error.
     const fields = await restoreAdvice(config, host, Boolean(process.env["QUORATE_IN_IMAGE"])).catch(
       (cause: unknown) => ({

@@ -37,4 +37,9 @@ export const RESTORE_OPTIONS: readonly Option[] = [
   ["source-wal-dir", "", "for a data directory: the --wal-dir of that member, if it has one"],
   ["root-password-file", "", "for a data directory: enable authentication, with this password for root"],
   ["yes", "false", "for a data directory: do not ask before current data is given up"],
+  [
+    "without-auth",
+    "false",
+    "for a data directory: confirm that the cluster had no authentication, if the damage hides that",
+  ],
 ];

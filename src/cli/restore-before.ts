@@ -70,10 +70,18 @@ export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<
   );
 }
 
-/** Clients may have seen the revisions of entries that the restored state lacks. */
-export function bumpOf({ config, bumpRevision, given }: Arguments): number | ((latest: number) => number) {
-  if (given.has("bump-revision")) return bumpRevision;
-  return (latest) => raisedForRestore(latest, config.initialCluster.length, Date.now()) - latest;
+/** Clients may have seen the revisions of entries that the restored state lacks. `shown` returns the highest revision in the source. */
+export function bumpOf(
+  { config, bumpRevision, given }: Arguments,
+  shown = () => 0,
+): number | ((latest: number) => number) {
+  const isGiven = given.has("bump-revision");
+  if (isGiven && bumpRevision === 0) return 0;
+  return (latest) => {
+    const known = Math.max(latest, shown());
+    if (isGiven) return known - latest + bumpRevision;
+    return raisedForRestore(known, config.initialCluster.length, Date.now()) - latest;
+  };
 }
 
 /** In an archive, the new history replaces the former one, unless that has entries after `index`. */

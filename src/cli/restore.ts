@@ -16,7 +16,7 @@ import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { RESTORE_OPTIONS } from "./make-options.ts";
 import { restoreBefore } from "./restore-before.ts";
-import { isDataDirectory, restoreDirectory } from "./restore-directory.ts";
+import { isDataDirectory, keepingDrill, restoreDirectory } from "./restore-directory.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export const restore = makerCommand({
@@ -45,13 +45,13 @@ export const restore = makerCommand({
   async make(args, deps) {
     const { source, given } = args;
     const isDirectory = !isArchiveUrl(source) && (await isDataDirectory(source, deps.sourceDisk));
-    if (isDirectory && !given.has("before-entry")) return await restoreDirectory(args, deps);
-    if (given.has("root-password-file")) {
-      throw new UsageError(
-        "--root-password-file needs the data directory of a member as the source, and no --before-entry",
-      );
+    if (isDirectory && !given.has("before-entry")) return await restoreDirectory(args, await keepingDrill(args, deps));
+    for (const name of ["root-password-file", "without-auth"]) {
+      if (given.has(name))
+        throw new UsageError(`--${name} needs the data directory of a member as the source, and no --before-entry`);
     }
-    if (given.has("before-entry")) return await restoreBefore(args, deps);
+    if (given.has("before-entry"))
+      return await restoreBefore(args, isDirectory ? await keepingDrill(args, deps) : deps);
     if (given.has("source-wal-dir"))
       throw new UsageError("--source-wal-dir needs the data directory of a member as the source");
     if (isArchiveUrl(source)) return await restoreUrl(args, deps);

@@ -50,6 +50,11 @@ export class LogRemains {
     return log;
   }
 
+  /** Stands for a log that must not be used. */
+  static none(disk: Disk): LogRemains {
+    return new LogRemains(disk, []);
+  }
+
   get exists(): boolean {
     return this.#segments.length > 0;
   }

@@ -53,6 +53,11 @@ export async function findEtcdData(disk: Disk, { dataDir, walDir }: DataDirs): P
   return isByMistake ? undefined : { database, log, hasState };
 }
 
+/** A placeholder that is cut short looks like a damaged database. The other files then show that the data is from Quorate. */
+export function mayBeDamagedPlaceholder({ database, hasState, log }: EtcdData): boolean {
+  return database !== undefined && database.content === undefined && (hasState || log === "quorate");
+}
+
 /** Whether `snap` contains a database. During an adoption, `snap` is a file (adoption.ts). */
 export async function hasEtcdDatabase(disk: Disk, memberDir: string): Promise<boolean> {
   const names = await ignoring(["ENOTDIR"], disk.list(`${memberDir}/snap`));

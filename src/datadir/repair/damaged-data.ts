@@ -35,6 +35,14 @@ export function isDamage(error: unknown): error is Error {
   return error instanceof WalDamagedError || error instanceof LostDataError || isStoreDamage(error);
 }
 
+/** The files do not fit together. The settings may be wrong, so the member must not heal by itself. */
+export class MismatchError extends ConfigError {}
+
+/** Whether `quorate restore DATA-DIR` is a way out of this error. */
+export function isRestorable(error: unknown): error is Error {
+  return isDamage(error) || error instanceof MismatchError;
+}
+
 export function incomingDirOf({ dataDir }: RepairPlaces): string {
   return `${dataDir}/${INCOMING}`;
 }

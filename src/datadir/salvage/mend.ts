@@ -12,7 +12,7 @@ import { keyText } from "../../api/key-text.ts";
 import { AuthState, ROOT } from "../../state/auth/auth-state.ts";
 import { rowsBesideKeys } from "../start/restored-machine.ts";
 import { isEmptied } from "./doubts.ts";
-import type { Remains, SalvageDeps } from "./remains.ts";
+import { indexLimit, type Remains, type SalvageDeps } from "./remains.ts";
 import type { Salvaged } from "./salvage.ts";
 
 /** Long enough for clients to return and renew their leases. Without a lease, their locks would never be released. */
@@ -54,7 +54,7 @@ export async function mendKeys(
   };
   const { mvcc, leased } = salvaged.mvcc
     ? { mvcc: salvaged.mvcc, leased: new Map<string, bigint>() }
-    : await restoreMvcc(backend, onRows);
+    : await restoreMvcc(backend, onRows, indexLimit());
   const revision = mvcc.currentRevision;
   const lost: string[] = [];
   await writeNewFile(disk, listPath, listKeys(mvcc, salvaged, lists, lost));

@@ -26,14 +26,17 @@ function laterEntries({ remains, appliedIndex, appliedRevision }: Outcome): "non
   return log.isEndDamaged ? "lost" : "none";
 }
 
-/** For a state without authentication: whether the member may have enabled it in changes that are lost. */
-export function mayHaveLostAuth(outcome: Outcome, hasRoot: boolean): boolean {
-  const { remains, hasLaterAuth, appliedRevision } = outcome;
-  if (laterEntries(outcome) === "none") return hasRoot && remains.isTableDamaged;
-  // A table whose end is cut off looks intact, but then the segments are ahead of it.
-  const isTableBehind = remains.isTableDamaged || hasLaterRows(remains, appliedRevision);
+/**
+ * For a state without authentication: whether the member may have enabled it in changes that are lost. It is `likely` if the data
+ * has a trace of it, and `unknown` if the data only shows a loss.
+ */
+export function lostAuth(outcome: Outcome, hasRoot: boolean): "no" | "unknown" | "likely" {
+  const { remains, hasLaterAuth } = outcome;
+  const later = laterEntries(outcome);
+  if (later === "none") return hasRoot && remains.isTableDamaged ? "likely" : "no";
   // Authentication cannot be enabled without root.
-  return isTableBehind || hasLaterAuth || hasRoot;
+  if (hasRoot || hasLaterAuth) return "likely";
+  return later === "lost" || remains.isTableDamaged ? "unknown" : "no";
 }
 
 export function reportOf(outcome: Outcome): Report {
@@ -47,7 +50,7 @@ export function reportOf(outcome: Outcome): Report {
   if (later === "possible") {
     lines.push(
       `warning: the state ends with revision ${revision}. If the member has acknowledged later writes, they are lost with the end of ` +
-        "its log. The data does not show whether there were any",
+        "its log. The data does not show whether there were any. If they have enabled authentication, enable it again",
     );
   } else if (later === "none") {
     const verdict = losses.length === 0 ? "no current data is lost" : "note";

@@ -10,7 +10,7 @@ import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
 import type { Backend, RowSource } from "../../../storage/backend.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
-import { mainOf, revisionKey } from "../../../storage/schema.ts";
+import { mainOf, parseMemberKey, revisionKey } from "../../../storage/schema.ts";
 import { Holes, type RevisionRange } from "../../../storage/store/remains/holes.ts";
 import type { LogRemains } from "../../../storage/wal/wal-remains.ts";
 import type { Config } from "../../config/config.ts";
@@ -19,15 +19,17 @@ import type { StateMachine } from "../../state/machine.ts";
 import { applyWhole, finishCompaction } from "../recovery/apply-whole.ts";
 import { restoreMachine } from "../start/restored-machine.ts";
 import { doubtfulBelow, isOnlyHistory, ReplayGuard } from "./doubts.ts";
-import { hasLaterRows, type Remains, type SalvageDeps } from "./remains.ts";
+import { hasLaterRows, indexLimit, isRaisedBetween, type Remains, type SalvageDeps } from "./remains.ts";
+
+const MEMBER_ROWS = "members/";
 
 export interface Salvaged {
   /** The last entry whose whole effect the state has. */
   readonly appliedIndex: number;
   /** The revision after that entry. */
   readonly appliedRevision: number;
-  /** Whether the cluster has other members after that entry. */
-  readonly hasOtherMembers: boolean;
+  /** Whether the cluster has other members after that entry. Undefined if the damage hides that. */
+  readonly hasOtherMembers: boolean | undefined;
   /** Whether a readable entry after it shows that authentication was enabled. */
   readonly hasLaterAuth: boolean;
   /** The holes of the base, and those of step 3. */
@@ -79,14 +81,17 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
   if (missingEnd !== undefined && isEndKnown)
     backend.put("key", revisionKey(missingEnd, holes.lastMissingSub), Buffer.alloc(0));
   await backend.flush();
-  const machine = await restoreMachine(backend, config, deps.progress.log);
+  const checkIndex = indexLimit();
+  const machine = await restoreMachine(backend, config, deps.progress.log, checkIndex);
   const { mvcc } = machine;
   const onSlice = () => report(deps, "looking for the keys of the damaged revisions in", backend.inUseBytes);
   const lostWrites = (await isOnlyHistory(holes, backend, mvcc, onSlice)) ? [] : holes.ranges;
   const below = doubtfulBelow({ ranges: lostWrites, compactedBelow: holes.compactedBelow }, mvcc);
   const guard = new ReplayGuard(mvcc, holes, lostWrites.length > 0 ? below : undefined);
-  const mayReplay = remains.continuesWithLog && isEndKnown;
+  const isBeforeRaise = isRaisedBetween(mvcc.currentRevision, remains.lastKnownRevision);
+  const mayReplay = remains.continuesWithLog && isEndKnown && !isBeforeRaise;
   let hasLaterAuth = false;
+  let hasLaterConfChange = false;
   let readBytes = 0;
   for await (const entry of remains.log.entriesAfter(machine.appliedIndex)) {
     readBytes += entry.data.length;
@@ -94,19 +99,37 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
     if (mayReplay && isNext(entry, machine, remains.log) && guard.admits(entry)) {
       await applyWhole({ machine, backend }, entry, config.limits);
       finishCompaction(machine);
-    } else hasLaterAuth ||= showsAuth(entry);
+      checkIndex(mvcc.heapBytes);
+    } else {
+      hasLaterAuth ||= showsAuth(entry);
+      hasLaterConfChange ||= entry.type !== ENTRY_NORMAL;
+    }
   }
-  const members = machine.cluster.members();
   return {
     appliedIndex: machine.appliedIndex,
     appliedRevision: mvcc.currentRevision,
-    hasOtherMembers: members.length > 1 || members.some(({ id }) => id !== (remains.log.memberId ?? id)),
+    hasOtherMembers: hasOtherMembers(remains, machine, hasLaterConfChange),
     hasLaterAuth,
     holes: [holes],
     lostWrites,
     doubtfulBelow: below,
     mvcc: hasLaterRows(remains, mvcc.currentRevision) || !machine.leases.knowsEveryKey ? undefined : mvcc,
   };
+}
+
+/** Returns undefined if no file shows another member, but the damage may hide one. */
+function hasOtherMembers(remains: Remains, machine: StateMachine, hasLaterConfChange: boolean): boolean | undefined {
+  const ids = new Set(machine.cluster.members().map(({ id }) => id));
+  const isTableLost = remains.isTableDamaged && machine.appliedIndex < remains.lastKnownIndex;
+  const isOutdated = ids.size === 0 || isTableLost || hasLaterRows(remains, machine.mvcc.currentRevision);
+  if (isOutdated) {
+    for (const key of remains.store?.table.rows.keys() ?? []) {
+      if (key.startsWith(MEMBER_ROWS)) ids.add(parseMemberKey(key.slice(MEMBER_ROWS.length)));
+    }
+  }
+  if (remains.log.memberId !== undefined) ids.add(remains.log.memberId);
+  if (ids.size > 1) return true;
+  return isOutdated || hasLaterConfChange ? undefined : false;
 }
 
 async function copyBase(remains: Remains, backend: Backend, holes: Holes, deps: SalvageDeps): Promise<void> {

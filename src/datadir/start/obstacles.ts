@@ -5,11 +5,12 @@
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
+import { findEtcdData, mayBeDamagedPlaceholder } from "../etcd/etcd-data.ts";
 import { etcdDataRefusal } from "../etcd/etcd-refusal.ts";
 import { hasPlaceholder } from "../etcd/placeholder.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, hasLog, hasStore, memberDirOf, stateFiles } from "../files/state-files.ts";
-import { HEAL_ADVICE, LostDataError } from "../repair/damaged-data.ts";
+import { HEAL_ADVICE, LostDataError, MismatchError } from "../repair/damaged-data.ts";
 
 export type Obstacle =
   /** The store or the log has failed a check. */
@@ -27,14 +28,19 @@ export type Obstacle =
   | { readonly kind: "nothingToForce" }
   /** A crash has torn the entries of a forced cluster, which begin at this index. */
   | { readonly kind: "tornForce"; readonly index: number }
-  /** The data is that of an etcd; store and log have different histories; this member cannot run the version of the cluster. */
-  | { readonly kind: "etcdData" | "foreignLog" | "otherVersion"; readonly reason: string };
+  /** The data is that of an etcd, or only looks so because the placeholder is damaged. */
+  | { readonly kind: "etcdData"; readonly reason: string; readonly mayBeOwn?: boolean }
+  /** Store and log have different histories; this member cannot run the version of the cluster. */
+  | { readonly kind: "foreignLog" | "otherVersion"; readonly reason: string };
 
 /** Only reads, and takes no lock. */
 export async function findObstacle(disk: Disk, config: Config): Promise<Obstacle | undefined> {
   if (await hasMark(disk, config, MARKS.healing)) return { kind: "halfHealed" };
   const reason = await etcdDataRefusal(disk, config);
-  if (reason !== undefined) return { kind: "etcdData", reason };
+  if (reason !== undefined) {
+    const found = await findEtcdData(disk, config);
+    return { kind: "etcdData", reason, mayBeOwn: found !== undefined && mayBeDamagedPlaceholder(found) };
+  }
   if (await hasLog(disk, config)) return undefined;
   if (config.forceNewCluster) return { kind: "nothingToForce" };
   if (await hasStore(disk, config)) return undefined;
@@ -69,10 +75,10 @@ export function errorOf(dirs: DataDirs, obstacle: Obstacle): Error {
       const [content, otherwise] = obstacle.mayBeRestore
         ? ["the remains of an interrupted restore or repair", "move the directory away and restore or heal it again"]
         : ["the data of a member", "move the directory away and heal the member if its log is lost"];
-      return new ConfigError(
+      const message =
         `${dataDir} contains ${content}, and there is no log in ${walDir}: set the --wal-dir of this member, or ` +
-          `${otherwise}; nothing was changed`,
-      );
+        `${otherwise}; nothing was changed`;
+      return obstacle.mayBeRestore ? new ConfigError(message) : new MismatchError(message);
     }
     case "nothingToForce":
       return new LostDataError(
@@ -85,8 +91,9 @@ export function errorOf(dirs: DataDirs, obstacle: Obstacle): Error {
           "this member with --force-new-cluster again to complete it; nothing was changed",
       );
     case "foreignLog":
-      return new ConfigError(`${obstacle.reason}; nothing was changed`);
+      return new MismatchError(`${obstacle.reason}; nothing was changed`);
     case "etcdData":
+      return obstacle.mayBeOwn ? new MismatchError(obstacle.reason) : new ConfigError(obstacle.reason);
     case "otherVersion":
       return new ConfigError(obstacle.reason);
   }

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isDamage } from "../../../src/datadir/repair/damaged-data.ts";
+import { isRestorable } from "../../../src/datadir/repair/damaged-data.ts";
 import { release } from "../../../src/datadir/start/member-data.ts";
 import { effort } from "../../support/effort.ts";
 import { directoryForTest } from "../../support/fixtures.ts";
@@ -63,7 +63,8 @@ async function check(
   const before = fingerprintOf(source);
   let result = await restore(source, target, "--yes");
   if (result.err.includes("needs a password for root")) {
-    result = await restore(source, target, "--yes", `--root-password-file=${join(root, "password")}`);
+    const answer = life.hasAuth ? `--root-password-file=${join(root, "password")}` : "--without-auth";
+    result = await restore(source, target, "--yes", answer);
   }
   const report = result.err;
   const context = `${done}\n${report}`;
@@ -73,7 +74,7 @@ async function check(
   const { pairs, listed, leases, isAuthEnabled, revision: raised } = await contentOf(target);
   const last = member.data.machine.mvcc.currentRevision;
   expect(raised, context).toBeGreaterThan(last + 1e9 - 1_000);
-  if (life.hasAuth && kinds.join() !== "log") expect(isAuthEnabled, context).toBe(true);
+  expect(isAuthEnabled, context).toBe(life.hasAuth);
   for (const { lease } of pairs.values()) if (lease !== 0n) expect(leases, context).toContain(lease);
 
   const revision = Number(/(?:ends with|the writes after) revision (\d+)/.exec(report)?.[1]);
@@ -120,8 +121,6 @@ test.each(seeds)("seed %i", { timeout: 600_000 }, async (seed) => {
     await check(member, life, root, kinds, done.join(", and "));
     // A member logs the command of the restore for these errors.
     const refusal = await openData(join(root, "damaged")).then(release, (error: unknown) => error);
-    // A placeholder that is cut short looks like a database of etcd, and that refusal has other advice.
-    if (refusal !== undefined && !done.join().includes("cut member/snap/db"))
-      expect(isDamage(refusal), `${done}: ${refusal}`).toBe(true);
+    if (refusal !== undefined) expect(isRestorable(refusal), `${done}: ${refusal}`).toBe(true);
   }
 });

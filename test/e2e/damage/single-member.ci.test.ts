@@ -3,6 +3,9 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
+import { supersededMark } from "../../../src/datadir/files/markers.ts";
+import { readHistoryFile } from "../../../src/datadir/history/history-file.ts";
+import { nodeDisk } from "../../../storage/disk/node-disk.ts";
 import { archived } from "../../archive/disaster.ts";
 import { type MemberProcess, quorate } from "../../support/cluster.ts";
 import { directoryForTest, startForTest } from "../../support/fixtures.ts";
@@ -33,13 +36,26 @@ test("the refusal names the archive first, and its commands ask before a loss an
 
   expect(typed(command, "y\n")).toMatchObject({
     status: 0,
-    stderr: expect.stringContaining("the writes after revision 2"),
+    stderr: expect.stringMatching(/the writes after revision 2[\s\S]*WITHOUT authentication\?/),
   });
   expect(typed(nextCommand).status).toBe(0);
   expect(readdirSync(member.dataDir)).toEqual(["before-restore-1", "member"]);
   await cluster.start();
   expect(String((await cluster.client().get("a"))?.value)).toBe("1");
   await cluster.client().put("b", "1");
+});
+
+test("the refusal of a damaged placeholder has the command, which asks before it restores superseded data", async () => {
+  const cluster = await startForTest(1);
+  const member = cluster.member(0);
+  await cluster.client().put("a", "1");
+  await member.kill("SIGTERM");
+  writeFileSync(join(member.dataDir, "member/snap/db"), "");
+  const { command } = await refusalOf(member);
+  const { history } = await readHistoryFile(nodeDisk, join(member.dataDir, "member"));
+  writeFileSync(join(member.dataDir, "member", supersededMark(history?.id ?? "")), "");
+  expect(typed(command)).toMatchObject({ status: 1, stderr: expect.stringContaining("this data is superseded") });
+  expect(typed(command, "y\n")).toMatchObject({ status: 0, stdout: expect.stringContaining("1 key") });
 });
 
 test("the refusal of a member with peers names them first", async () => {
