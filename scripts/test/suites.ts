@@ -155,5 +155,5 @@ export const ISOLATED = [
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
   "services/accounting",
   "simulator/{simulator,world,joining/*,mutants/*}",
-  "storage/{disk-usage,hash,long-histories,mvcc,row-cache,synced-writes}",
+  "storage/{disk-usage,hash,history-sizes,long-histories,mvcc,row-cache,synced-writes}",
 ];
