@@ -132,6 +132,15 @@ export async function stateToOpen(disk: Disk, dirs: DataDirs): Promise<string> {
   return (await findDecided(disk, dirs, startOfLog))?.staged ?? stateFiles(memberDirOf(dirs)).state;
 }
 
+/** A crash during the installation of a snapshot leaves the store under another name, and a damaged log may not say which. */
+export async function stateToSalvage(disk: Disk, dirs: DataDirs): Promise<string> {
+  const usual = await stateToOpen(disk, dirs);
+  if ((await disk.list(usual)).length > 0) return usual;
+  const names = await disk.list(memberDirOf(dirs));
+  const other = names.findLast((name) => /^state-[0-9a-f-]+$/.test(name)) ?? names.find((name) => name === "state.old");
+  return other === undefined ? usual : `${memberDirOf(dirs)}/${other}`;
+}
+
 /** `startOfLog` is only called if there is a staged store, because it reads the whole log. */
 async function findDecided(disk: Disk, dirs: DataDirs, startOfLog: () => Promise<LogPoint | undefined>) {
   const received = (await disk.list(memberDirOf(dirs))).filter((name) => NAMED_STATE.test(name));

@@ -16,7 +16,7 @@ import { LogRemains } from "../../../storage/wal/wal-remains.ts";
 import type { Progress } from "../../platform/logging/progress.ts";
 import { heapLimitBytes, mib, stateQuotaBytes } from "../../platform/process/heap-limit.ts";
 import { storedPoint } from "../../state/open-machine.ts";
-import { stateToOpen } from "../files/install.ts";
+import { stateToSalvage } from "../files/install.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, memberDirOf } from "../files/state-files.ts";
 import { readOwnHistory } from "../history/own-history.ts";
@@ -80,7 +80,7 @@ export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promis
   const isMarked = (await hasMarker(MARKS.lostEntries)) || (await hasMarker(MARKS.damagedLog));
   // A store from another member may differ from the result of this member's log.
   const reachOfLog = (await hasMarker(MARKS.rebuilt)) ? 0 : log.reachFrom(0);
-  const { store: latest, olderStore, point, damage } = await surveyStore(await storeOf(source, disk), deps);
+  const { store: latest, olderStore, point, damage } = await surveyStore(await stateToSalvage(disk, source), deps);
   const store = latest && ((await rolledBack(latest, log, deps)) ?? latest);
   const isWhole = point.index > 0 && (olderStore !== undefined || store?.table.whole !== undefined);
   const isForeign = isWhole && log.contradicts(point);
@@ -122,15 +122,6 @@ export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promis
 function baseOf(isWhole: boolean, store: StoreRemains | undefined, isLogEnough: boolean): Remains["base"] {
   if (!isWhole || (isLogEnough && store?.hasLostRows)) return "empty";
   return store?.isTableOutdated ? "users" : "store";
-}
-
-/** A crash during the installation of a snapshot leaves the store under another name, and a damaged log may not say which. */
-async function storeOf(source: DataDirs, disk: Disk): Promise<string> {
-  const usual = await stateToOpen(disk, source);
-  if ((await disk.list(usual)).length > 0) return usual;
-  const names = await disk.list(memberDirOf(source));
-  const other = names.findLast((name) => /^state-[0-9a-f-]+$/.test(name)) ?? names.find((name) => name === "state.old");
-  return other === undefined ? usual : `${memberDirOf(source)}/${other}`;
 }
 
 type Surveyed = Partial<Pick<Remains, "store" | "olderStore">> & { point: LogPoint; damage: string[] };

@@ -6,7 +6,8 @@ import { historyIdOf } from "../../archive/objects.ts";
 import { readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { isLogApart, quoted } from "../../datadir/etcd/etcd-refusal.ts";
-import { hasStore, logFilesIn } from "../../datadir/files/state-files.ts";
+import { stateToSalvage } from "../../datadir/files/install.ts";
+import { logFilesIn } from "../../datadir/files/state-files.ts";
 import { readOwnHistory } from "../../datadir/history/own-history.ts";
 import { askMembers } from "../../datadir/start/join.ts";
 import { withTimeout } from "../../replication/timers.ts";
@@ -31,8 +32,8 @@ export async function restoreAdvice(
   host: Host,
   isInImage: boolean,
 ): Promise<RestoreAdvice | undefined> {
-  if (!(await hasStore(host.disk, config)) && (await logFilesIn(host.disk, config.walDir)).length === 0)
-    return undefined;
+  const storeFiles = await host.disk.list(await stateToSalvage(host.disk, config));
+  if (storeFiles.length === 0 && (await logFilesIn(host.disk, config.walDir)).length === 0) return undefined;
   const better = (await Promise.all([peerAdvice(config, host), archiveAdvice(config, host)])).flat();
   const [dataDir, walDir] = [resolve(config.dataDir), resolve(config.walDir)];
   // The new directories are inside the old ones, which may be the only places where the member can write.

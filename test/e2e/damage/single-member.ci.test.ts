@@ -1,6 +1,6 @@
 /** A member without peers serves again with nothing but the commands in its log. */
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { supersededMark } from "../../../src/datadir/files/markers.ts";
@@ -55,6 +55,17 @@ test("the refusal of a damaged placeholder has the command, which asks before it
   const { history } = await readHistoryFile(nodeDisk, join(member.dataDir, "member"));
   writeFileSync(join(member.dataDir, "member", supersededMark(history?.id ?? "")), "");
   expect(typed(command)).toMatchObject({ status: 1, stderr: expect.stringContaining("this data is superseded") });
+  expect(typed(command, "y\n")).toMatchObject({ status: 0, stdout: expect.stringContaining("1 key") });
+});
+
+test("the refusal has the command if only the store from before a snapshot is left", async () => {
+  const cluster = await startForTest(1);
+  const member = cluster.member(0);
+  await cluster.client().put("a", "1");
+  await member.kill("SIGTERM");
+  rmSync(join(member.dataDir, "member/wal"), { recursive: true });
+  renameSync(join(member.dataDir, "member/state"), join(member.dataDir, "member/state.old"));
+  const { command } = await refusalOf(member);
   expect(typed(command, "y\n")).toMatchObject({ status: 0, stdout: expect.stringContaining("1 key") });
 });
 
