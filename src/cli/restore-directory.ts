@@ -73,6 +73,7 @@ export async function restoreDirectory(args: Arguments, deps: SourceDeps): Promi
     const betterSources = await betterSourcesOf(place, history, outcome, disk);
     for (const line of [...betterSources, ...lines]) progress.say(line);
     const isAuthUnknown = await protect(backend, outcome, password, config.bcryptCost);
+    if (password !== undefined) progress.say("note: in the new cluster, root has the password of --root-password-file");
     if (isAuthUnknown && !isWithoutAuth) await confirmOpenCluster(isConfirmed, deps);
     else if ((losesCurrentData || betterSources.length > 0) && !isConfirmed) await confirm("Restore this state?", deps);
     return history && descentOf(history, outcome.appliedIndex);
