@@ -150,6 +150,7 @@ export const ISOLATED = [
   "{archive,chaos,client,conformance,docker,doctor,e2e,embed,explore,release,scripts,shapes,stress}/*",
   "cli/{audit,help,etcdctl/channel,etcdctl/program}",
   "client-port/rpc/http2/unsent-queue",
+  "datadir/salvage/salvage",
   "member/{leases/lease-memory,lifecycle/runner}",
   "peer/{peer-listener,tls}",
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
