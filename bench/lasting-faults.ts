@@ -18,7 +18,7 @@ import { chosenParts } from "./peers/parts.ts";
 
 const USAGE = `usage: node --import tsx bench/lasting-faults.ts [FLAG...] [FAULT | ROLE | FAULT.ROLE]...
 
-Measures whether clients are served while one of three members has a fault. docs/chaos.md has the method.
+Measures whether clients are served while one of three members has a fault. test/chaos/README.md has the method.
 Needs a build, Go and Linux 5.19. Exits with 1 if a client of Quorate is not served, or a row is invalid.
 The roles are leader and follower. The faults are: ${Object.keys(LASTING_FAULTS).join(", ")}.
 

@@ -1,4 +1,4 @@
-/** `npm run chaos`, see docs/chaos.md. Exits with 1 if a round fails, and with 2 for a wrong command line. */
+/** `npm run chaos`, see README.md. Exits with 1 if a round fails, and with 2 for a wrong command line. */
 
 import { spawn, spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";

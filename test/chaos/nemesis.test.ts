@@ -13,9 +13,9 @@ import { root } from "./programs.ts";
 
 const faults = Object.keys(FAULTS);
 
-test("the manual names every fault", () => {
-  const manual = readFileSync(join(root, "docs/chaos.md"), "utf8");
-  expect(faults.filter((fault) => !manual.includes(`\`${fault}\``))).toEqual([]);
+test("the README names every fault", () => {
+  const readme = readFileSync(join(root, "test/chaos/README.md"), "utf8");
+  expect(faults.filter((fault) => !readme.includes(`\`${fault}\``))).toEqual([]);
 });
 
 test.for(mistakes)("the place of $name exists once", (mistake) => {

@@ -14,11 +14,7 @@ import { projectFiles } from "../support/project-files.ts";
 
 export const LAST_LINE = "\ntestThatBlocksRan(import.meta.url);\n";
 
-/** The commands on these pages start tests and measurements. */
-const FOR_CONTRIBUTORS = /^docs\/(bench|chaos|simulation|stress)\.md$/;
-
 const BLOCKS = projectFiles(/^(README|docs\/.*)\.md$/)
-  .filter((page) => !FOR_CONTRIBUTORS.test(page))
   .flatMap((page) => [...readFileSync(join(root, page), "utf8").matchAll(/^( *)```(\w*).*\n([\s\S]*?)\n *```$/gm)])
   .map(([, indent, language = "", lines = ""]) => ({
     language: language.replace(/^(bash|shell|console)$/, "sh"),

@@ -8,7 +8,7 @@ import { Stage } from "./stage.ts";
 
 const USAGE = `usage: npm run shapes -- [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--patient] [--verbose]
 
-Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (docs/stress.md).
+Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (test/shapes/README.md).
 
   --minutes N   begins new rounds for this long
   --rounds N    runs this many rounds (default 1)

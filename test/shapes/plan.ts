@@ -14,7 +14,7 @@ interface Cycle {
   readonly at: readonly number[];
 }
 
-/** docs/stress.md describes them. */
+/** README.md describes them. */
 const CONDITIONS = {
   absence: { period: 7, at: [0, 2, 4] },
   distance: { period: 5, at: [1, 4] },

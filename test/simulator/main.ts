@@ -1,4 +1,4 @@
-/** `npm run simulate`, see docs/simulation.md. */
+/** `npm run simulate`, see README.md. */
 
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
