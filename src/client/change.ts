@@ -1,6 +1,7 @@
 import { decode } from "../../proto/codec.ts";
 import type { WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
+import { withJsonForm } from "./json-form.ts";
 import { keyBytes, keyText } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError, errorOfStatusText } from "./request-error.ts";
@@ -29,7 +30,10 @@ const DELETE = 1;
 export function changeOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Change<Value> {
   const { type, kv, prevKv } = decode(Event, encoded);
   const before = prevKv.length > 0 && { previous: pairOf(prevKv, scope) };
-  if (type !== DELETE) return { type: "put", ...pairOf(kv, scope), ...before };
+  if (type !== DELETE) {
+    const change: PutChange<Value> = { type: "put", ...pairOf(kv, scope), ...before };
+    return change.lease === undefined ? change : withJsonForm(change);
+  }
   const { key: stored, modRevision } = decode(KeyValue, kv);
   const wire = scope.prefix.strip(stored);
   const key = keyText(wire);

@@ -2,6 +2,7 @@ import type { Member as WireMember } from "../../proto/generated/etcdserverpb.ts
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
+import { withJsonForm } from "./json-form.ts";
 import { idOfName } from "./member-names.ts";
 import { warnOfUnknown } from "./option-warnings.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
@@ -115,7 +116,17 @@ export class Cluster {
           const status = await this.#connection.callAt(at, rpcs.MaintenanceStatus, {}, options);
           const { version, leader, isLearner, dbSize, raftTerm, raftIndex, errors, header } = status;
           const id = header?.memberId ?? 0n;
-          return { endpoint, id, version, leader, isLearner, dbSizeBytes: dbSize, raftTerm, raftIndex, errors };
+          return withJsonForm({
+            endpoint,
+            id,
+            version,
+            leader,
+            isLearner,
+            dbSizeBytes: dbSize,
+            raftTerm,
+            raftIndex,
+            errors,
+          });
         } catch (error) {
           options?.signal?.throwIfAborted();
           return { endpoint, error: requestErrorOf(error) };
@@ -129,7 +140,7 @@ export class Cluster {
     const { alarms } = await this.#connection.call(rpcs.MaintenanceAlarm, { action: LIST }, options);
     return alarms.flatMap(({ memberID, alarm }) => {
       const kind = ALARM_KINDS[alarm - 1];
-      return kind === undefined ? [] : [{ member: memberID, kind }];
+      return kind === undefined ? [] : [withJsonForm({ member: memberID, kind })];
     });
   }
 
@@ -191,5 +202,5 @@ export class Cluster {
 }
 
 function memberOf({ ID, name, peerURLs, clientURLs, isLearner, isReplica }: WireMember): Member {
-  return { id: ID, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner, isReplica };
+  return withJsonForm({ id: ID, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner, isReplica });
 }

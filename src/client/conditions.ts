@@ -1,6 +1,7 @@
 import type { Compare } from "../../proto/generated/etcdserverpb.ts";
-import type { Key, KeyRange } from "./key-range.ts";
+import type { Key, KeyRange, WireRange } from "./key-range.ts";
 import type { Scope } from "./scope.ts";
+import { encodeOperand } from "./value-codec.ts";
 
 const OPERATORS = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
 const NUMBERS = { version: 0, createRevision: 1, modRevision: 2 } as const;
@@ -17,6 +18,8 @@ export interface Condition<Value> {
     | { readonly kind: keyof typeof NUMBERS; readonly value: number }
     | { readonly kind: "value"; readonly value: Value }
     | { readonly kind: "lease"; readonly value: bigint };
+  /** @internal The range as the cluster stores it, so that the guard of a lock means the same in every namespace. */
+  readonly stored?: WireRange;
 }
 
 /** A condition for a transaction, which holds if the key exists. */
@@ -56,10 +59,14 @@ export function compareLease(range: Key | KeyRange, operator: Operator, value: b
 
 export function compareOf<Value>(condition: Condition<Value>, scope: Scope<Value>): Compare {
   const { range, operator, operand } = condition;
-  const shared = { ...scope.prefix.range(range), result: OPERATORS[operator] };
+  const shared = { ...(condition.stored ?? scope.prefix.range(range)), result: OPERATORS[operator] };
   switch (operand.kind) {
     case "value":
-      return { ...shared, target: VALUE, targetUnion: { kind: "value", value: scope.codec.encode(operand.value) } };
+      return {
+        ...shared,
+        target: VALUE,
+        targetUnion: { kind: "value", value: encodeOperand(scope.codec, operand.value) },
+      };
     case "lease":
       return { ...shared, target: LEASE, targetUnion: operand };
     default:

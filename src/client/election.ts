@@ -5,6 +5,7 @@ import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
 import { warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import { warnOfEtcd3, warnUnlessCandidate } from "./queue-warnings.ts";
 import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
 import { type Candidacy, type Leading, lead } from "./recipes/lead.ts";
 import { CompactedError } from "./request-error.ts";
@@ -44,6 +45,7 @@ export class Election<Value> {
   async campaign(value: Value, options: TurnOptions = {}): Promise<Leadership<Value>> {
     warnOfUnknown("campaign()", options, TURN_OPTIONS);
     const turn = await Turn.wait(this.#scope, this.#name, value, options);
+    void warnOfEtcd3(this.#scope, "election", this.#name);
     const proclaim = async (next: Value): Promise<void> => {
       turn.signal.throwIfAborted();
       const { succeeded } = await this.#keys
@@ -119,7 +121,9 @@ export class Election<Value> {
       },
       { ...options, isRepeatable: true },
     );
-    return { pair: kvs[0] && pairOf(kvs[0], this.#scope), revision: header?.revision ?? 0 };
+    const pair = kvs[0] && pairOf(kvs[0], this.#scope);
+    if (pair !== undefined) warnUnlessCandidate(this.#name, pair.key, pair.lease);
+    return { pair, revision: header?.revision ?? 0 };
   }
 }
 

@@ -33,5 +33,6 @@ export type { RetryOptions } from "./recipes/retries.ts";
 export { type CodeName, CompactedError, HistoryChangedError, type Reason, RequestError } from "./request-error.ts";
 export type { Outcome, Transaction, WriteOptions } from "./transaction.ts";
 export type { Turn, TurnOptions } from "./turn.ts";
+export type { Schema, ValueCheck } from "./value-check.ts";
 export { bytes, json, text, type ValueCodec } from "./value-codec.ts";
 export type { Watch, WatchOptions, WatchPosition } from "./watch.ts";

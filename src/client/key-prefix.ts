@@ -1,5 +1,5 @@
 import { afterPrefix, type Key, type KeyRange, OPEN, type WireRange, wireKey, wireRange } from "./key-range.ts";
-import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
+import { type OptionNames, warnOfUnknown, warnOnce } from "./option-warnings.ts";
 
 const RANGE_OPTIONS: OptionNames<KeyRange> = { prefix: true, from: true, to: true };
 
@@ -20,6 +20,14 @@ export class KeyPrefix {
   nested(prefix: Key): KeyPrefix {
     if (typeof prefix !== "string" && !ArrayBuffer.isView(prefix)) {
       throw new TypeError(`the prefix of a namespace must be a string or a Uint8Array, not ${typeof prefix}`);
+    }
+    if (typeof prefix === "string" && /[\p{L}\p{N}]$/u.test(prefix)) {
+      const [own, other, better] = [prefix, `${prefix}2`, `${prefix}/`].map((each) => JSON.stringify(each));
+      warnOnce(
+        "the prefix of a namespace ends without a separator",
+        `The namespace ${own} also contains the keys of ${other}. Write ${better}, or pass the prefix as bytes to keep it.`,
+        "QUORATE_NO_SEPARATOR",
+      );
     }
     return new KeyPrefix(this.key(prefix));
   }

@@ -1,3 +1,5 @@
+import { toBytes } from "./to-bytes.ts";
+
 /** A key. Text is stored in UTF-8. */
 export type Key = string | Uint8Array;
 
@@ -19,7 +21,7 @@ export const OPEN = "\0";
 const NON_ASCII = /[^\0-\x7f]/;
 
 export function wireKey(key: Key): string {
-  if (typeof key !== "string") return Buffer.from(key).toString("latin1");
+  if (typeof key !== "string") return toBytes("key", key).toString("latin1");
   return NON_ASCII.test(key) ? Buffer.from(key).toString("latin1") : key;
 }
 

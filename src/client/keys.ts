@@ -1,8 +1,10 @@
 import { decode } from "../../proto/codec.ts";
-import type { PutResponse } from "../../proto/generated/etcdserverpb.ts";
+import type { PutRequest, PutResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import type { CallKind } from "./connection.ts";
 import type { Draft } from "./draft.ts";
+import { expiryOf, writeExpiring } from "./expiry.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
   DELETE_OPTIONS,
@@ -19,6 +21,7 @@ import {
 import { warnOfUnknown } from "./option-warnings.ts";
 import { PAGE_OPTIONS, type PageOptions, Pages, READ_OPTIONS, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
+import { countWrite } from "./pending-writes.ts";
 import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
 import { LIVE_COPY_OPTIONS, LiveCopy, type LiveCopyOptions } from "./recipes/live-copy.ts";
 import { type Registration, register } from "./recipes/registration.ts";
@@ -102,7 +105,12 @@ export class Keys<Value> {
     try {
       const request = putRequest({ key, value, options }, this.#scope);
       const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
-      return this.#scope.connection.call(rpcs.KVPut, request, kind).then(this.#putResult);
+      const { connection } = this.#scope;
+      const write =
+        options.ttlSeconds === undefined
+          ? connection.call(rpcs.KVPut, request, kind)
+          : this.#putExpiring(request, options, kind);
+      return countWrite(connection, write).then(this.#putResult);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -113,7 +121,8 @@ export class Keys<Value> {
     warnOfUnknown("delete()", options, DELETE_CALL_OPTIONS);
     const request = deleteRequest({ range, options }, this.#scope);
     const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
-    return deleteResult(await this.#scope.connection.call(rpcs.KVDeleteRange, request, kind), this.#scope);
+    const { connection } = this.#scope;
+    return deleteResult(await countWrite(connection, connection.call(rpcs.KVDeleteRange, request, kind)), this.#scope);
   }
 
   /** Begins a transaction: `db.transaction().if(isMissing("a")).do(put("a", "1")).commit()`. */
@@ -145,9 +154,17 @@ export class Keys<Value> {
   }
 
   /** Keeps a key in the cluster while this program lives, and writes it again if it disappears. Resolves when it is written. */
-  register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration> {
+  register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration<Value>> {
     warnOfUnknown("register()", options, HOLD_OPTIONS);
     return register(this.#scope, key, value, options);
+  }
+
+  #putExpiring(request: Partial<PutRequest>, options: PutOptions, kind: CallKind): Promise<PutResponse> {
+    const { connection } = this.#scope;
+    const expiry = expiryOf(request.key ?? "", options);
+    if (expiry === undefined) return connection.call(rpcs.KVPut, request, kind);
+    const send = (given: CallKind) => connection.call(rpcs.KVPut, { ...request, lease: expiry.lease }, given);
+    return writeExpiring(connection, { expiries: [expiry], send, usedBy: () => [expiry] }, kind);
   }
 
   #pages(range: KeyRange, options: PageOptions, keysOnly = false): Pages {

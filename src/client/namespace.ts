@@ -1,10 +1,12 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { Election } from "./election.ts";
+import { withJsonForm } from "./json-form.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
 import { warnOfUnknown, warnOnce } from "./option-warnings.ts";
+import { warnOfEtcd3 } from "./queue-warnings.ts";
 import { claimRun } from "./recipes/claim-run.ts";
 import { RETRY_OPTIONS, type RetryOptions } from "./recipes/retries.ts";
 import type { Scope } from "./scope.ts";
@@ -27,7 +29,7 @@ export class Namespace extends Keys<string> {
   /** Grants a lease and renews it until it is revoked or the client is closed. */
   lease(options: LeaseOptions = {}): Promise<Lease> {
     warnOfUnknown("lease()", options, LEASE_OPTIONS);
-    return Lease.grant(this.#scope.connection, options);
+    return Lease.grant(this.#scope.connection, options).then(withJsonForm);
   }
 
   /** Returns the keys of this namespace that have the lease, in order. A key that is no UTF-8 comes as bytes. */
@@ -43,18 +45,22 @@ export class Namespace extends Keys<string> {
   }
 
   /**
-   * Waits until no other program has the lock of this name. The lock stores its queue under the prefix `NAME/`. Do not use
-   * that prefix for other keys, locks or elections.
+   * Waits until no other program has the lock of this name. The lock stores its queue under the prefix `NAME/`. Any other
+   * key with that prefix blocks the lock, and a warning names it.
    */
-  lock(name: string, options: TurnOptions = {}): Promise<Turn> {
+  async lock(name: string, options: TurnOptions = {}): Promise<Turn> {
     warnOfUnknown("lock()", options, TURN_OPTIONS);
-    return Turn.wait({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options);
+    const turn = await Turn.wait({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options);
+    void warnOfEtcd3(this.#scope, "lock", name);
+    return turn;
   }
 
   /** Returns undefined if another program has the lock or waits for it. */
-  tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
+  async tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
     warnOfUnknown("tryLock()", options, TURN_OPTIONS);
-    return Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
+    const turn = await Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
+    if (turn !== undefined) void warnOfEtcd3(this.#scope, "lock", name);
+    return turn;
   }
 
   /**

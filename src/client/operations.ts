@@ -5,6 +5,8 @@ import { type Pair, pairOf } from "./pair.ts";
 import type { Scope } from "./scope.ts";
 
 export interface PutOptions {
+  /** The cluster deletes the key after this time, unless the key is written again. Not together with `lease` or `keepLease`. */
+  readonly ttlSeconds?: number;
   /** The key expires with this lease. By default, a put detaches the key from its previous lease. */
   readonly lease?: bigint;
   /** The key keeps its lease. The put fails if the key does not exist. */
@@ -13,7 +15,12 @@ export interface PutOptions {
   readonly withPrevious?: boolean;
 }
 
-export const PUT_OPTIONS: OptionNames<PutOptions> = { lease: true, keepLease: true, withPrevious: true };
+export const PUT_OPTIONS: OptionNames<PutOptions> = {
+  ttlSeconds: true,
+  lease: true,
+  keepLease: true,
+  withPrevious: true,
+};
 
 export interface DeleteOptions {
   /** Also return the pairs that were deleted. */
@@ -99,9 +106,11 @@ export function putRequest<Value>(
   scope: Scope<Value>,
 ): Partial<pb.PutRequest> {
   const { lease = 0n, keepLease = false, withPrevious = false } = options;
+  const encoded = scope.codec.encode(value);
   return {
     key: scope.prefix.key(key),
-    value: scope.codec.encode(value),
+    // A put that expires is sent after the grant of its lease. The caller may reuse its bytes meanwhile.
+    value: options.ttlSeconds === undefined ? encoded : Buffer.from(encoded),
     lease,
     ignoreLease: keepLease,
     prevKv: withPrevious,
@@ -127,10 +136,13 @@ export function deleteResult<Value>(
   return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, scope)) };
 }
 
-export function requestOf<Value>(operation: Operation<Value>, scope: Scope<Value>): pb.RequestOp {
+/** `lease`: the new lease of a put that expires. */
+export function requestOf<Value>(operation: Operation<Value>, scope: Scope<Value>, lease?: bigint): pb.RequestOp {
   switch (operation.kind) {
-    case "put":
-      return { request: { kind: "requestPut", value: pb.PutRequest.create(putRequest(operation, scope)) } };
+    case "put": {
+      const request = { ...putRequest(operation, scope), ...(lease !== undefined && { lease }) };
+      return { request: { kind: "requestPut", value: pb.PutRequest.create(request) } };
+    }
     case "get":
       return {
         request: { kind: "requestRange", value: pb.RangeRequest.create({ key: scope.prefix.key(operation.key) }) },

@@ -1,6 +1,6 @@
 /**
- * Warns of options that a call ignores. TypeScript refuses them, but plain JavaScript does not. They are no errors, because programs
- * that pass them must keep running.
+ * Warns of mistakes of a program, such as options that a call ignores. They are no errors, because programs that ran with an earlier
+ * version must keep running.
  */
 
 /** The names of all options of a type. */
@@ -9,7 +9,7 @@ export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 /** For names that other clients of etcd use: the spelling here. The first row applies whose `option` the call has. */
 const MEANT: readonly (readonly [given: RegExp, option: string, spelling: string])[] = [
   [/^(ttl|expir)/i, "ttlSeconds", "{ ttlSeconds }"],
-  [/^(ttl|expir|lease)/i, "keepLease", "{ lease: lease.id }, with a lease from `await db.lease({ ttlSeconds })`"],
+  [/^lease/i, "keepLease", "{ lease: lease.id }, with a lease from `await db.lease({ ttlSeconds })`"],
   [/^(timeout|deadline)/i, "timeoutMs", "{ timeoutMs }"],
   [/^(timeout|deadline)/i, "signal", "{ signal: AbortSignal.timeout(milliseconds) }"],
   [/^prev/i, "withPrevious", "{ withPrevious: true }"],
@@ -20,7 +20,7 @@ const MEANT: readonly (readonly [given: RegExp, option: string, spelling: string
 
 /** Limits the memory and the output if a program passes its data as options. */
 const MAX_WARNINGS = 100;
-const warned = new Set<string>();
+const warnedByCode = new Map<string, Set<string>>();
 
 /** Values are never printed, because they may be secret. */
 export function warnOfUnknown(call: string, options: unknown, names: Readonly<Record<string, true>>): void {
@@ -40,10 +40,12 @@ export function warnOfUnknown(call: string, options: unknown, names: Readonly<Re
   }
 }
 
-export function warnOnce(problem: string, advice: string): void {
+export function warnOnce(problem: string, advice: string, code = "QUORATE_UNKNOWN_OPTION"): void {
+  const warned = warnedByCode.get(code) ?? new Set();
+  warnedByCode.set(code, warned);
   if (warned.has(problem) || warned.size >= MAX_WARNINGS) return;
   warned.add(problem);
-  process.emitWarning(`${problem}. ${advice}`, { code: "QUORATE_UNKNOWN_OPTION" });
+  process.emitWarning(`${problem}. ${advice}`, { code });
 }
 
 function adviceFor(given: string, known: object): string {

@@ -1,5 +1,6 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
+import { withJsonForm } from "./json-form.ts";
 import { keyBytes, keyText } from "./key-range.ts";
 import type { Scope } from "./scope.ts";
 
@@ -12,7 +13,7 @@ export interface Pair<Value> {
   readonly modRevision: number;
   /** How often the key was written since it was created. */
   readonly version: number;
-  /** The lease with which the key expires. */
+  /** The lease with which the key expires. `JSON.stringify` of the pair writes it as a decimal string. */
   readonly lease?: bigint;
   /** The exact bytes of a key that is no UTF-8 text. */
   readonly keyBytes?: Uint8Array;
@@ -23,7 +24,7 @@ export function pairOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Pair<Va
   const { key: stored, value, createRevision, modRevision, version, lease } = decode(KeyValue, encoded);
   const wire = scope.prefix.strip(stored);
   const key = keyText(wire);
-  return {
+  const pair = {
     key,
     value: decodedValue(key, modRevision, value, scope),
     createRevision,
@@ -32,6 +33,7 @@ export function pairOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Pair<Va
     ...(lease !== 0n && { lease }),
     ...(key.includes("\ufffd") && { keyBytes: keyBytes(wire) }),
   };
+  return lease === 0n ? pair : withJsonForm(pair);
 }
 
 function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, scope: Scope<Value>): Value {

@@ -1,9 +1,11 @@
 import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compareOf } from "./conditions.ts";
-import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
+import { CALL_OPTIONS, type CallKind, type CallOptions } from "./connection.ts";
+import { type Expiry, expiryOf, writeExpiring } from "./expiry.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
 import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
+import { countWrite } from "./pending-writes.ts";
 import type { Scope } from "./scope.ts";
 
 export interface WriteOptions extends CallOptions {
@@ -58,23 +60,37 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
 
   async commit(options: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
     warnOfUnknown("commit()", options, WRITE_OPTIONS);
-    const { conditions, onSuccess, onFailure } = this.#plan;
-    const requests = (operations: Operations<Value>): pb.RequestOp[] =>
-      operations.map((operation) => requestOf(operation, this.#scope));
-    const response = await this.#scope.connection.call(
-      rpcs.KVTxn,
-      {
-        compare: conditions.map((condition) => compareOf(condition, this.#scope)),
-        success: requests(onSuccess),
-        failure: requests(onFailure),
-      },
-      { ...options, isRepeatable: options.repeat ?? false },
-    );
+    const { onSuccess, onFailure } = this.#plan;
+    const write = this.#send({ ...options, isRepeatable: options.repeat ?? false });
+    const response = await countWrite(this.#scope.connection, write);
     const { succeeded, header } = response;
     const revision = header?.revision ?? 0;
     const results = (succeeded ? onSuccess : onFailure).map((operation, at) =>
       resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#scope),
     );
     return { succeeded, revision, results } as Outcome<Value, Then, Else>;
+  }
+
+  #send(kind: CallKind): Promise<pb.TxnResponse> {
+    const { connection } = this.#scope;
+    const { conditions, onSuccess, onFailure } = this.#plan;
+    const [success, failure] = [this.#branch(onSuccess), this.#branch(onFailure)];
+    const compare = conditions.map((condition) => compareOf(condition, this.#scope));
+    const request = { compare, success: success.requests, failure: failure.requests };
+    const send = (given: CallKind) => connection.call(rpcs.KVTxn, request, given);
+    const expiries = [...success.expiries, ...failure.expiries];
+    if (expiries.length === 0) return send(kind);
+    const usedBy = ({ succeeded }: pb.TxnResponse) => (succeeded ? success : failure).expiries;
+    return writeExpiring(connection, { expiries, send, usedBy }, kind);
+  }
+
+  #branch(operations: Operations<Value>): { requests: pb.RequestOp[]; expiries: Expiry[] } {
+    const expiries = operations.map((operation) =>
+      operation.kind === "put" ? expiryOf(this.#scope.prefix.key(operation.key), operation.options) : undefined,
+    );
+    return {
+      requests: operations.map((operation, at) => requestOf(operation, this.#scope, expiries[at]?.lease)),
+      expiries: expiries.filter((expiry) => expiry !== undefined),
+    };
   }
 }

@@ -2,6 +2,7 @@ import { settledWithin } from "./abortable.ts";
 import type { Condition } from "./conditions.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
 import type { OptionNames } from "./option-warnings.ts";
+import { writesEnded } from "./pending-writes.ts";
 import type { Scope } from "./scope.ts";
 import { deletedError, LEAVE_TIMEOUT_MS, type Place, WaitQueue } from "./wait-queue.ts";
 
@@ -28,7 +29,7 @@ export class Turn implements AsyncDisposable {
   /** The key of this program in the queue. */
   readonly key: string;
   /**
-   * A transaction with `.if(guard)`, in the same namespace, succeeds only while this turn is the first in its queue. So at most
+   * A transaction with `.if(guard)`, in any namespace, succeeds only while this turn is the first in its queue. So at most
    * one guard holds at a time. After a restore, it can be that of a former holder.
    */
   readonly guard: readonly Condition<never>[];
@@ -82,7 +83,8 @@ export class Turn implements AsyncDisposable {
         return undefined;
       }
       await queue.wait(place, whileWaiting);
-      const turn = new Turn(place, queue.guardOf(place), lease, () => leave(place.key));
+      const release = () => writesEnded(scope.connection).then(() => leave(place.key));
+      const turn = new Turn(place, queue.guardOf(place), lease, release);
       turn.#watch(queue, place);
       return turn;
     } catch (error) {
@@ -102,8 +104,8 @@ export class Turn implements AsyncDisposable {
   }
 
   /**
-   * Releases the lock or leadership. Never rejects if the turn has already ended, because a second error would hide why it
-   * ended.
+   * Releases the lock or leadership, after the writes that the client has begun are answered. Never rejects if the turn has
+   * already ended, because a second error would hide why it ended.
    */
   async release(): Promise<void> {
     const hasEnded = this.signal.aborted;

@@ -1,3 +1,8 @@
+import { types } from "node:util";
+import { warnIfRejected } from "./async-callbacks.ts";
+import { toBytes } from "./to-bytes.ts";
+import { checkFunctionOf, type ValueCheck } from "./value-check.ts";
+
 /** Converts values between the form that a program uses and the bytes that a cluster stores. */
 export interface ValueCodec<Value> {
   encode(value: Value): Uint8Array;
@@ -7,31 +12,58 @@ export interface ValueCodec<Value> {
 
 /** Text in UTF-8. */
 export const text: ValueCodec<string> = {
-  encode: (value) => Buffer.from(value),
+  encode: (value) => toBytes("value", value),
   decode: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(),
 };
 
 /** Bytes, which are stored as they are. */
 export const bytes: ValueCodec<Uint8Array> = {
-  encode: (value) => value,
+  encode: (value) => (types.isUint8Array(value) ? value : toBytes("value", value)),
   // The bytes of a response share memory with the others of it.
   decode: (value) => Uint8Array.from(value),
 };
 
+const anyJson: ValueCodec<unknown> = {
+  encode: (value) => {
+    const written: string | undefined = JSON.stringify(value);
+    if (written === undefined) throw new TypeError("the value has no JSON form");
+    return Buffer.from(written);
+  },
+  decode: (value) => JSON.parse(text.decode(value)),
+};
+
 /**
- * Stores values as JSON. Pass `check`, such as a schema library's parser, to validate each parsed value. It must return
- * the value or throw.
+ * Stores values as JSON. With `check`, a read returns the result of the check, and a write fails with a TypeError if the check
+ * would refuse the stored value.
  */
-export function json<Value>(check?: (parsed: unknown) => Value): ValueCodec<Value> {
-  return {
-    encode: (value) => {
-      const written: string | undefined = JSON.stringify(value);
-      if (written === undefined) throw new TypeError("the value has no JSON form");
-      return Buffer.from(written);
-    },
-    decode: (value) => {
-      const parsed: unknown = JSON.parse(text.decode(value));
-      return check === undefined ? (parsed as Value) : check(parsed);
-    },
+export function json<Value>(check?: ValueCheck<Value>): ValueCodec<Value> {
+  return withCheck(anyJson, check);
+}
+
+/** The format of each codec that has a check. */
+const formats = new WeakMap<object, ValueCodec<unknown>>();
+
+export function withCheck<Value>(format: ValueCodec<unknown>, check?: ValueCheck<Value>): ValueCodec<Value> {
+  if (check === undefined) return { ...format } as ValueCodec<Value>;
+  const checked = checkFunctionOf(check);
+  const decode = (stored: Uint8Array): Value => checked(format.decode(stored));
+  const encode = (value: Value): Uint8Array => {
+    const stored = format.encode(value);
+    try {
+      // Readers get the stored form, in which a date, for example, has become a string.
+      warnIfRejected("the check of a codec", decode(stored));
+    } catch (cause) {
+      const reason = cause instanceof Error ? cause.message : String(cause);
+      throw new TypeError(`the value is not written, because its codec could not read it: ${reason}`, { cause });
+    }
+    return stored;
   };
+  const codec = { encode, decode };
+  formats.set(codec, format);
+  return codec;
+}
+
+/** A condition writes nothing, so it may name a value that the check refuses. */
+export function encodeOperand<Value>(codec: ValueCodec<Value>, value: Value): Uint8Array {
+  return (formats.get(codec) ?? codec).encode(value);
 }

@@ -5,10 +5,11 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
 import { type Condition, compare, isMissing } from "./conditions.ts";
-import { type Key, keyBytes } from "./key-range.ts";
+import { type Key, keyBytes, keyText } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
+import { warnUnlessCandidate } from "./queue-warnings.ts";
 import { CompactedError, RequestError, throwBusyAsUnavailable } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
 
@@ -84,7 +85,7 @@ export class WaitQueue<Value> {
     return [
       compare(key, "createRevision", "=", revision),
       compare({ prefix: `${this.#name}/` }, "createRevision", ">", revision - 1),
-    ];
+    ].map((condition) => ({ ...condition, stored: this.#scope.prefix.range(condition.range) }));
   }
 
   /** Resolves when the key of a place was deleted. */
@@ -118,8 +119,10 @@ export class WaitQueue<Value> {
     };
     const { kvs } = await this.#read(request, signal);
     if (kvs[0] === undefined) return undefined;
-    const { key, createRevision } = decode(KeyValue, kvs[0]);
-    return { key: keyBytes(this.#scope.prefix.strip(key)), revision: createRevision };
+    const { key, createRevision, lease } = decode(KeyValue, kvs[0]);
+    const wire = this.#scope.prefix.strip(key);
+    warnUnlessCandidate(this.#name, keyText(wire), lease);
+    return { key: keyBytes(wire), revision: createRevision };
   }
 
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {

@@ -21,10 +21,7 @@ test("a put with a ttl is written without one, and warns once", async () => {
   await db.put("a", "2", untyped({ ttl: 6 }));
   expect((await db.get("a"))?.value).toBe("2");
   expect(emitted.mock.calls).toEqual([
-    [
-      'put() ignores the option "ttl". Write { lease: lease.id }, with a lease from `await db.lease({ ttlSeconds })`.',
-      { code: "QUORATE_UNKNOWN_OPTION" },
-    ],
+    ['put() ignores the option "ttl". Write { ttlSeconds }.', { code: "QUORATE_UNKNOWN_OPTION" }],
   ]);
 });
 

@@ -19,6 +19,18 @@ describeClients("leases, locks and elections", (test) => {
     await expect(other.get("a")).rejects.toThrow("the client is closed");
   });
 
+  test("a key expires, and a registration follows its updates until it is overwritten", async ({ db }) => {
+    await db.put("brief", "1", { ttlSeconds: 600 });
+    await db.put("brief", "2", { ttlSeconds: 2 });
+    await using registration = await db.register("a", "1");
+    expect([await registration.update("2"), (await db.get("a"))?.value]).toEqual([true, "2"]);
+    await db.put("a", "disabled");
+    expect([await registration.update("3"), (await db.get("a"))?.value]).toEqual([false, "disabled"]);
+    await db.delete("a");
+    await until("the key returns", async () => (await db.get("a"))?.value === "3");
+    await until("the key expires", async () => (await db.get("brief")) === undefined);
+  });
+
   test("one program after the other has a lock, with rising tokens", async ({ db }) => {
     let holders = 0;
     const tokens: number[] = [];

@@ -101,6 +101,16 @@ describe.each([
     expect([await holds(first), await holds(second)]).toEqual([true, false]);
   });
 
+  test("a registration writes its update again after a restore has brought back the former value", async () => {
+    const { cluster, db, save, restore } = await savedMember();
+    await using registration = await db.register("instance", "old", { ttlSeconds: 3_600 });
+    await save();
+    await registration.update("new");
+    await restore("--bump-revision=1000", "--mark-compacted");
+    await cluster.start();
+    await expect.poll(async () => (await db.get("instance"))?.value, { timeout: 60_000 }).toBe("new");
+  });
+
   test("a raised revision ends a watch as compacted", async () => {
     const { cluster, db, restore } = await savedMember();
     const watch = await db.watch("p/a");

@@ -6,9 +6,10 @@ import { compareValue, isMissing } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import { Keys } from "../keys.ts";
 import { put } from "../operations.ts";
+import { warnOnce } from "../option-warnings.ts";
 import { ValueError } from "../pair.ts";
 import type { Scope } from "../scope.ts";
-import { isClaimed, isClaimedRuns, NO_CLAIMS, withClaim } from "./claimed-runs.ts";
+import { isClaimed, isClaimedRuns, NO_CLAIMS, nearClaim, withClaim } from "./claimed-runs.ts";
 import { Retries, type RetryOptions } from "./retries.ts";
 
 /** The last claim of each job. The claims that gather during an outage take turns, because all of them change one key. */
@@ -65,6 +66,18 @@ async function tryClaim(
       .if(pair ? compareValue(name, "=", pair.value) : isMissing(name))
       .do(put(name, JSON.stringify(withClaim(claims, time, id))))
       .commit({ signal, repeat: true });
-    if (succeeded) return true;
+    if (!succeeded) continue;
+    const near = nearClaim(claims, time);
+    if (near !== undefined) warnOfNearClaims(name, Math.abs(time - near));
+    return true;
   }
+}
+
+function warnOfNearClaims(name: string, distanceMs: number): void {
+  warnOnce(
+    `claimRun() has probably given one run of ${JSON.stringify(name)} to several instances`,
+    `Two claims are only ${distanceMs} ms apart. Pass the scheduled time, not the time of firing. ` +
+      "For a job that runs each minute, round the time: Math.round(time / 60_000) * 60_000.",
+    "QUORATE_UNSCHEDULED_TIME",
+  );
 }

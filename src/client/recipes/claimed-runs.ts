@@ -23,6 +23,14 @@ export function isClaimed({ spans }: ClaimedRuns, time: number): boolean {
   return spans.some(([from, to]) => from <= time && time <= to);
 }
 
+/** Schedules that run several times a second have round intervals. */
+const ROUND_MS = 50;
+
+/** Returns a claimed time that is probably the same run, as another instance has read it from its clock. */
+export function nearClaim({ spans }: ClaimedRuns, time: number): number | undefined {
+  return spans.flat().find((other) => Math.abs(time - other) < 1_000 && (time - other) % ROUND_MS !== 0);
+}
+
 /**
  * Makes room by joining the two nearest spans, which are usually consecutive runs. Keeping only the latest time would be simpler,
  * but one instance whose clock is a year ahead would then stop the job for a year.

@@ -4,7 +4,9 @@ import type { Condition } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import type { Pair } from "../pair.ts";
+import { writesEnded } from "../pending-writes.ts";
 import { throwBusyAsUnavailable } from "../request-error.ts";
+import { clearTimeout, setTimeout, steadyNow } from "../timers.ts";
 import { retryWhileUnavailable } from "../wait-queue.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
 import { isCurable, PROBE_MS, Retries } from "./retries.ts";
@@ -44,7 +46,8 @@ export async function lead(candidacy: Candidacy, work: Work, { ttlSeconds, ...op
     }, isCausedByOutage);
   } finally {
     retries.stop();
-    if (lease !== undefined) await settledWithin(REVOKE_MS, lease.revoke());
+    const revoking = writesEnded(candidacy.connection).then(() => lease?.revoke());
+    if (lease !== undefined) await settledWithin(REVOKE_MS, revoking);
   }
 }
 
@@ -74,7 +77,9 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
       },
     };
     signal.throwIfAborted();
+    const stopWarning = warnWhileStuck(turn.key, signal);
     const [outcome] = await Promise.allSettled([(async () => work(leading))()]);
+    stopWarning();
     const hasFailed = outcome.status === "rejected";
     // The function may have noticed the loss first, because a guarded write has failed.
     if (!leading.signal.aborted && (await isFirst().catch((error) => ended.abort(error)))) {
@@ -87,6 +92,30 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
   } finally {
     ended.abort(new LeaseLostError("the function of lead() has ended"));
   }
+}
+
+const STUCK_AFTER_MS = 5_000;
+const STUCK_EVERY_MS = 60_000;
+
+/** Warns while the function runs on after its signal. Returns a function that ends the warnings. */
+function warnWhileStuck(key: string, signal: AbortSignal): () => void {
+  let timer: NodeJS.Timeout | undefined;
+  const warn = (abortedAt: number): void => {
+    const seconds = Math.round((steadyNow() - abortedAt) / 1_000);
+    process.emitWarning(
+      `the function of lead() for ${JSON.stringify(key)} still runs ${seconds} s after its signal was aborted. ` +
+        "Until it ends, this instance can neither campaign nor stop. Pass the signal to everything that the function awaits.",
+      { code: "QUORATE_LEAD_STUCK" },
+    );
+    timer = setTimeout(warn, STUCK_EVERY_MS, abortedAt).unref();
+  };
+  const removeListener = onAbort(signal, () => {
+    timer = setTimeout(warn, STUCK_AFTER_MS, steadyNow()).unref();
+  });
+  return () => {
+    removeListener();
+    clearTimeout(timer);
+  };
 }
 
 /** Rejects if the first key has no lease. It is not a candidate's key, and all candidates would wait behind it for ever. */

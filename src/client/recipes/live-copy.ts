@@ -1,11 +1,14 @@
 import "../dispose-symbols.ts";
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../abortable.ts";
+import { warnIfRejected } from "../async-callbacks.ts";
 import type { Change } from "../change.ts";
+import { withJsonForm } from "../json-form.ts";
 import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import { type Pair, ValueError } from "../pair.ts";
 import type { Scope } from "../scope.ts";
+import type { ValueCodec } from "../value-codec.ts";
 import { checkValue, type FeedReader, feedRange } from "./range-feed.ts";
 import { isCurable, RETRY_OPTIONS, Retries, type RetryOptions, startInBackground } from "./retries.ts";
 
@@ -14,6 +17,11 @@ export interface LiveCopyOptions<Value> extends RetryOptions {
   onChange?(changes: readonly Change<Value>[]): void;
   /** Called when the copy loses the cluster, and when it is current again. */
   onStatus?(isCurrent: boolean): void;
+  /**
+   * Called once for each write of a value that the codec cannot read, also for those in the first content. The copy goes on, and
+   * keeps the last readable pair of that key if it has one. Default: such a value stops all updates until it is corrected.
+   */
+  onUnreadable?(error: ValueError): void;
   /** The most pairs to read in one request. Default: 1,000. */
   readonly pageSize?: number;
 }
@@ -22,8 +30,18 @@ export const LIVE_COPY_OPTIONS: OptionNames<LiveCopyOptions<unknown>> = {
   ...RETRY_OPTIONS,
   onChange: true,
   onStatus: true,
+  onUnreadable: true,
   pageSize: true,
 };
+
+/** Stands for a value that the codec has refused. */
+class Unreadable {
+  readonly cause: unknown;
+
+  constructor(cause: unknown) {
+    this.cause = cause;
+  }
+}
 
 /** Some keys of the cluster in the memory of this program. The copy always has the state of one revision, and keeps it during an outage. */
 export class LiveCopy<Value> implements AsyncDisposable {
@@ -36,6 +54,8 @@ export class LiveCopy<Value> implements AsyncDisposable {
   #hasLoaded = false;
   /** The key whose value has ended the last attempt. */
   #unreadable: string | undefined;
+  /** With `onUnreadable`: the keys whose present value is unreadable, each with the revision of that value. */
+  #skipped = new Map<string, number>();
   #ended = Promise.resolve();
 
   private constructor(retries: Retries, options: LiveCopyOptions<Value>) {
@@ -55,27 +75,30 @@ export class LiveCopy<Value> implements AsyncDisposable {
     const retries = new Retries("liveCopy()", scope.connection, options);
     const copy = new LiveCopy(retries, options);
     // One bad value must not end all running instances. They keep their last state until the value is corrected.
+    const skips = options.onUnreadable !== undefined;
     const mayRetry = (error: unknown): error is Error =>
-      isCurable(error) || (copy.#hasLoaded && error instanceof ValueError);
+      isCurable(error) || (!skips && copy.#hasLoaded && error instanceof ValueError);
+    const source: Scope<Value | Unreadable> = skips ? { ...scope, codec: tolerant(scope.codec) } : scope;
     const { ended } = await startInBackground(retries, (started) => {
-      const reader: FeedReader<Value> = {
+      const reader: FeedReader<Value | Unreadable> = {
         range,
         pageSize: options.pageSize,
         loaded: async (pairs, revision) => {
-          copy.#replace(pairs, revision);
+          const errors = copy.#replace(pairs, revision);
           started();
           // The caller gets the copy before its callbacks run.
           await pause(0);
+          copy.#report(errors);
         },
         changed: (changes) => copy.#apply(changes),
       };
-      return retries.run(() => copy.#follow(scope, reader), mayRetry);
+      return retries.run(() => copy.#follow(source, reader), mayRetry);
     });
     copy.#ended = ended;
     return copy;
   }
 
-  /** Returns undefined if the key does not exist. Do not modify the result. */
+  /** Returns undefined if the key does not exist. While its value is unreadable, returns the last readable pair, if any. Do not modify the result. */
   get(key: Key): Pair<Value> | undefined {
     return this.#pairs.get(wireKey(key));
   }
@@ -113,7 +136,7 @@ export class LiveCopy<Value> implements AsyncDisposable {
     this.close();
   }
 
-  async #follow(scope: Scope<Value>, reader: FeedReader<Value>): Promise<never> {
+  async #follow(scope: Scope<Value | Unreadable>, reader: FeedReader<Value | Unreadable>): Promise<never> {
     const { signal } = this.#retries;
     try {
       // This read fails until the value is corrected, and spares the cluster a read of the whole range by every instance.
@@ -127,38 +150,90 @@ export class LiveCopy<Value> implements AsyncDisposable {
     }
   }
 
-  #replace(pairs: readonly Pair<Value>[], revision: number): void {
-    const { onChange, onStatus } = this.#options;
-    const former = this.#hasLoaded ? this.#pairs : undefined;
-    this.#pairs = new Map(pairs.map((pair) => [idOf(pair), pair]));
+  /** Returns the errors that have not been reported yet. */
+  #replace(pairs: readonly Pair<Value | Unreadable>[], revision: number): ValueError[] {
+    const [former, reported, hadLoaded] = [this.#pairs, this.#skipped, this.#hasLoaded];
+    const errors: ValueError[] = [];
+    this.#pairs = new Map();
+    this.#skipped = new Map();
+    for (const pair of pairs) {
+      const [id, error] = [idOf(pair), errorOf(pair)];
+      if (error === undefined) {
+        this.#pairs.set(id, pair as Pair<Value>);
+        continue;
+      }
+      this.#skipped.set(id, pair.modRevision);
+      if (reported.get(id) !== pair.modRevision) errors.push(error);
+      const last = former.get(id);
+      // A deletion during the outage has ended the former value.
+      if (last?.createRevision === pair.createRevision) this.#pairs.set(id, last);
+    }
     this.#revision = revision;
     this.#isCurrent = true;
     this.#hasLoaded = true;
-    if (former === undefined) return;
-    const changes = onChange ? [...differences(former, this.#pairs, revision)] : [];
-    if (changes.length > 0) onChange?.(changes);
-    onStatus?.(true);
+    if (hadLoaded) {
+      if (this.#options.onChange) this.#notify([...differences(former, this.#pairs, revision)]);
+      warnIfRejected("onStatus of liveCopy()", this.#options.onStatus?.(true));
+    }
+    return errors;
   }
 
-  #apply(changes: readonly Change<Value>[]): void {
+  #apply(changes: readonly Change<Value | Unreadable>[]): void {
+    const applied: Change<Value>[] = [];
+    const errors: ValueError[] = [];
     for (const change of changes) {
+      const id = idOf(change);
+      const error = change.type === "put" ? errorOf(change) : undefined;
+      this.#revision = change.modRevision;
+      if (error !== undefined) {
+        this.#skipped.set(id, change.modRevision);
+        errors.push(error);
+        continue;
+      }
+      this.#skipped.delete(id);
       if (change.type === "put") {
         const { type: _, ...pair } = change;
-        this.#pairs.set(idOf(pair), pair);
-      } else this.#pairs.delete(idOf(change));
-      this.#revision = change.modRevision;
+        this.#pairs.set(id, withJsonForm(pair as Pair<Value>));
+      } else if (!this.#pairs.delete(id)) continue;
+      applied.push(change as Change<Value>);
     }
-    if (changes.length > 0) this.#options.onChange?.(changes);
+    this.#notify(applied);
+    this.#report(errors);
+  }
+
+  #notify(changes: readonly Change<Value>[]): void {
+    if (changes.length > 0) warnIfRejected("onChange of liveCopy()", this.#options.onChange?.(changes));
+  }
+
+  #report(errors: readonly ValueError[]): void {
+    for (const error of errors) warnIfRejected("onUnreadable of liveCopy()", this.#options.onUnreadable?.(error));
   }
 
   #lose(): void {
     const wasCurrent = this.isCurrent;
     this.#isCurrent = false;
-    if (wasCurrent) this.#options.onStatus?.(false);
+    if (wasCurrent) warnIfRejected("onStatus of liveCopy()", this.#options.onStatus?.(false));
   }
 }
 
 const idOf = ({ key, keyBytes }: Pick<Pair<unknown>, "key" | "keyBytes">): string => wireKey(keyBytes ?? key);
+
+function tolerant<Value>(codec: ValueCodec<Value>): ValueCodec<Value | Unreadable> {
+  return {
+    encode: (value) => codec.encode(value as Value),
+    decode: (bytes) => {
+      try {
+        return codec.decode(bytes);
+      } catch (cause) {
+        return new Unreadable(cause);
+      }
+    },
+  };
+}
+
+function errorOf({ key, modRevision, value }: Pair<unknown>): ValueError | undefined {
+  return value instanceof Unreadable ? new ValueError(key, modRevision, value.cause) : undefined;
+}
 
 type PairMap<Value> = ReadonlyMap<string, Pair<Value>>;
 
@@ -173,6 +248,6 @@ function* differences<Value>(
   }
   for (const [id, pair] of present) {
     // After a restore, the same revision can have another value.
-    if (!isDeepStrictEqual(former.get(id), pair)) yield { type: "put", ...pair };
+    if (!isDeepStrictEqual(former.get(id), pair)) yield withJsonForm({ type: "put", ...pair });
   }
 }

@@ -61,6 +61,18 @@ test.concurrent("a candidate names a key without a lease that blocks it, and lea
   expect(work).toHaveBeenCalledOnce();
 });
 
+test.concurrent("a function that ignores its signal is named in a warning", async ({ expect }) => {
+  const warnings: string[] = [];
+  process.on("warning", ({ message }) => warnings.push(message));
+  const stopping = new AbortController();
+  const work = async () => {
+    stopping.abort();
+    await until("the warning", () => warnings.some((text) => text.includes("still runs")));
+  };
+  await db.election("stuck").lead("a", work, { signal: stopping.signal });
+  expect(warnings).toContainEqual(expect.stringMatching(/^the function of lead\(\) for "stuck\/\w+" still runs/));
+});
+
 test.concurrent("a registered key returns", async ({ expect }) => {
   const onRetry = vi.fn();
   await using _ = await db.register("registered", "here", { onRetry });

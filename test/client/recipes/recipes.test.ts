@@ -2,7 +2,15 @@ import { once } from "node:events";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Endpoint } from "../../../src/client/endpoint.ts";
-import { type Client, json, type Leading, put, RequestError } from "../../../src/client/exports.ts";
+import {
+  type Client,
+  json,
+  type Leading,
+  put,
+  RequestError,
+  remove,
+  type ValueError,
+} from "../../../src/client/exports.ts";
 import { isClaimed, NO_CLAIMS, withClaim } from "../../../src/client/recipes/claimed-runs.ts";
 import { type TestCluster, testCluster } from "../../../src/embed/test-cluster.ts";
 
@@ -107,6 +115,29 @@ describe("a live copy", () => {
     expect(validate).toHaveBeenCalledTimes(1);
   });
 
+  test("with onUnreadable, reports each bad value once, keeps the last good one, and goes on", async () => {
+    const db = client();
+    await db.transaction().do(put("a", "1"), put("bad", "{"), put("gone", "{")).commit();
+    const [onChange, onStatus] = [vi.fn(), vi.fn()];
+    const reported: string[] = [];
+    const onUnreadable = ({ name, key }: ValueError) => void reported.push(`${name} ${key} ${copy.get(key)?.value}`);
+    const copy = await db.as(json()).liveCopy({ prefix: "" }, { onChange, onStatus, onUnreadable });
+    await db.transaction().do(put("a", "{"), put("b", "2"), remove("gone")).commit();
+    await eventually(() => reported).toEqual([
+      "ValueError bad undefined",
+      "ValueError gone undefined",
+      "ValueError a 1",
+    ]);
+    expect(onChange.mock.calls).toMatchObject([[[{ key: "b" }]]]);
+
+    await cluster.members[0]?.kill();
+    await cluster.members[0]?.revive();
+    await eventually(() => onStatus.mock.calls.flat()).toEqual([false, true]);
+    await db.put("bad", "3", { repeat: true });
+    await eventually(() => copy.get("bad")?.value).toBe(3);
+    expect([reported.length, copy.get("a")?.value, copy.size]).toEqual([3, 1, 3]);
+  });
+
   test("ends with the error of its callback", async () => {
     const db = client();
     const copy = await db.liveCopy("a", { onChange: () => JSON.parse("{") });
@@ -126,6 +157,62 @@ test("a registered key returns after a deletion and after an expiry, until it is
   }
   await registration.close();
   expect(await db.get("a")).toBeUndefined();
+});
+
+describe("a registration", () => {
+  const valueAt = (db: Client) => eventually(async () => (await db.get("a"))?.value);
+
+  test("keeps an update that has met an outage, and survives one that is refused", async () => {
+    const [db, onRetry] = [client(), vi.fn()];
+    const registration = await client({ timeoutMs: 500 }).register("a", "1", { onRetry });
+    await cluster.members[0]?.kill();
+    const updates = Promise.all([registration.update("2"), registration.update("3")]);
+    await eventually(() => onRetry.mock.calls.length).toBeGreaterThan(0);
+    await cluster.members[0]?.revive();
+    expect(await updates).toEqual([true, true]);
+    expect((await db.get("a"))?.value).toBe("3");
+    await expect(registration.update("x".repeat(1_700_000))).rejects.toThrow("too large");
+    await db.delete("a");
+    await valueAt(db).toBe("3");
+    await registration.close();
+    await expect(registration.update("4")).rejects.toThrow("aborted");
+  });
+
+  test("recognizes its own write whose answer was lost", async () => {
+    const db = client();
+    const registration = await db.register("a", "1");
+    const { call } = Endpoint.prototype;
+    let next: Promise<boolean> | undefined;
+    const spy = vi.spyOn(Endpoint.prototype, "call").mockImplementation(async function (this: Endpoint, ...given) {
+      const response = await call.apply(this, given);
+      if (given[0].path !== rpcs.KVTxn.path) return response;
+      spy.mockRestore();
+      next = registration.update("3");
+      throw new RequestError("DeadlineExceeded", "lost", true);
+    });
+    expect([await registration.update("2"), await next]).toEqual([true, true]);
+    expect((await db.get("a"))?.value).toBe("3");
+  });
+
+  test.each([{}, { keepLease: true }])("leaves a key that was overwritten with %j until it is deleted", async (how) => {
+    const db = client();
+    const registration = await db.register("a", "up");
+    await db.put("a", "disabled", how);
+    expect(await registration.update("moved")).toBe(false);
+    expect((await db.get("a"))?.value).toBe("disabled");
+    await db.delete("a");
+    await valueAt(db).toBe("moved");
+  });
+
+  test("leaves an overwritten key after the loss of its lease", async () => {
+    const [db, onRetry] = [client(), vi.fn()];
+    const registration = await db.register("a", "up", { onRetry });
+    await db.put("a", "disabled");
+    await cluster.advance("1m");
+    await eventually(() => onRetry.mock.calls.length).toBeGreaterThan(0);
+    expect(await registration.update("up")).toBe(false);
+    expect((await db.get("a"))?.value).toBe("disabled");
+  });
 });
 
 describe("a claim", () => {
