@@ -1,15 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { put } from "quorate/client";
+import { json, put } from "quorate/client";
+
+/** Each setting is a JSON string. A schema of zod or valibot could stand in place of this function. */
+function checkSetting(value) {
+  if (typeof value !== "string") throw new TypeError("a setting must be a JSON string");
+  return value;
+}
 
 /** Starts one instance. It waits through outages. An error that no retry can cure ends the process as an unhandled rejection. */
-export async function startGreeter(db, name, { ttlSeconds = 10, log = console.log } = {}) {
+export async function startGreeter(db, name, { address = "up", ttlSeconds = 10, log = console.log } = {}) {
   const keys = db.namespace("/greeter/");
   const stopping = new AbortController();
   const { signal } = stopping;
 
-  const registration = await keys.register(`instances/${name}`, "up", { signal, ttlSeconds });
+  const registration = await keys.register(`instances/${name}`, address, { signal, ttlSeconds });
   const instances = await keys.liveCopy({ prefix: "instances/" }, { signal });
-  const settings = await keys.liveCopy({ prefix: "settings/" }, { signal });
+  const onUnreadable = (error) => log(`unreadable ${error.key}: ${error.cause.message}`);
+  const settings = await keys.as(json(checkSetting)).liveCopy({ prefix: "settings/" }, { signal, onUnreadable });
   const campaign = keys.election("leader").lead(name, greetEachSecond, { signal, ttlSeconds });
 
   async function greetEachSecond(leading) {
@@ -33,10 +40,15 @@ export async function startGreeter(db, name, { ttlSeconds = 10, log = console.lo
     }
   }
 
+  /** Tells the other instances a new address. During an outage, it waits. */
+  async function move(newAddress) {
+    await registration.update(newAddress);
+  }
+
   async function stop() {
     stopping.abort();
     await Promise.all([campaign, registration.ended]);
   }
 
-  return { instances, settings, greet, report, stop };
+  return { instances, settings, greet, report, move, stop };
 }
