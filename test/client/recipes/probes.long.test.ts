@@ -70,7 +70,7 @@ test.concurrent("a function that ignores its signal is named in a warning", asyn
     await until("the warning", () => warnings.some((text) => text.includes("still runs")));
   };
   await db.election("stuck").lead("a", work, { signal: stopping.signal });
-  expect(warnings).toContainEqual(expect.stringMatching(/^the function of lead\(\) for "stuck\/\w+" still runs/));
+  expect(warnings).toContainEqual(expect.stringMatching(/^the function of lead\(\) for "stuck\/[\w-]+" still runs/));
 });
 
 test.concurrent("a registered key returns", async ({ expect }) => {
