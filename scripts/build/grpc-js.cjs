@@ -4,4 +4,27 @@
  */
 const { requireWithRealTime } = require("../../dist/src/client/real-time-package.js");
 
-module.exports = module.filename ? requireWithRealTime("@grpc/grpc-js", module.filename) : require("@grpc/grpc-js");
+let ofProgram;
+
+/** Loaded for the first client, so a tracer may also be set up after the imports. */
+function instanceOfProgram() {
+  ofProgram ??= require("@grpc/grpc-js");
+  return ofProgram;
+}
+
+/** Tracers wrap the methods of the program's `Client`. That class needs no timers, and accepts only its own `Metadata`. */
+function withClientOfProgram(own) {
+  return {
+    ...own,
+    get Client() {
+      return instanceOfProgram().Client;
+    },
+    get Metadata() {
+      return instanceOfProgram().Metadata;
+    },
+  };
+}
+
+module.exports = module.filename
+  ? withClientOfProgram(requireWithRealTime("@grpc/grpc-js", module.filename))
+  : instanceOfProgram();

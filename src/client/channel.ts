@@ -8,13 +8,18 @@ export interface TlsSettingNames {
   readonly certificate: string;
 }
 
-export interface ChannelSettings {
-  /** Default: the flags of etcdctl. */
-  readonly tlsNames?: TlsSettingNames;
+export interface TlsSettings {
   /** For URLs that use TLS. Default: the authorities of the operating system, and no certificate. */
   readonly secureContext?: TlsContext | undefined;
   /** False accepts any certificate of the server. */
   readonly verifiesServer?: boolean;
+}
+
+export interface ChannelSettings extends TlsSettings {
+  /** Default: the flags of etcdctl. */
+  readonly tlsNames?: TlsSettingNames;
+  /** Called for each new connection with TLS. Its result replaces the fixed settings. */
+  readonly currentTls?: () => Promise<TlsSettings>;
   /** The time between pings during a call, and the time after a ping in which any byte must arrive. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;

@@ -1,4 +1,3 @@
-import { TlsContext } from "../platform/tls/tls-context.ts";
 import { LONGEST_TIMER_MS } from "./abortable.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
@@ -12,16 +11,23 @@ import { Login, type User } from "./login.ts";
 import { memberAddresses } from "./member-addresses.ts";
 import { Namespace } from "./namespace.ts";
 import { type OptionNames, warnOfUnknown, warnOnce } from "./option-warnings.ts";
+import { type TlsOptions, tlsSettingsOf } from "./tls-options.ts";
 import { text } from "./value-codec.ts";
+
+export type { TlsOptions };
 
 export interface ConnectOptions {
   /** Client URLs of members, or host:port. One is enough; with all of them, the client survives the loss of each. */
   readonly endpoints: string | readonly string[];
   /** A prefix that the client adds to every key and removes from every result, such as "shop/". Default: none. */
   readonly namespace?: Key;
-  readonly user?: User;
-  /** For URLs with https://. Certificates and keys are in PEM, as text or bytes. */
-  readonly tls?: TlsOptions;
+  /** A function is called for each login, so that the password can change while the program runs. It must return within 5 s. */
+  readonly user?: User | (() => User | Promise<User>);
+  /**
+   * For URLs with https://. Certificates and keys are in PEM, as text or bytes. A function is called for each new
+   * connection, so that they can be renewed while the program runs. It must return within 5 s.
+   */
+  readonly tls?: TlsOptions | (() => TlsOptions | Promise<TlsOptions>);
   /** Limit for each request that has none of its own. Default: 10,000. */
   readonly timeoutMs?: number;
   /**
@@ -39,17 +45,6 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
   timeoutMs: true,
   keepaliveMs: true,
 };
-
-export interface TlsOptions {
-  /** The authorities that may have signed the members' certificates. Default: those of the operating system. */
-  readonly ca?: string | Uint8Array;
-  readonly cert?: string | Uint8Array;
-  readonly key?: string | Uint8Array;
-  /** Accept any certificate of a member. Only for tests. */
-  readonly insecureSkipVerify?: boolean;
-}
-
-const TLS_OPTIONS: OptionNames<TlsOptions> = { ca: true, cert: true, key: true, insecureSkipVerify: true };
 
 const TIMEOUT_MS = 10_000;
 /**
@@ -93,12 +88,10 @@ export function connect(given: string | readonly string[] | ConnectOptions, surp
   if (!Number.isInteger(keepaliveMs) || keepaliveMs < 1 || keepaliveMs > LONGEST_TIMER_MS)
     throw new TypeError(`keepaliveMs must be a whole number from 1 to ${LONGEST_TIMER_MS}, not ${keepaliveMs}`);
   warnOfUnknown("connect()", options, CONNECT_OPTIONS);
-  if (typeof tls === "object") warnOfUnknown("connect({ tls })", tls, TLS_OPTIONS);
   const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
   const addresses = memberAddresses(options.endpoints, tls !== undefined);
   const settings = {
-    secureContext: tls && secureContextOf(tls),
-    verifiesServer: tls?.insecureSkipVerify !== true,
+    ...tlsSettingsOf(tls),
     tlsNames: { ca: "tls.ca", certificate: "tls.cert and tls.key" },
     keepaliveMs,
     // A load balancer can lead the next connection to the same silent member.
@@ -110,13 +103,4 @@ export function connect(given: string | readonly string[] | ConnectOptions, surp
     addresses.map((address) => new Endpoint(address, new GrpcJsChannel(address, settings))),
   );
   return new Client(new Connection(endpoints, new Login(user), timeoutMs), prefix);
-}
-
-function secureContextOf({ ca, cert, key }: TlsOptions): TlsContext {
-  const pem = (value: string | Uint8Array): string | Buffer => (typeof value === "string" ? value : Buffer.from(value));
-  const own = {
-    ...(cert !== undefined && { cert: pem(cert) }),
-    ...(key !== undefined && { key: pem(key) }),
-  };
-  return new TlsContext(own, ca === undefined || ca === "" ? undefined : Buffer.from(ca));
 }

@@ -1,13 +1,17 @@
 import { isWithdrawal } from "../api/data-lost.ts";
 import { isReadOnly } from "../api/read-only.ts";
-import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
+import { pause } from "./abortable.ts";
+import { backoffMs, beforeDeadline, LATE, retryWhile, waitForRetry } from "./attempts.ts";
 import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
+import { type Denials, isDenial, isFailedLogin, warnOfRetry } from "./denials.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { Credentials, Login } from "./login.ts";
+import { isFunctionError } from "./option-function.ts";
 import type { OptionNames } from "./option-warnings.ts";
 import {
   clientClosed,
+  isDenied,
   mayBeCarriedOut,
   type Reason,
   RequestError,
@@ -15,8 +19,9 @@ import {
   UnknownHostsError,
   withMemberAddress,
 } from "./request-error.ts";
-import { type Queued, RequestQueue, shortestAttemptMs } from "./request-queue.ts";
+import { type Queued, RequestQueue } from "./request-queue.ts";
 import { wallNow } from "./timers.ts";
+import { isAboutCertificate } from "./tls-causes.ts";
 
 export interface CallOptions {
   /** Ends the request. It rejects with the reason of the signal. */
@@ -83,9 +88,6 @@ const BROKEN_STREAM = new Set(["Unavailable", "Internal", "Canceled", "DeadlineE
 
 /** The only address may be that of a load balancer. These retries leave about a second for a new connection. */
 const RETRIES_AFTER_WITHDRAWAL = 6;
-
-const FIRST_PAUSE_MS = 20;
-const LONGEST_PAUSE_MS = 1_000;
 
 /**
  * Sends requests to a cluster. A request goes to another member if the first cannot be reached or has no leader. If it may
@@ -172,19 +174,21 @@ export class Connection {
           signal?.throwIfAborted();
           const error = this.#errorOf(thrown);
           if (attempt === 0 && this.renewsLogin(error, credentials)) continue;
+          if (await this.#changesUser(error, credentials, deadline, signal)) continue;
           const mayBeApplied = !isReadOnly(rpc.path, request) && mayBeCarriedOut(thrown);
           throw withMemberAddress(error, endpoint.address, timeoutMs).with({ mayBeApplied });
         }
       }
     };
-    return await (waitsForLeader ? this.#retryWithoutLeader(limitMs, signal, send) : send(wallNow() + limitMs));
+    if (!waitsForLeader) return await send(wallNow() + limitMs);
+    return await retryWhile((error) => hasNoLeader(error) || this.#awaitsPassword(error), limitMs, signal, send);
   }
 
   /** Resolves when a member is connected and the user has logged in. Requests do this by themselves. */
   async ready(signal?: AbortSignal): Promise<Origin> {
     return (
       this.#connected() ??
-      (await this.#retryWithoutLeader(this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
+      (await retryWhile(hasNoLeader, this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
     );
   }
 
@@ -244,14 +248,27 @@ export class Connection {
 
   /**
    * Waits, with backoff, before the caller reopens a broken stream, and switches to another member. Rejects with the error
-   * if a new stream would fail in the same way. `origin` is undefined if the stream was never opened.
+   * if a new stream would fail in the same way. `origin` is undefined if the stream was never opened. A caller that has
+   * worked before passes `task`, and then also waits for other credentials or permissions.
    */
-  async recover(thrown: unknown, origin: Origin | undefined, attempt: number, signal?: AbortSignal): Promise<void> {
+  async recover(
+    thrown: unknown,
+    origin: Origin | undefined,
+    attempt: number,
+    signal?: AbortSignal,
+    task?: { readonly name: string; readonly denials: Denials },
+  ): Promise<void> {
     signal?.throwIfAborted();
     const error = this.#errorOf(thrown);
     if (origin !== undefined) this.#recordFailure(error, origin);
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) throw error;
-    if (!BROKEN_STREAM.has(error.code) && !this.#isRetryable(error)) throw error;
+    if (origin && (await this.#changesUser(error, origin.credentials, wallNow() + this.timeoutMs, signal))) return;
+    if (task !== undefined && this.isLastingDenial(error)) {
+      if (!task.denials.mayRetry(error)) throw error;
+      warnOfRetry(this, task.name, error);
+    } else if (!BROKEN_STREAM.has(error.code) && !this.#isRetryable(error)) throw error;
+    // This looks like an outage, but does not end by itself.
+    if (isAboutCertificate(error.message) || isFunctionError("tls", error)) warnOfRetry(this, "the client", error);
     await pause(backoffMs(attempt), signal);
   }
 
@@ -265,6 +282,11 @@ export class Connection {
   /** Whether the request failed only because of its token. The next request then logs in again. */
   renewsLogin(error: RequestError, credentials: Credentials): boolean {
     return OLD_TOKEN.has(error.reason) && this.#login.forget(credentials);
+  }
+
+  /** Whether the error is a denial that a new token does not cure. */
+  isLastingDenial(error: RequestError): boolean {
+    return !(OLD_TOKEN.has(error.reason) && this.#login.hasUser) && isDenial(error);
   }
 
   /** Ends all requests, watches and renewals of leases. */
@@ -300,6 +322,7 @@ export class Connection {
           mayBeApplied ||= writes && mayBeCarriedOut(thrown);
           error = withMemberAddress(error, origin.endpoint.address, timeoutMs);
           this.#recordFailure(error, origin);
+          if (await this.#changesUser(error, origin.credentials, deadline, signal)) continue;
         }
         if (error.code === "DeadlineExceeded")
           throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });
@@ -327,35 +350,38 @@ export class Connection {
 
   /** All requests wait for the same login, each with its own limits. The request itself has not been sent. */
   async #logIn(endpoint: Endpoint, deadline: number, signal: AbortSignal | undefined): Promise<Credentials> {
-    const timeout = AbortSignal.timeout(Math.min(Math.max(0, deadline - wallNow()), LONGEST_TIMER_MS));
     try {
-      const login = this.#login.run(endpoint, this.timeoutMs);
-      return await abortable(login, signal === undefined ? timeout : AbortSignal.any([signal, timeout]));
+      return await beforeDeadline(this.#login.run(endpoint, this.timeoutMs, this.#closed.signal), deadline, signal);
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (timeout.aborted)
-        throw new RequestError("DeadlineExceeded", `no answer from ${endpoint.address} to the login`);
+      if (thrown === LATE) {
+        const silence = `no answer from ${endpoint.address} to the login`;
+        throw this.#login.obstacle ?? new RequestError("DeadlineExceeded", silence);
+      }
       const error = this.#errorOf(thrown);
       if (error.code === "Unavailable") this.#endpoints.avoid(endpoint);
       throw withMemberAddress(error, endpoint.address, this.timeoutMs);
     }
   }
 
-  /** Repeats `run` while it fails because there is no leader. */
-  async #retryWithoutLeader<Result>(
-    timeoutMs: number,
+  /** Whether the request was denied to a user whom the program has replaced since the login. */
+  async #changesUser(
+    error: RequestError,
+    denied: Credentials,
+    deadline: number,
     signal: AbortSignal | undefined,
-    run: (deadline: number) => Promise<Result>,
-  ): Promise<Result> {
-    const deadline = wallNow() + timeoutMs;
-    for (let attempt = 0; ; attempt++) {
-      try {
-        return await run(deadline);
-      } catch (error) {
-        const hasNoLeader = error instanceof RequestError && error.reason === "noLeader";
-        if (!hasNoLeader || !(await waitForRetry(attempt, deadline, timeoutMs, signal))) throw error;
-      }
-    }
+  ): Promise<boolean> {
+    if (!isDenied(error) || !this.#login.expectsRenewal) return false;
+    const asking = this.#login.changesUser(denied, this.#closed.signal);
+    // At the deadline, the caller reports the denial.
+    const hasChanged = await beforeDeadline(asking, deadline, signal).catch(() => false);
+    signal?.throwIfAborted();
+    return hasChanged;
+  }
+
+  /** An operator cannot change the cluster and the program's secret at the same moment. */
+  #awaitsPassword(error: RequestError): boolean {
+    return isFailedLogin(error) && this.#login.expectsRenewal;
   }
 
   #errorOf(thrown: unknown): RequestError {
@@ -373,6 +399,7 @@ export class Connection {
     const { code, reason } = error;
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) return false;
     if (OLD_TOKEN.has(reason)) return this.#login.hasUser;
+    if (this.#awaitsPassword(error)) return true;
     // Only another member can answer.
     if (reason === "notSupportedForLearner" || isWithdrawal(error.message)) return this.endpoints.length > 1;
     return code === "Unavailable";
@@ -389,28 +416,10 @@ async function checkOnOneConnection(endpoint: Endpoint, check: MemberCheck): Pro
   if (hasChanged) throw new RequestError("Unavailable", `the connection to ${endpoint.address} was lost`);
 }
 
+const hasNoLeader = ({ reason }: RequestError): boolean => reason === "noLeader";
+
 function checkedTimeout(timeoutMs: number): number {
   if (Number.isNaN(Number(timeoutMs)))
     throw new TypeError(`timeoutMs must be a number of milliseconds, not ${timeoutMs}`);
   return Number(timeoutMs);
-}
-
-/**
- * Waits for the next attempt. If too little time is left for it, waits for the deadline and returns false: the
- * attempt would time out, and hide the error of the earlier ones.
- */
-async function waitForRetry(
-  attempt: number,
-  deadline: number,
-  timeoutMs: number,
-  signal?: AbortSignal,
-): Promise<boolean> {
-  const spareMs = deadline - shortestAttemptMs(timeoutMs) - wallNow();
-  await pause(spareMs > 0 ? Math.min(backoffMs(attempt), spareMs) : Math.max(0, deadline - wallNow()), signal);
-  return spareMs > 0;
-}
-
-/** Has jitter, so that clients that failed together do not retry together. */
-function backoffMs(attempt: number): number {
-  return Math.min(FIRST_PAUSE_MS * 2 ** attempt, LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
 }

@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
-import type { ChannelOptions, Client } from "@grpc/grpc-js";
+import { type ChannelOptions, Client } from "@grpc/grpc-js";
 import { type Address, parseAddress } from "../platform/network/address.ts";
 import type { ChannelSettings } from "./channel.ts";
-import { DialingClient } from "./dialing-client.ts";
+import { DialingChannel } from "./dialing-channel.ts";
 import { proxyFor } from "./proxy.ts";
 import { SocketCredentials } from "./socket-credentials.ts";
 
@@ -32,7 +32,9 @@ export function openGrpcClient(endpoint: string, options: ChannelSettings): Clie
     }),
     ...(options.shufflesAddresses && { "grpc.service_config": JSON.stringify(SHUFFLED) }),
   };
-  return new DialingClient(target, credentials, channelOptions, options);
+  // In the built library, the two classes come from different instances of grpc-js (scripts/build/grpc-js.cjs).
+  const channelOverride = new DialingChannel(target, credentials, channelOptions, options);
+  return new Client(target, credentials, { channelOverride });
 }
 
 /** The name that is looked up to reach the endpoint, which can be that of a proxy. Undefined if there is none. */

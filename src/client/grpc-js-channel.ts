@@ -1,5 +1,6 @@
 import { type CallOptions, type Client, connectivityState, Metadata as GrpcMetadata } from "@grpc/grpc-js";
 import { decode, encode } from "../../proto/codec.ts";
+import { inBackground } from "./background.ts";
 import type {
   CallError,
   CallHead,
@@ -36,7 +37,10 @@ export class GrpcJsChannel implements Channel {
   }
 
   state(connects: boolean): ChannelState {
-    return STATES[this.#client.getChannel().getConnectivityState(connects)];
+    const channel = this.#client.getChannel();
+    const state = channel.getConnectivityState(false);
+    if (!connects || state === connectivityState.READY) return STATES[state];
+    return STATES[inBackground(() => channel.getConnectivityState(true))];
   }
 
   onNextState(listener: () => void): void {
@@ -103,11 +107,15 @@ function converted(metadata: Metadata): GrpcMetadata {
     for (const [name, value] of Object.entries(metadata)) result.set(name, value);
     conversions.set(metadata, result);
   }
-  return result;
+  // A tracer adds the headers of the caller's trace, which must not reach the next request.
+  return result.clone();
 }
 
+/** grpc-js checks the options with `instanceof Object`, and a test runner may have loaded it in another context than this file. */
 function optionsOf(deadline: number | undefined): CallOptions {
-  return deadline === undefined ? {} : { deadline };
+  const options: CallOptions = Object.create(Object.getPrototypeOf(GrpcMetadata.prototype));
+  if (deadline !== undefined) options.deadline = deadline;
+  return options;
 }
 
 /** grpc-js creates an error for each request, only for the stack of one that may fail. The connection's errors have one. */

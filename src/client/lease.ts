@@ -4,9 +4,11 @@ import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
 import { LONGEST_TIMER_MS, onAbort, pause, settledWithin } from "./abortable.ts";
+import { inBackground } from "./background.ts";
 import type { CallKind, CallOptions, Connection, OpenStream } from "./connection.ts";
+import { warnOfRetry } from "./denials.ts";
 import { type HeldLease, heldLeases } from "./held-lease.ts";
-import { RequestError } from "./request-error.ts";
+import { RequestError, requestErrorOf } from "./request-error.ts";
 import { clearTimeout, setTimeout, steadyNow, wallNow } from "./timers.ts";
 
 /**
@@ -39,6 +41,8 @@ export class Lease implements AsyncDisposable {
   /** When the last successful renewal was sent. The cluster received it later, so the lease expires later there. */
   #renewed: Moment;
   #expiry: NodeJS.Timeout | undefined;
+  /** Why the renewals fail, if a member has refused the login or the permission. */
+  #denial: RequestError | undefined;
 
   private constructor(connection: Connection, id: bigint, ttlSeconds: number, granted: Moment, ended: AbortController) {
     this.#connection = connection;
@@ -52,7 +56,7 @@ export class Lease implements AsyncDisposable {
       clearTimeout(this.#expiry);
       removeListener();
     });
-    void this.#renew();
+    void inBackground(() => this.#renew());
   }
 
   static async grant(connection: Connection, { ttlSeconds = TTL_SECONDS, ...options }: LeaseOptions): Promise<Lease> {
@@ -114,7 +118,9 @@ export class Lease implements AsyncDisposable {
   }
 
   #end(reason: string): void {
-    if (!this.#ended.signal.aborted) this.#ended.abort(new LeaseLostError(reason));
+    if (this.#ended.signal.aborted) return;
+    const cause = reason === LATE ? this.#denial : undefined;
+    this.#ended.abort(new LeaseLostError(cause ? `${reason}: ${cause.message}` : reason, cause && { cause }));
   }
 
   get #intervalMs(): number {
@@ -152,6 +158,7 @@ export class Lease implements AsyncDisposable {
       } catch (error) {
         if (signal.aborted) return;
         if (this.#renewed !== before) attempt = 0;
+        this.#noteFailure(requestErrorOf(error));
         // If the error persists, the lease expires.
         const retry = (): Promise<void> => pause(RETRY_MS, signal);
         await this.#connection
@@ -160,6 +167,12 @@ export class Lease implements AsyncDisposable {
           .catch(() => undefined);
       }
     }
+  }
+
+  #noteFailure(error: RequestError): void {
+    if (!this.#connection.isLastingDenial(error)) return;
+    this.#denial = error;
+    warnOfRetry(this.#connection, "the renewal of a lease", error);
   }
 
   /** Renews the lease at one member. Rejects if the stream fails. */
@@ -178,6 +191,7 @@ export class Lease implements AsyncDisposable {
         if (value.TTL <= 0) return this.#end("the lease has expired");
         if (signal.aborted) return;
         this.#renewed = sent;
+        this.#denial = undefined;
         this.#watchExpiry();
         await pause(intervalMs, signal);
       }

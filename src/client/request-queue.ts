@@ -1,3 +1,5 @@
+import { AsyncResource } from "node:async_hooks";
+import { isFailedLogin } from "./denials.ts";
 import { RequestError } from "./request-error.ts";
 import { clearInterval, setImmediate, setInterval, wallNow } from "./timers.ts";
 
@@ -38,6 +40,8 @@ export interface Queued {
 interface Waiting<Request> {
   readonly request: Request;
   readonly queuedAt: number;
+  /** Without it, the request would start in the trace of the request that has made room. */
+  readonly caller: AsyncResource;
   /** Also rejects, when it gets a rejected promise. A second function would take memory. */
   readonly resolve: (result: Promise<unknown>) => void;
 }
@@ -78,7 +82,7 @@ export class RequestQueue<Request extends Queued> {
     this.#waitingBytes += request.bytes.length;
     this.#check ??= setInterval(() => this.#dropExpired(), CHECK_MS);
     return new Promise((resolve) => {
-      this.#waiting.push({ request, queuedAt: wallNow(), resolve });
+      this.#waiting.push({ request, queuedAt: wallNow(), caller: new AsyncResource("QuorateRequest"), resolve });
     });
   }
 
@@ -137,7 +141,7 @@ export class RequestQueue<Request extends Queued> {
       const deadline = this.#deadlineOf(next);
       this.#waitingBytes -= request.bytes.length;
       if (deadline - now < shortestAttemptMs(request.timeoutMs)) this.#dropped.push(next);
-      else next.resolve(this.#start(request, deadline));
+      else next.resolve(next.caller.runInAsyncScope(() => this.#start(request, deadline)));
     }
     if (this.#length === 0) this.#keep([]);
   }
@@ -171,8 +175,9 @@ export class RequestQueue<Request extends Queued> {
   }
 }
 
-/** Whether the error shows that the cluster works. */
+/** Whether the error shows that the cluster serves this client. */
 function isAnswer(error: unknown): boolean {
+  if (isFailedLogin(error)) return false;
   return error instanceof RequestError && error.code !== "Unavailable" && error.code !== "DeadlineExceeded";
 }
 

@@ -15,17 +15,19 @@ import { explainFailure } from "./tls-causes.ts";
  * same servers as members do.
  */
 export class SocketCredentials extends ChannelCredentials {
-  readonly #tls: { readonly address: Address; readonly context: TlsContext } | undefined;
+  /** Undefined without TLS. */
+  readonly #secureAddress: Address | undefined;
   readonly #settings: ChannelSettings;
+  #defaultContext: TlsContext | undefined;
 
   constructor(address: Address | undefined, settings: ChannelSettings) {
     super();
     this.#settings = settings;
-    if (address?.isSecure) this.#tls = { address, context: settings.secureContext ?? new TlsContext({}, undefined) };
+    if (address?.isSecure) this.#secureAddress = address;
   }
 
   override _isSecure(): boolean {
-    return this.#tls !== undefined;
+    return this.#secureAddress !== undefined;
   }
 
   override _equals(other: ChannelCredentials): boolean {
@@ -42,17 +44,34 @@ export class SocketCredentials extends ChannelCredentials {
   }
 
   async #prepare(tcp: Socket): Promise<Socket> {
-    const { verifiesServer = true, keepaliveTimeoutMs } = this.#settings;
-    const tls = this.#tls;
-    const options = { socket: tcp, ALPNProtocols: ["h2"] };
-    const socket = tls === undefined ? tcp : connectSecurely(options, tls.address, tls.context, { verifiesServer });
+    const address = this.#secureAddress;
+    const settings = address === undefined ? this.#settings : await this.#settingsFor(tcp);
+    const socket = address === undefined ? tcp : this.#secure(tcp, address, settings);
     // Only requests keep a program running. grpc-js sees to that only after the handshake, which a paused member never ends.
     socket.unref();
-    explainFailure(socket, this.#settings);
-    limitOpening(socket, this.#settings);
-    if (tls !== undefined) await once(socket, "secureConnect");
+    explainFailure(socket, settings);
+    limitOpening(socket, settings);
+    if (address !== undefined) await once(socket, "secureConnect");
     // grpc-js creates the session in this turn.
-    setImmediate(() => countBytesAsSignsOfLife(socket, tcp, keepaliveTimeoutMs));
+    setImmediate(() => countBytesAsSignsOfLife(socket, tcp, settings.keepaliveTimeoutMs));
     return socket;
+  }
+
+  /** Asks only after TCP has connected, so that a member that is down causes no calls of the program's function. */
+  async #settingsFor(tcp: Socket): Promise<ChannelSettings> {
+    let failure = new Error("connection closed");
+    // Nothing else listens during the wait, and an error without a listener would end the process.
+    tcp.on("error", (error) => {
+      failure = error;
+    });
+    const current = await this.#settings.currentTls?.();
+    if (tcp.destroyed) throw failure;
+    return { ...this.#settings, ...current };
+  }
+
+  #secure(tcp: Socket, address: Address, { secureContext, verifiesServer = true }: ChannelSettings): Socket {
+    this.#defaultContext ??= new TlsContext({}, undefined);
+    const options = { socket: tcp, ALPNProtocols: ["h2"] };
+    return connectSecurely(options, address, secureContext ?? this.#defaultContext, { verifiesServer });
   }
 }

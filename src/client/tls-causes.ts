@@ -28,6 +28,9 @@ export const hasTlsCause = (message: string): boolean => EXPLAINED.test(message)
 
 export const isRefusedCertificate = (message: string): boolean => message.includes(CAUSES.badCertificate);
 
+/** Whether a connection has failed because of the certificate of either side. */
+export const isAboutCertificate = (message: string): boolean => /\bcertificate\b/.test(message);
+
 /** Returns the error of the socket, without the cause and the advice. */
 export const withoutTlsCause = (message: string): string => message.replace(EXPLAINED, "$1");
 

@@ -4,9 +4,11 @@ import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "./abortable.ts";
+import { inBackground } from "./background.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
 import type { OpenStream } from "./connection.ts";
 import { Continuity } from "./continuity/continuity.ts";
+import { Denials } from "./denials.ts";
 import type { Endpoint } from "./endpoint.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
@@ -50,7 +52,7 @@ const NO_DELETE = 1;
  * The changes of some keys, in the order of their revisions. After a lost connection, the watch continues at another
  * member where it stopped: no change is missing or comes twice. Its loop throws a CompactedError if that is impossible,
  * because the history was compacted in the meantime. It throws a HistoryChangedError if the cluster has gone back or was
- * replaced.
+ * replaced. If its login or its permission is refused, it warns, and throws after five minutes of retries.
  */
 export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposable {
   readonly #scope: Scope<Value>;
@@ -177,7 +179,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       return await this.#receive(stream);
     } catch (error) {
       stream.call.cancel();
-      if (!this.#closed.signal.aborted) await this.#connect({ error, stream });
+      if (!this.#closed.signal.aborted) await inBackground(() => this.#connect({ error, stream }));
       return undefined;
     }
   }
@@ -186,10 +188,11 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   async #connect(failure?: { readonly error: unknown; readonly stream: Opened | undefined }): Promise<void> {
     const { signal } = this.#closed;
     const deadline = failure === undefined ? steadyNow() + this.#scope.connection.timeoutMs : Number.POSITIVE_INFINITY;
+    const task = failure && { name: "a watch", denials: new Denials() };
     let last = failure;
     for (let attempt = 0; ; attempt++) {
       if (last !== undefined) {
-        await this.#scope.connection.recover(last.error, last.stream, attempt, signal).catch((error: unknown) => {
+        await this.#scope.connection.recover(last.error, last.stream, attempt, signal, task).catch((error: unknown) => {
           if (!signal.aborted) throw error;
         });
       }

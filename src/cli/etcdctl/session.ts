@@ -11,6 +11,7 @@ import type { Logger } from "../../platform/logging/log.ts";
 import { isSecureUrl } from "../../platform/network/address.ts";
 import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
+import type { TlsFiles } from "../../platform/tls/tls-files.ts";
 import { isExplained } from "../own-certificate.ts";
 import { CommandChannel } from "./channel/command-channel.ts";
 import type { MessageLimits } from "./channel/exchange.ts";
@@ -29,7 +30,7 @@ const GRPC_KEEPALIVE_TIMEOUT_MS = 20_000;
 export interface Access {
   readonly user: User | Token | undefined;
   readonly certificateFlag: string;
-  /** Of URLs with https://, and of addresses without a scheme if `isSecure`. The first call takes 25 ms. */
+  /** Of URLs with https://, and of addresses without a scheme if `isSecure`. Each call checks the files for changes. The first takes 25 ms. */
   readonly secureContext: () => Promise<TlsContext>;
   readonly isSecure: boolean;
   readonly verifiesServer: boolean;
@@ -140,8 +141,10 @@ export class Session {
     const { user, certificateFlag, secureContext, isSecure, verifiesServer, tlsNames } =
       given ?? (await this.#ownAccess());
     const urls = addresses.map((address) => urlOf(address, isSecure));
+    // The time for this must not count as time to connect.
+    if (urls.some(isSecureUrl)) await secureContext();
     const options = {
-      secureContext: urls.some(isSecureUrl) ? await secureContext() : undefined,
+      currentTls: async () => ({ secureContext: await secureContext() }),
       verifiesServer,
       tlsNames,
       certificateFlag,
@@ -191,8 +194,11 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
   if ((files.cert === undefined) !== (files.key === undefined)) {
     throw badArguments(`--${prefix}cert and --${prefix}key are only useful together`);
   }
-  let context: Promise<TlsContext> | undefined;
-  const secureContext = (): Promise<TlsContext> => (context ??= contextOf(files, log));
+  let opened: Promise<TlsFiles> | undefined;
+  const secureContext = async (): Promise<TlsContext> => {
+    opened ??= openFiles(files, log);
+    return (await opened).current().client;
+  };
   const hasFiles = Object.values(files).some((each) => each !== undefined);
   // A wrong file is reported before the question for a password, and even if no address uses TLS.
   if (hasFiles) await secureContext();
@@ -206,9 +212,9 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
   };
 }
 
-async function contextOf(files: OutgoingFiles, log: Logger): Promise<TlsContext> {
+async function openFiles(files: OutgoingFiles, log: Logger): Promise<TlsFiles> {
   const { TlsFiles } = await import("../../platform/tls/tls-files.ts");
-  return parsedArgument(() => new TlsFiles(outgoingTls(files), log).current().client);
+  return parsedArgument(() => new TlsFiles(outgoingTls(files), log));
 }
 
 async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise<Access["user"]> {

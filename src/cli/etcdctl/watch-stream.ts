@@ -4,7 +4,7 @@ import { onAbort } from "../../client/abortable.ts";
 import { reachedRevision } from "../../client/change.ts";
 import type { Connection, OpenStream } from "../../client/connection.ts";
 import { Continuity } from "../../client/continuity/continuity.ts";
-import { RequestError } from "../../client/request-error.ts";
+import { errorOfStatusText, RequestError } from "../../client/request-error.ts";
 
 interface StreamRequest extends Partial<WatchCreateRequest> {
   /** The revision of the read that the watch follows. `startRevision` proves nothing, because a user may ask for a future revision. */
@@ -52,6 +52,9 @@ export class WatchStream {
         const request = { ...this.#request, startRevision: this.#next };
         call.write({ requestUnion: { kind: "createRequest", value: WatchCreateRequest.create(request) } });
         for await (const response of call as AsyncIterable<WatchResponse>) {
+          // A member refuses an old token in a response, and not with the status of the stream.
+          const refusal = response.canceled && errorOfStatusText(response.cancelReason);
+          if (refusal && this.#connection.renewsLogin(refusal, stream.credentials)) throw refusal;
           attempt = 0;
           continuity.accept(response);
           if (response.created && !response.canceled) {

@@ -1,6 +1,8 @@
 /** What the recipes share: which errors an outage explains, and the loop that waits for its end. */
 import { onAbort, pause } from "../abortable.ts";
+import { inBackground } from "../background.ts";
 import type { Connection } from "../connection.ts";
+import { Denials, denialIn, WARN_EVERY_MS, warnOfRetry } from "../denials.ts";
 import { LeaseLostError } from "../lease.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import {
@@ -16,7 +18,7 @@ import { steadyNow } from "../timers.ts";
 export interface RetryOptions {
   /** Ends the work and the retries. */
   readonly signal?: AbortSignal | undefined;
-  /** Gets each error after which the client tries again. Default: a process warning once a minute, if the failures last. */
+  /** Gets each error after which the client tries again. Default: a process warning once a minute, for a denial or if the failures last. */
   readonly onRetry?: ((error: Error) => void) | undefined;
 }
 
@@ -27,7 +29,6 @@ export const PROBE_MS = 5_000;
 
 const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 2_000;
-const WARN_EVERY_MS = 60_000;
 /** An election or the restart of a member is over sooner. */
 const WARN_AFTER_MS = 5_000;
 
@@ -64,15 +65,19 @@ export function isCurable(error: unknown): error is Error {
 /** Repeats the attempts of one recipe until the program stops it or closes the client. */
 export class Retries {
   readonly #what: string;
+  readonly #connection: Connection;
   readonly #onRetry: RetryOptions["onRetry"];
   readonly #stopping = new AbortController();
   readonly signal: AbortSignal = this.#stopping.signal;
+  readonly #denials = new Denials();
+  #hasWorked = false;
   #failures = 0;
   #warnsAt: number | undefined = steadyNow() + WARN_AFTER_MS;
 
   /** `what` names the call in warnings. */
   constructor(what: string, connection: Connection, { signal, onRetry }: RetryOptions) {
     this.#what = what;
+    this.#connection = connection;
     this.#onRetry = onRetry;
     // Each inner call returns the function that removes its listener, so nothing stays on these long-lived signals.
     onAbort(
@@ -92,8 +97,8 @@ export class Retries {
         return await attempt();
       } catch (error) {
         if (this.signal.aborted) break;
-        if (!mayRetry(error)) throw error;
-        this.#report(error);
+        if (mayRetry(error)) this.#report(error);
+        else this.#acceptDenial(error);
       }
       const ms = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures++, LONGEST_PAUSE_MS);
       // The pause rejects only after a stop, which ends the loop.
@@ -102,14 +107,29 @@ export class Retries {
     return undefined;
   }
 
+  /** The recipe has had the permissions that it needs. So a later denial may come from a change that is not complete yet. */
+  began(): void {
+    this.#hasWorked = true;
+  }
+
   /** The outage is over, although the attempt goes on. */
   succeeded(): void {
+    this.#hasWorked = true;
+    this.#denials.clear();
     this.#failures = 0;
     this.#warnsAt = undefined;
   }
 
   stop(): void {
     this.#stopping.abort();
+  }
+
+  /** Reports a denial that deserves another attempt. Throws any other error. */
+  #acceptDenial(error: unknown): void {
+    const denial = denialIn(error);
+    if (denial === undefined || !this.#hasWorked || !this.#denials.mayRetry(denial)) throw error;
+    if (this.#onRetry !== undefined) this.#onRetry(denial);
+    else warnOfRetry(this.#connection, this.#what, denial);
   }
 
   #report(error: Error): void {
@@ -135,7 +155,7 @@ export function startInBackground(
       if (!hasStarted) resolve({ ended: running.then(() => undefined) });
       hasStarted = true;
     };
-    const running = work(started).finally(() => retries.stop());
+    const running = inBackground(() => work(started)).finally(() => retries.stop());
     running.then(() => reject(retries.signal.reason), reject);
   });
 }

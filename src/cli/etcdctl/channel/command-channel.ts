@@ -201,10 +201,14 @@ export class CommandChannel implements Channel {
     }
     await Promise.all(attempts);
     if (winner !== undefined) return;
-    const { certificateFlag, secureContext } = this.#settings;
     const why = messageOf(lastError);
-    const untimely = isRefusedCertificate(why) ? await whyUntimely(secureContext, certificateFlag) : undefined;
+    const untimely = isRefusedCertificate(why) ? await this.#whyUntimely() : undefined;
     throw new Error(`No connection established. Last error: ${untimely ?? why}`);
+  }
+
+  async #whyUntimely(): Promise<string | undefined> {
+    const { secureContext } = (await this.#settings.currentTls?.()) ?? this.#settings;
+    return await whyUntimely(secureContext, this.#settings.certificateFlag);
   }
 
   #shakeHands(socket: Socket, route: Route, onReady: () => void): Promise<void> {

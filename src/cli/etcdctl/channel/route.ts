@@ -12,7 +12,10 @@ import {
   type SocketPlace,
 } from "../../../platform/network/address.ts";
 
-type RouteSettings = Pick<ChannelSettings, "secureContext" | "verifiesServer" | "tlsNames" | "shufflesAddresses">;
+type RouteSettings = Pick<
+  ChannelSettings,
+  "secureContext" | "verifiesServer" | "currentTls" | "tlsNames" | "shufflesAddresses"
+>;
 
 export class Route {
   /** As `hostName` of a channel. */
@@ -68,13 +71,15 @@ export class Route {
       });
     }
     if (!this.isSecure) return socket;
-    const { secureContext, verifiesServer = true } = this.#settings;
+    const { currentTls } = this.#settings;
+    const settings = { ...this.#settings, ...(currentTls && (await step(currentTls()))) };
+    const { secureContext, verifiesServer = true } = settings;
     if (secureContext === undefined) throw new Error(`${this.authority} needs settings for TLS`);
     const { connectSecurely } = await step(import("../../../platform/tls/secure-connection.ts"));
     const secured = connectSecurely({ socket, ALPNProtocols: ["h2"] }, this.#address, secureContext, {
       verifiesServer,
     });
-    explainFailure(secured, this.#settings);
+    explainFailure(secured, settings);
     opened(secured);
     // Not a step: it reports the end of the socket below it, with a better text.
     await new Promise((resolve, reject) => secured.once("secureConnect", resolve).on("error", reject));

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { type ChannelCredentials, type ChannelOptions, Client, type experimental } from "@grpc/grpc-js";
+import { Channel, type ChannelCredentials, type ChannelOptions, type experimental } from "@grpc/grpc-js";
+import { inBackground } from "./background.ts";
 import { type ChannelSettings, NO_TUNNEL } from "./channel.ts";
 import { limitDialing, limitOpening } from "./opening-limit.ts";
 import { openTunnel } from "./proxy.ts";
@@ -21,27 +22,28 @@ interface Internals {
 const GAP_MS = 100;
 
 /**
- * A client of grpc-js that opens its own TCP connections. grpc-js can neither limit nor cancel an attempt to connect, and
+ * A channel of grpc-js that opens its own TCP connections. grpc-js can neither limit nor cancel an attempt to connect, and
  * resolves a name again only after the attempt, which takes two minutes if packets are dropped. grpc-js has no interface for
  * this. If its private parts change, it connects by itself.
  */
-export class DialingClient extends Client {
+export class DialingChannel extends Channel {
   readonly #settings: ChannelSettings;
   readonly #options: ChannelOptions;
   readonly #sockets = new Set<Socket>();
   #isClosed = false;
 
   constructor(target: string, credentials: ChannelCredentials, options: ChannelOptions, settings: ChannelSettings) {
-    // With a shared pool, a new client would get the connection that it should replace.
+    // With a shared pool, a new channel would get the connection that it should replace.
     super(target, credentials, { ...options, "grpc.use_local_subchannel_pool": 1 });
     this.#settings = settings;
     this.#options = options;
-    const pool = (this.getChannel() as Internals).internalChannel?.subchannelPool;
+    const pool = (this as unknown as Internals).internalChannel?.subchannelPool;
     if (pool?.getOrCreateSubchannel === undefined) return;
     const create = pool.getOrCreateSubchannel.bind(pool);
     pool.getOrCreateSubchannel = (...given) => {
       const subchannel = create(...given);
-      if (subchannel.connector !== undefined) subchannel.connector.tcpConnect = (address) => this.#dial(address);
+      const { connector } = subchannel;
+      if (connector !== undefined) connector.tcpConnect = (address) => inBackground(() => this.#dial(address));
       return subchannel;
     };
   }
