@@ -273,10 +273,12 @@ export class Connection {
   }
 
   /** Like `recover`, for a caller with its own retries. The returned error is `Unavailable` if a new login or another member can help. */
-  streamFailed(thrown: unknown, origin: Origin | undefined): RequestError {
+  async streamFailed(thrown: unknown, origin: Origin | undefined, signal: AbortSignal): Promise<RequestError> {
     const error = this.#errorOf(thrown);
     if (origin !== undefined) this.#recordFailure(error, origin);
-    return this.#isRetryable(error) ? new RequestError("Unavailable", error.message) : error;
+    const hasNewUser =
+      origin && (await this.#changesUser(error, origin.credentials, wallNow() + this.timeoutMs, signal));
+    return hasNewUser || this.#isRetryable(error) ? new RequestError("Unavailable", error.message) : error;
   }
 
   /** Whether the request failed only because of its token. The next request then logs in again. */

@@ -37,7 +37,7 @@ const SERVERS = [
   { server: "etcd", binary: etcdBinary },
 ].flatMap((each) => ["simple", "jwt"].map((tokens) => ({ ...each, tokens })));
 
-test.for(SERVERS)("no call fails with $server and $tokens tokens", async ({ binary, tokens }, context) => {
+test.concurrent.for(SERVERS)("no call fails with $server and $tokens tokens", async ({ binary, tokens }, context) => {
   const { expect, onTestFinished } = context;
   const folder = await mkdtemp(join(tmpdir(), "quorate-rotation-"));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));

@@ -49,7 +49,7 @@ export async function feedRange<Value>(
       if (done === true) throw new RequestError("Unavailable", "the member ended the watch");
       return checkedResponse(value);
     } catch (thrown) {
-      throw connection.streamFailed(ended.signal.reason ?? thrown, signal.aborted ? undefined : stream);
+      throw await connection.streamFailed(ended.signal.reason ?? thrown, signal.aborted ? undefined : stream, signal);
     }
   };
 
