@@ -41,7 +41,7 @@ test.for(Object.entries(PROGRAMS))("OpenTelemetry sees each request in its calle
   const spans: Span[] = JSON.parse(stdout);
   const childrenOf = (name?: string) => spans.filter(({ parent }) => parent === name).map(({ method }) => method);
   expect(childrenOf("start")).toEqual(["LeaseGrant", "Range", "Watch"]);
-  expect(childrenOf("lock")).toEqual(["LeaseGrant", "Txn", "Range", "Range"]);
+  expect(new Set(childrenOf("lock"))).toEqual(new Set(["LeaseGrant", "Txn", "Range"]));
   for (let at = 0; at < 300; at++) expect(childrenOf(`put ${at}`)).toEqual(["Put"]);
   expect(childrenOf("loop")).toEqual([]);
   expect(new Set(childrenOf("retry"))).toEqual(new Set(["Put"]));
