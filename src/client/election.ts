@@ -1,5 +1,7 @@
 import { rpcs } from "../../proto/generated/services.ts";
+import { inBackground } from "./background.ts";
 import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
+import { outlastDenials } from "./denials.ts";
 import { Keys } from "./keys.ts";
 import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
@@ -73,7 +75,7 @@ export class Election<Value> {
       campaign: (given) => this.campaign(value, given),
       first: async (signal) => (await raw.#first({ signal })).pair,
     };
-    return lead(candidacy, work, options);
+    return inBackground(() => lead(candidacy, work, options));
   }
 
   /** Returns undefined if there is no leader. */
@@ -89,13 +91,18 @@ export class Election<Value> {
     const { signal } = options;
     const stopping = signal === undefined ? {} : { signal };
     let last: Pair<Value> | undefined;
-    for (;;) {
-      const { pair, revision } = await retryWhileUnavailable(() => this.#first({ signal }), signal);
+    const again = <Result>(step: () => Promise<Result>): Promise<Result> =>
+      inBackground(() => outlastDenials(this.#scope.connection, "leaders()", step, signal));
+    const read = () => retryWhileUnavailable(() => this.#first({ signal }), signal);
+    for (let hasRead = false; ; hasRead = true) {
+      const { pair, revision } = await (hasRead ? again(read) : read());
       if (pair !== undefined && pair.modRevision !== last?.modRevision) yield leaderOf(pair);
       last = pair;
       try {
         const range = pair?.key ?? { prefix: `${this.#name}/` };
-        await using watch = await this.#keys.watch(range, { after: { revision, changes: 0 }, ...stopping });
+        await using watch = await again(() =>
+          this.#keys.watch(range, { after: { revision, changes: 0 }, ...stopping }),
+        );
         for await (const change of watch) {
           // The leader has changed: read the first key again.
           if (pair === undefined || change.type === "delete") break;

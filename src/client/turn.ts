@@ -1,4 +1,5 @@
 import { settledWithin } from "./abortable.ts";
+import { inBackground } from "./background.ts";
 import type { Condition } from "./conditions.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
 import type { OptionNames } from "./option-warnings.ts";
@@ -119,7 +120,7 @@ export class Turn implements AsyncDisposable {
 
   /** Ends the turn if another client deletes its key, because the next program in the queue then acquires it. */
   #watch(queue: WaitQueue<unknown>, place: Place): void {
-    queue.untilDeleted(place, this.#signal).then(
+    inBackground(() => queue.untilDeleted(place, this.#signal)).then(
       () => this.#ended.abort(deletedError(place.key)),
       (cause: unknown) => {
         const reason = cause instanceof Error ? cause.message : String(cause);

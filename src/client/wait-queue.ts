@@ -5,6 +5,7 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
 import { type Condition, compare, isMissing } from "./conditions.ts";
+import { outlastDenials } from "./denials.ts";
 import { type Key, keyBytes, keyText } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
@@ -72,7 +73,7 @@ export class WaitQueue<Value> {
       if (before === undefined) break;
       await this.untilDeleted(before, signal);
     }
-    const own = await retryWhileUnavailable(() => this.#keys.get(key, { signal }), signal);
+    const own = await this.#retry(() => this.#keys.get(key, { signal }), signal);
     if (own?.createRevision !== revision) throw deletedError(key);
   }
 
@@ -95,7 +96,7 @@ export class WaitQueue<Value> {
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
       try {
         const after = { revision: header?.revision ?? 0, changes: 0 };
-        await using watch = await this.#keys.watch(key, { after, only: "delete", signal });
+        await using watch = await this.#retry(() => this.#keys.watch(key, { after, only: "delete", signal }), signal);
         for await (const _ of watch) return;
       } catch (error) {
         signal.throwIfAborted();
@@ -128,7 +129,13 @@ export class WaitQueue<Value> {
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {
     const options = { signal, isRepeatable: true, isUrgent: true };
     const read = () => this.#scope.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
-    return retryWhileUnavailable(() => read().catch(throwBusyAsUnavailable), signal);
+    return this.#retry(() => read().catch(throwBusyAsUnavailable), signal);
+  }
+
+  /** For the steps after `join`, which has shown that the user may use the queue. */
+  #retry<Result>(step: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    const attempt = () => retryWhileUnavailable(step, signal);
+    return outlastDenials(this.#scope.connection, "a lock or an election", attempt, signal);
   }
 }
 

@@ -15,6 +15,10 @@ import { Retries, type RetryOptions } from "./retries.ts";
 /** The last claim of each job. The claims that gather during an outage take turns, because all of them change one key. */
 const lastClaims = new WeakMap<Connection, Map<string, Promise<unknown>>>();
 
+/** The jobs for which a call has succeeded. Their later calls wait out a denial. */
+const knownJobs = new WeakMap<Connection, Set<string>>();
+const MAX_KNOWN_JOBS = 10_000;
+
 export async function claimRun(
   scope: Scope<string>,
   name: string,
@@ -29,8 +33,13 @@ export async function claimRun(
   const id = randomBytes(9).toString("base64");
   const retries = new Retries("claimRun()", scope.connection, options);
   const claim = () => retries.run(() => tryClaim(new Keys(scope), name, time, id, retries.signal));
+  const known = knownJobs.get(scope.connection) ?? new Set<string>();
+  knownJobs.set(scope.connection, known);
+  if (known.has(key)) retries.began();
   try {
-    return (await abortable(inTurn(scope.connection, key, claim), retries.signal)) === true;
+    const hasWon = await abortable(inTurn(scope.connection, key, claim), retries.signal);
+    if (known.size < MAX_KNOWN_JOBS) known.add(key);
+    return hasWon === true;
   } finally {
     retries.stop();
   }

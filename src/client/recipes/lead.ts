@@ -62,10 +62,18 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
   const isFirst = async () => (await leadingLease(candidacy, signal)) === lease.id;
   let isLeading = false;
   endWith(retries.signal);
-  probe(isFirst, () => isLeading, signal).catch((error) => ended.abort(error));
+  const isStillFirst = async (): Promise<boolean> => {
+    // A campaign that is denied from its start has ended before the first probe.
+    retries.began();
+    const result = await isFirst();
+    retries.succeeded();
+    return result;
+  };
+  probe(isStillFirst, () => isLeading, signal).catch((error) => ended.abort(error));
   try {
     const turn = await candidacy.campaign({ lease, signal });
     isLeading = true;
+    retries.began();
     endWith(turn.signal);
     const leading: Leading = {
       key: turn.key,

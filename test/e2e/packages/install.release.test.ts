@@ -174,7 +174,7 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
   });
 
   test("passes the tests of the example", async () => {
-    expect((await npm(folder, "test")).stdout).toMatch(/^(#|ℹ) pass 2$/m);
+    expect((await npm(folder, "test")).stdout).toMatch(/^(#|ℹ) pass 4$/m);
   });
 });
 
