@@ -5,6 +5,10 @@ import type { Cluster } from "../../support/cluster.ts";
 import type { Random } from "../../support/random.ts";
 import { until } from "../../support/until.ts";
 import { Instance } from "./instance.ts";
+import type { Secrets } from "./secrets.ts";
+
+export const PERMISSION = { level: "readwrite", range: { prefix: "/greeter/" } } as const;
+export const BAD_VALUE = '"a quote is missing';
 
 const byKey = (pairs: readonly Pair<string>[]) => new Map(pairs.map((pair) => [pair.key, { ...pair }]));
 
@@ -12,7 +16,8 @@ const byKey = (pairs: readonly Pair<string>[]) => new Map(pairs.map((pair) => [p
 export class Deployment {
   readonly cluster: Cluster;
   readonly random: Random;
-  readonly instances: readonly Instance[];
+  readonly secrets: Secrets;
+  instances: readonly Instance[] = [];
   readonly db: Client;
   readonly keys: Namespace;
   /** The tokens of the greetings that were checked. */
@@ -23,15 +28,33 @@ export class Deployment {
   checkedRevision = 0;
   #changes = 0;
 
-  constructor(cluster: Cluster, random: Random) {
-    const { directory, endpoints } = cluster;
+  constructor(cluster: Cluster, secrets: Secrets, random: Random) {
+    const { authority, client } = secrets.certificates;
     this.cluster = cluster;
+    this.secrets = secrets;
     this.random = random;
-    this.db = connect({ endpoints, timeoutMs: 60_000 });
-    this.keys = this.db.namespace("/greeter/");
+    const tls = { ca: authority.cert, cert: client.cert, key: client.key };
+    this.db = connect({ endpoints: cluster.endpoints, tls, timeoutMs: 60_000 });
+    this.keys = this.db.namespace(PERMISSION.range.prefix);
+  }
+
+  /** Enables authentication, and starts the instances. The test's own certificate has the rights of root. */
+  async start(): Promise<void> {
+    const { cluster, db, random, secrets } = this;
+    for (const admin of ["root", secrets.certificates.client.name]) {
+      await db.access.addUser(admin);
+      await db.access.giveRole(admin, "root");
+    }
+    await db.access.addUser("greeter", secrets.password);
+    await db.access.addRole("greeter");
+    await db.access.allow("greeter", PERMISSION);
+    await db.access.giveRole("greeter", "greeter");
+    await db.access.enable();
     // Two instances compete for each tick, and the third comes many ticks later.
     const clockOffsets = { a: 0, b: random.below(100), c: -5_000 - random.below(10_000) };
-    this.instances = Object.entries(clockOffsets).map(([name, ms]) => new Instance(directory, name, endpoints, ms));
+    this.instances = Object.entries(clockOffsets).map(
+      ([name, ms]) => new Instance(cluster.directory, name, cluster.endpoints, secrets.file, ms),
+    );
   }
 
   get ticks(): string[] {
@@ -56,9 +79,9 @@ export class Deployment {
   async expectProgress(): Promise<void> {
     const ticks = this.ticks.length;
     const greeting = `greeting ${++this.#changes}`;
-    await this.keys.put(`settings/${this.#changes}`, "on", { repeat: true });
+    await this.keys.put(`settings/${this.#changes}`, JSON.stringify("on"), { repeat: true });
     await this.keys.delete(`settings/${this.#changes - 1}`, { repeat: true });
-    await this.keys.put("settings/greeting", greeting, { repeat: true });
+    await this.keys.put("settings/greeting", JSON.stringify(greeting), { repeat: true });
     const hasGreeted = ({ lines }: Instance) => lines.some((line) => line.startsWith(`${greeting} from`));
     await this.until(`a leader writes ${greeting}`, () => this.instances.some(hasGreeted));
     await this.until("a tick runs", () => this.ticks.length > ticks);
@@ -70,10 +93,13 @@ export class Deployment {
       if (this.instances.some(({ pairs }) => pairs.length === 0)) return false;
       const { pairs } = await this.keys.getAll({ prefix: "" });
       const under = (prefix: string) => pairs.filter(({ key }) => key.startsWith(prefix));
-      const wanted = byKey([...under("instances/"), ...under("settings/")]);
+      const settings = under("settings/")
+        .filter(({ value }) => value !== BAD_VALUE)
+        .map((pair) => ({ ...pair, value: JSON.parse(pair.value) }));
+      const wanted = byKey([...under("instances/"), ...settings]);
       return this.instances.every(
-        ({ name, pairs: copied }) =>
-          wanted.has(`instances/${name}`) &&
+        ({ name, address, pairs: copied }) =>
+          wanted.get(`instances/${name}`)?.value === address &&
           under("leader/").some(({ value }) => value === name) &&
           isDeepStrictEqual(byKey(copied), wanted),
       );

@@ -1,12 +1,14 @@
 /** Runs beside a copy of examples/service, in place of cron.js. Its scheduler has a wrong clock, and it answers the test. */
+import { readFile } from "node:fs/promises";
 import { connect } from "quorate/client";
 import { startGreeter } from "./service.js";
 
 const TICK_MS = 500;
-const { name, endpoints, ttlSeconds, clockOffsetMs } = JSON.parse(process.argv[2]);
+const { name, endpoints, secretsFile, ttlSeconds, clockOffsetMs } = JSON.parse(process.argv[2]);
 
 process.on("disconnect", () => process.exit());
-const db = connect(endpoints);
+const secret = (field) => async () => JSON.parse(await readFile(secretsFile, "utf8"))[field];
+const db = connect({ endpoints, user: secret("user"), tls: secret("tls") });
 
 /** Each leadership by its token, so that the test can ask for a write of a former one. */
 const leaderships = new Map();
@@ -22,7 +24,10 @@ elections.lead = function (value, work, options) {
 
 const greeter = await startGreeter(db, name, { ttlSeconds, log: (line) => process.send({ line }) });
 const copies = [greeter.instances, greeter.settings];
-process.on("message", ({ token }) => greeter.greet(leaderships.get(token)).catch((error) => console.error(error)));
+process.on("message", ({ token, address }) => {
+  if (address !== undefined) greeter.move(address);
+  else greeter.greet(leaderships.get(token)).catch((error) => console.error(error));
+});
 
 let tick = Math.ceil((Date.now() + clockOffsetMs) / TICK_MS) * TICK_MS;
 setInterval(() => {

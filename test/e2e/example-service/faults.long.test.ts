@@ -3,13 +3,18 @@ import { rm, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import type { Pair } from "../../../src/client/exports.ts";
-import { quorate, startCluster } from "../../support/cluster.ts";
+import { quorate, startAll } from "../../support/cluster.ts";
 import { effort } from "../../support/effort.ts";
 import { etcdBinary } from "../../support/etcdctl.ts";
 import { createRandom } from "../../support/random.ts";
+import { createSecureCluster } from "../../support/secure-cluster.ts";
 import { restoreFlags, succeed } from "../backup/data-moves.ts";
-import { Deployment } from "./deployment.ts";
+import { BAD_VALUE, Deployment, PERMISSION } from "./deployment.ts";
 import { type Instance, installExample, TTL_SECONDS } from "./instance.ts";
+import { Secrets } from "./secrets.ts";
+
+/** A refusal lasts longer than the leases, so every task of the example meets it. */
+const LAPSE_MS = 2 * TTL_SECONDS * 1_000;
 
 async function killedMember(service: Deployment): Promise<void> {
   const member = await service.cluster.leader();
@@ -96,7 +101,43 @@ async function pausedInstance(service: Deployment): Promise<void> {
   });
 }
 
-const FAULTS = [killedMember, pausedMember, lostMajority, compaction, restore, pausedInstance];
+/** The instances get the new password late, so their logins fail for a while. */
+async function rotatedPassword({ db, secrets }: Deployment): Promise<void> {
+  await db.access.changePassword("greeter", "second");
+  await sleep(LAPSE_MS);
+  secrets.setPassword("second");
+}
+
+/** No connection with the revoked certificate outlives the restart. */
+async function renewedCertificate({ cluster, secrets }: Deployment): Promise<void> {
+  secrets.renewCertificate();
+  for (const member of cluster.members) await cluster.restart([member], "SIGTERM");
+}
+
+async function replacedPermission({ db }: Deployment): Promise<void> {
+  await db.access.forbid("greeter", PERMISSION.range);
+  await sleep(LAPSE_MS);
+  await db.access.allow("greeter", PERMISSION);
+}
+
+/** The value stays, so the copies meet it again whenever a later fault makes them read all settings. */
+async function badValue(service: Deployment): Promise<void> {
+  await service.keys.put("settings/typo", BAD_VALUE, { repeat: true });
+  const hasReported = ({ lines }: Instance) => lines.some((line) => /^unreadable .*settings\/typo/.test(line));
+  await service.until("all instances report the bad value", () => service.instances.every(hasReported));
+}
+
+/** Each later check expects the new address, also after the registration has expired. */
+async function changedAddress({ instances, random }: Deployment): Promise<void> {
+  const instance = random.pick(instances);
+  instance.address = "10.0.0.8:80";
+  instance.child.send({ address: instance.address });
+}
+
+const FAULTS = [
+  ...[killedMember, pausedMember, lostMajority, compaction, restore, pausedInstance],
+  ...[rotatedPassword, renewedCertificate, replacedPermission, badValue, changedAddress],
+];
 
 const SERVERS = [
   { server: "Quorate", binary: quorate },
@@ -106,13 +147,17 @@ const SERVERS = [
 describe.each(effort([1], [1, 2, 3, 4]))("seed %i", (seed) => {
   test.concurrent.for(SERVERS)(
     "the example survives all faults with $server",
-    { timeout: 400_000 },
+    { timeout: 600_000 },
     async ({ binary }, { onTestFinished }) => {
-      const cluster = await startCluster(3, [], binary);
+      const secrets = new Secrets();
+      onTestFinished(() => secrets.certificates.files.remove());
+      const flags = ["--bcrypt-cost=4", `--client-crl-file=${secrets.revocations}`];
+      const cluster = await startAll(await createSecureCluster(secrets.certificates, [binary, binary, binary], flags));
       onTestFinished(() => cluster.destroy());
       await installExample(cluster.directory);
-      const service = new Deployment(cluster, createRandom(seed));
+      const service = new Deployment(cluster, secrets, createRandom(seed));
       onTestFinished(() => service.close());
+      await service.start();
       await service.expectProgress();
       await service.expectEqualCopies();
 

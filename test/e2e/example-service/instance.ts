@@ -20,11 +20,13 @@ export class Instance {
   readonly lines: string[] = [];
   /** The content of those copies that call themselves current. */
   pairs: Pair<string>[] = [];
+  /** The value that its registration must have. */
+  address = "up";
   #errors = "";
 
-  constructor(folder: string, name: string, endpoints: readonly string[], clockOffsetMs: number) {
+  constructor(folder: string, name: string, endpoints: readonly string[], secretsFile: string, clockOffsetMs: number) {
     this.name = name;
-    const settings = JSON.stringify({ name, endpoints, clockOffsetMs, ttlSeconds: TTL_SECONDS });
+    const settings = JSON.stringify({ name, endpoints, secretsFile, clockOffsetMs, ttlSeconds: TTL_SECONDS });
     this.child = fork(join(folder, "driver.mjs"), [settings], {
       execArgv: [],
       serialization: "advanced",
