@@ -1,5 +1,6 @@
 /** What the recipes share: which errors an outage explains, and the loop that waits for its end. */
 import { onAbort, pause } from "../abortable.ts";
+import { warnIfRejected } from "../async-callbacks.ts";
 import { inBackground } from "../background.ts";
 import type { Connection } from "../connection.ts";
 import { Denials, denialIn, WARN_EVERY_MS, warnOfRetry } from "../denials.ts";
@@ -78,7 +79,7 @@ export class Retries {
   constructor(what: string, connection: Connection, { signal, onRetry }: RetryOptions) {
     this.#what = what;
     this.#connection = connection;
-    this.#onRetry = onRetry;
+    this.#onRetry = onRetry && ((error) => warnIfRejected("onRetry", onRetry(error)));
     // Each inner call returns the function that removes its listener, so nothing stays on these long-lived signals.
     onAbort(
       this.signal,
