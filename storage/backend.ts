@@ -122,6 +122,11 @@ export interface Integrity {
   onDamage: ((description: string) => void) | undefined;
   /** The damaged blocks with rows that the store needs, and has no copy of. */
   lost(): readonly LostBlock[];
+  /**
+   * Returns the highest revision that a flush has written without a commit, if it is above this one. The store then keeps the blocks
+   * with such revisions until it has rows of these revisions again. Only reads. Must be called before the first change.
+   */
+  keepUncommitted(above: number): Promise<number | undefined>;
   /** Checks all blocks on the disk. Yields the number of bytes after each step. An error ends only the check of one file. */
   scrub(onError: (error: unknown) => void): AsyncGenerator<number, void, undefined>;
   /** Returns a row for another store, even a deleted one. Undefined if it is missing or damaged. */

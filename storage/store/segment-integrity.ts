@@ -22,6 +22,10 @@ export class SegmentIntegrity implements Integrity {
     return this.#files.segments.all.flatMap((segment) => segment.lostBlocks());
   }
 
+  keepUncommitted(above: number): Promise<number | undefined> {
+    return this.#files.keepUncommitted(above);
+  }
+
   async *scrub(onError: (error: unknown) => void): AsyncGenerator<number, void, undefined> {
     const { all } = this.#files.segments;
     for (const segment of [...all]) {

@@ -7,6 +7,7 @@ import { bytesOfRecord, Segment, type SegmentState, Segments } from "./segment.t
 import type { FileSettings } from "./segment-file.ts";
 import { rangeOf } from "./segment-walk.ts";
 import type { Changes, Table } from "./table.ts";
+import { copyTail, findUncommitted, type Uncommitted } from "./uncommitted.ts";
 
 export interface SegmentSettings extends FileSettings {
   /** The size at which a segment of a small store is full. */
@@ -46,8 +47,11 @@ export class SegmentSet {
   readonly #settings: SegmentSettings;
   readonly #table: Table;
   #lastNumber = 0;
-  /** Files that the table did not list at the start. The first flush or rewrite removes them. */
+  /** Files that the table did not list at the start. The first flush or rewrite removes them, unless they are kept. */
   #unlisted: string[] = [];
+  /** The tails that must stay until the store has their revisions again. */
+  #kept: Uncommitted[] = [];
+  #copyingTails: Promise<void> | undefined;
   /** Segments that were replaced, but are still read. */
   readonly #retired = new Set<Segment>();
   /** The size of the files that the table lists. */
@@ -60,8 +64,12 @@ export class SegmentSet {
   }
 
   #newSegments(settings = this.#settings): Segments {
-    const create = (): Segment => new Segment(settings, `${String(++this.#lastNumber).padStart(6, "0")}.seg`);
+    const create = (): Segment => new Segment(settings, this.#newName());
     return new Segments(create, () => this.#fullSize);
+  }
+
+  #newName(): string {
+    return `${String(++this.#lastNumber).padStart(6, "0")}.seg`;
   }
 
   get #fullSize(): number {
@@ -103,7 +111,18 @@ export class SegmentSet {
       [...records.keys()].flatMap((name) => [name, indexNameOf(name), keyNameOf(name), asideNameOf(name)]),
     );
     this.#unlisted = names.filter((name) => !listed.has(name));
-    this.#lastNumber = Math.max(0, ...names.map((name) => Number.parseInt(name, 10)));
+    this.#lastNumber = Math.max(0, ...names.map(numberOf));
+  }
+
+  /** See Integrity.keepUncommitted. */
+  async keepUncommitted(above: number): Promise<number | undefined> {
+    const { disk, directory } = this.#settings;
+    const tails = [
+      ...this.segments.all.map(({ file }) => ({ name: file.name, offset: file.bytes })),
+      ...this.#unlisted.filter((name) => name.endsWith(".seg")).map((name) => ({ name, offset: 0 })),
+    ];
+    this.#kept = await findUncommitted(disk, directory, tails, above);
+    return this.#kept.length === 0 ? undefined : Math.max(...this.#kept.map(({ revision }) => revision));
   }
 
   /** Completes the key files of a large store, for as long as `goesOn`. */
@@ -156,10 +175,37 @@ export class SegmentSet {
     if (states.some(({ segment }) => segment.committed.rows === 0)) await disk.syncDirectory(directory);
   }
 
+  /** Precedes each write. */
   async #removeUnlisted(): Promise<void> {
     const { disk, directory } = this.#settings;
     for (const { file } of this.interrupted.splice(0)) await file.remove();
-    for (const name of this.#unlisted.splice(0)) await disk.remove(`${directory}/${name}`);
+    if (this.#kept.length > 0) await this.#updateKept();
+    const isKept = (name: string): boolean => this.#kept.some((tail) => numberOf(tail.name) === numberOf(name));
+    const removed = this.#unlisted.filter((name) => !isKept(name));
+    this.#unlisted = this.#unlisted.filter(isKept);
+    for (const name of removed) await disk.remove(`${directory}/${name}`);
+  }
+
+  /** Gives up the tails whose revisions the store has again. Copies the others if a flush or a rewrite could destroy them. */
+  async #updateKept(): Promise<void> {
+    const index = this.segments.all.at(-1)?.index;
+    const last = index === undefined ? 0 : index.main(index.count - 1);
+    // A flush and a rewrite can run at the same time.
+    this.#copyingTails ??= this.#copyTails(last).finally(() => {
+      this.#copyingTails = undefined;
+    });
+    await this.#copyingTails;
+    this.#kept = this.#kept.filter(({ revision }) => revision > last);
+  }
+
+  async #copyTails(above: number): Promise<void> {
+    const { disk, directory } = this.#settings;
+    for (const tail of this.#kept.filter(({ offset, revision }) => offset > 0 && revision > above)) {
+      const name = this.#newName();
+      await copyTail(disk, directory, tail, name);
+      this.#unlisted.push(name);
+      this.#kept = this.#kept.map((each) => (each === tail ? { ...tail, name, offset: 0 } : each));
+    }
   }
 
   /** The commit: one synced batch of the table has the changes and the new length of each segment. */
@@ -261,6 +307,10 @@ export class SegmentSet {
     this.#retired.clear();
     await Promise.all(segments.map(({ file }) => file.close()));
   }
+}
+
+function numberOf(name: string): number {
+  return Number.parseInt(name, 10);
 }
 
 function sum<T>(items: readonly T[], sizeOf: (item: T) => number): number {

@@ -22,6 +22,7 @@ import { count, parseAs, shape, text } from "../../platform/json-shape.ts";
 import { MARKS, removeMark } from "../files/markers.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "../files/state-files.ts";
 import { type HistoryDeps, writeOwnHistory } from "../history/own-history.ts";
+import { lossAfterReplay } from "../start/lost-entries.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
 import { applyWhole } from "./apply-whole.ts";
 import type { EntryDeaths } from "./entry-deaths.ts";
@@ -74,6 +75,9 @@ export async function raiseRevision(
 ): Promise<MemberData> {
   const { backend, machine, restored, wal } = data;
   await applyFormerLog(config, data, formerEnd, await openEntryDeaths?.(data));
+  // After the raise, the store would give up the revisions that only its segments have.
+  const loss = lossAfterReplay(config, data);
+  if (loss !== undefined) throw loss;
   // The running member applies the removals of its peers, so that its logs record them as usual.
   const entries = [...entriesFrom(restored.entries, Math.max(0, formerEnd - restored.before.index))];
   await backend.flush();

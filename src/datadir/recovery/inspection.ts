@@ -18,6 +18,7 @@ import { type DataDirs, logFilesIn } from "../files/state-files.ts";
 import type { History } from "../history/history-file.ts";
 import { HISTORY_ADVICE, historyText } from "../history/history-text.ts";
 import { historyAt, readOwnHistory } from "../history/own-history.ts";
+import { lossBeforeReplay, type StoreEnd } from "../start/lost-entries.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "../start/members-ahead.ts";
 import { rowsBesideKeys } from "../start/restored-machine.ts";
 
@@ -100,6 +101,8 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
   const log = look && logOf(look);
   const ownHistory = await readOwnHistory(disk, place);
+  const logDamage =
+    damageOfLog(look, store, place) ?? (store.end && (await lossBeforeReplay(disk, place, store.end))?.message);
   return {
     memberId,
     clusterId,
@@ -109,7 +112,7 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
     members: cluster?.members() ?? [],
     voters: memberships.map(({ index, cluster }) => ({ index, ids: confStateOf(cluster.members()).voters })),
     isRemoved: memberId !== undefined && cluster?.isRemoved(memberId) === true,
-    damage: [store.damage, damageOfLog(look, store, place), ownHistory.conflict].filter((what) => what !== undefined),
+    damage: [store.damage, logDamage, ownHistory.conflict].filter((what) => what !== undefined),
   };
 }
 
@@ -137,8 +140,14 @@ export function logOf({ content, tornBytes }: WalLook): InspectedLog | undefined
   return { firstIndex, lastIndex, lastTerm: index.termAt(lastIndex) ?? 0, tornBytes, ...hardState };
 }
 
-/** A damaged store has only `damage`. A missing one has no `state`. */
-type Store = Partial<{ damage: string; applied: LogPoint; cluster: ClusterState; state: InspectedState }>;
+/** A damaged store has only `damage`. A missing one has no `state`. `end` is set if the segments have later revisions. */
+type Store = Partial<{
+  damage: string;
+  applied: LogPoint;
+  cluster: ClusterState;
+  state: InspectedState;
+  end: StoreEnd;
+}>;
 
 async function readStore(path: string, openStore: InspectionDeps["openStore"]): Promise<Store> {
   let backend: Backend | undefined;
@@ -148,9 +157,10 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
     const { mvcc } = await restoreMvcc(backend);
     const { members = [], members_removed: removed = [] } = await rowsBesideKeys(backend);
     const cluster = new ClusterState(backend, NO_LIMIT, members, removed);
-    const { index: appliedIndex, term: appliedTerm } = storedPoint(backend);
-    const state = { appliedIndex, appliedTerm, revision: mvcc.currentRevision, keys: mvcc.keyCount };
-    return { applied: storedPoint(backend), state, cluster };
+    const [applied, revision] = [storedPoint(backend), mvcc.currentRevision];
+    const state = { appliedIndex: applied.index, appliedTerm: applied.term, revision, keys: mvcc.keyCount };
+    const uncommittedRevision = await backend.integrity.keepUncommitted(revision);
+    return { applied, state, cluster, ...(uncommittedRevision && { end: { applied, revision, uncommittedRevision } }) };
   } catch (error) {
     if (isCopyFailure(error)) throw error;
     // Any other cause is reported to the user.

@@ -4,7 +4,7 @@ import type { Restored } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MvccRestore } from "../../../storage/mvcc/restore.ts";
-import type { Wal, WalOptions } from "../../../storage/wal/wal.ts";
+import type { LogPoint, Wal, WalOptions } from "../../../storage/wal/wal.ts";
 import { createWal, openWal } from "../../../storage/wal/wal-log.ts";
 import type { Config } from "../../config/config.ts";
 import { checkHeap } from "../../platform/process/heap-limit.ts";
@@ -26,6 +26,7 @@ import {
 import { forgetHistory, type HistoryDeps, openHistory, readOwnHistory } from "../history/own-history.ts";
 import { readRaiseMark } from "../recovery/forced-raise.ts";
 import type { FirstStart } from "./founding.ts";
+import { lossBeforeReplay } from "./lost-entries.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
 import type { Obstacle } from "./obstacles.ts";
@@ -120,6 +121,13 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
   const tooNew = newerClusterRefusal(machine.cluster);
   if (tooNew !== undefined) return blocked({ kind: "otherVersion", reason: tooNew });
 
+  const revision = machine.mvcc.currentRevision;
+  const uncommittedRevision = await held.backend.integrity.keepUncommitted(revision);
+  if (uncommittedRevision !== undefined) {
+    const end = { applied: appliedOf(machine), revision, uncommittedRevision };
+    const error = await lossBeforeReplay(disk, config, end, walOptionsOf(config, deps));
+    if (error !== undefined) return blocked({ kind: "damage", error });
+  }
   if (!isLogThere) {
     if (machine.appliedIndex > 0) return blocked({ kind: "lostLog", appliedIndex: machine.appliedIndex });
     if (start === undefined) return { kind: "empty" };
@@ -147,6 +155,10 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
     isFounding: isFounding(opened.restored),
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
     forcedBehind: undefined,
+    uncommitted:
+      uncommittedRevision === undefined
+        ? undefined
+        : { revision: uncommittedRevision, lastIndex: opened.wal.lastIndex },
     raiseMark,
     history,
     isSuperseded: history.history !== undefined && (await hasMark(disk, config, supersededMark(history.history.id))),
@@ -179,12 +191,13 @@ function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
   };
 }
 
+const appliedOf = ({ appliedIndex: index, appliedTerm: term }: StateMachine): LogPoint => ({ index, term });
+
 type OpenedLog = Pick<MemberData, "wal" | "restored" | "joined">;
 
 /** Returns undefined if there is no log. */
 async function openLog(config: Config, deps: BootDeps, machine: StateMachine): Promise<OpenedLog | undefined> {
-  const applied = { index: machine.appliedIndex, term: machine.appliedTerm };
-  const replay = await openWal(deps.disk, config.walDir, applied, walOptionsOf(config, deps));
+  const replay = await openWal(deps.disk, config.walDir, appliedOf(machine), walOptionsOf(config, deps));
   if (replay === undefined) return undefined;
   if (replay.tornBytes > 0) {
     deps.log.warn(

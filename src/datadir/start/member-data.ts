@@ -42,6 +42,8 @@ export interface MemberData {
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. It has its revision if that was raised since. */
   readonly forcedBehind: (LogPoint & { readonly revision?: number }) | undefined;
+  /** The segments had this revision beyond the table. The log had to write it again by its last entry (lost-entries.ts). */
+  readonly uncommitted?: { readonly revision: number; readonly lastIndex: number } | undefined;
   readonly raiseMark: RaiseMark | undefined;
   readonly history: HistoryRecord;
   /** The member has met the promoted replicas of this history. */

@@ -8,6 +8,7 @@ import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { ForceOrder } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
 import { bootstrap, type Opening, type Source } from "../../datadir/start/bootstrap.ts";
+import { lossAfterReplay } from "../../datadir/start/lost-entries.ts";
 import { type MemberData, release } from "../../datadir/start/member-data.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
@@ -128,7 +129,7 @@ export class Incarnation {
     const status = { "applied-index": server.status().raftAppliedIndex, "etcd-version": server.versions().server };
     log.info({ ...ids, ...status }, "joined the cluster's peers");
     try {
-      const served = this.#serve(member, isReplayed, options.hasNewStore === true && isNamedCorrupt(data));
+      const served = this.#serve(member, data, isReplayed, options.hasNewStore === true && isNamedCorrupt(data));
       return await Promise.race([finished, served.then(() => finished)]);
     } catch (error) {
       await this.end(0).catch((reason: unknown) => log.warn({ error: String(reason) }, "could not clean up"));
@@ -220,7 +221,7 @@ export class Incarnation {
   }
 
   /** `disarms`: the alarm CORRUPT was about the former store. If the new one differs too, the next comparison raises it again. */
-  async #serve(member: Member, isReplayed: () => boolean, disarms: boolean): Promise<void> {
+  async #serve(member: Member, data: MemberData, isReplayed: () => boolean, disarms: boolean): Promise<void> {
     const { signal } = this.#ended;
     this.#ports = this.#deps.attachPorts(member, signal, isReplayed);
     const ports = await this.#ports;
@@ -232,6 +233,11 @@ export class Incarnation {
       return;
     }
     if (signal.aborted) return;
+    const loss = lossAfterReplay(this.#deps.config, data);
+    if (loss !== undefined) {
+      if (!this.heals) throw loss;
+      return this.#fail(loss);
+    }
     const { name } = this.#deps.state;
     if (name === "starting" || name === "joining") this.#setState("serving");
     ports.ready();

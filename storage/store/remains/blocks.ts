@@ -26,6 +26,8 @@ export interface KnownBlock extends Extent {
   readonly stubs?: readonly Buffer[] | undefined;
 }
 
+type IntactBlock = KnownBlock & { readonly bytes: Buffer };
+
 /** A gap is damage that no other file describes, so it may have had any number of rows. */
 export type Piece = KnownBlock | (Extent & { readonly kind: "gap" });
 
@@ -34,8 +36,7 @@ export async function* piecesOf(disk: Disk, path: string): AsyncGenerator<Piece,
   const file = await disk.open(path).catch(unlessUnreadable);
   const outlines = new Outlines(disk, path);
   try {
-    const reads = { read: (into: Uint8Array, position: number) => readOrZero(file, into, position) };
-    const window = new Window(reads, (await file?.size()) ?? 0, { chunkBytes: SCAN_BYTES, keep: true });
+    const window = await windowOn(file);
     for (let offset = 0; ; ) {
       const block = (await intactAt(window, offset)) ?? (await outlines.at(offset));
       if (block === undefined && offset >= window.size) return;
@@ -49,7 +50,28 @@ export async function* piecesOf(disk: Disk, path: string): AsyncGenerator<Piece,
   }
 }
 
-async function intactAt(window: Window, offset: number): Promise<KnownBlock | undefined> {
+/** Yields the blocks from this offset up to the first damage. It does not search on, because a value may look like a block. */
+export async function* intactBlocks(
+  disk: Disk,
+  path: string,
+  from: number,
+): AsyncGenerator<IntactBlock, void, undefined> {
+  const file = await disk.open(path).catch(unlessUnreadable);
+  try {
+    const window = await windowOn(file);
+    for (let block = await intactAt(window, from); block !== undefined; block = await intactAt(window, block.end))
+      yield block;
+  } finally {
+    await file?.close();
+  }
+}
+
+async function windowOn(file: ReadableFile | undefined): Promise<Window> {
+  const reads = { read: (into: Uint8Array, position: number) => readOrZero(file, into, position) };
+  return new Window(reads, (await file?.size()) ?? 0, { chunkBytes: SCAN_BYTES, keep: true });
+}
+
+async function intactAt(window: Window, offset: number): Promise<IntactBlock | undefined> {
   if (offset + HEADER_BYTES > window.size) return undefined;
   await window.load(offset, HEADER_BYTES);
   if (!mayBeHeader(window, offset)) return undefined;
