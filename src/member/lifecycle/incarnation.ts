@@ -235,7 +235,8 @@ export class Incarnation {
     if (signal.aborted) return;
     const loss = lossAfterReplay(this.#deps.config, data);
     if (loss !== undefined) {
-      if (!this.heals) throw loss;
+      // A member that cannot heal fails its start, which logs the command of a restore.
+      if (!this.heals || data.machine.cluster.members().length === 1) throw loss;
       return this.#fail(loss);
     }
     const { name } = this.#deps.state;
