@@ -32,7 +32,7 @@ export interface ClientDeps extends Terminal {
   readonly loadStores: () => Promise<Stores>;
   /** Opens an archive or a snapshot file. `loadStores` must come before any effect or question. */
   readonly openPast: (request: PastRequest, deps: ClientDeps, signal: AbortSignal) => Promise<Past>;
-  /** Loads the program that has `console` and `doctor`. `program` is its name in messages. */
+  /** Loads the program that has the commands of bundled-commands.ts. `program` is its name in messages. */
   readonly loadBundled: (program: string) => Promise<Run<ClientDeps>>;
 }
 

@@ -19,6 +19,7 @@ const CLIENT_COMMANDS: ReadonlySet<string> = new Set([
   ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "member", "endpoint", "snapshot", "user", "role"],
   ...["auth", "alarm", "compaction", "defrag", "move-leader", "make-mirror", "edit", "diff", "top", "check"],
   ...["backup", "recover", "console", "doctor", "downgrade", "completion", "space", "options", "version", "help"],
+  ...["dump", "apply"],
 ]);
 
 /** Their flags may stand before the name of the command. Members have no such flags, but `-wal-dir` is no `-w`. */

@@ -12,6 +12,8 @@ export interface DownloadProgress {
   /** In the first report: where the browser gets the file. */
   readonly path?: string;
   readonly bytes: number;
+  /** In the last report: see `Download.note`. */
+  readonly note?: string;
 }
 
 /** Files that wait for the browser. Browsers store the address with a file, so it has a ticket for one use, not the token. */
@@ -19,7 +21,7 @@ export class Downloads {
   readonly #waiting = new Map<string, (response: ServerResponse) => void>();
 
   /** Resolves with the size when the file is sent. After a failure, the browser discards its part. */
-  async offer({ name, body }: Download, signal: AbortSignal, report: (progress: DownloadProgress) => void) {
+  async offer({ name, body, note }: Download, signal: AbortSignal, report: (progress: DownloadProgress) => void) {
     const path = `/download/${randomBytes(24).toString("hex")}`;
     const fetched = new Promise<ServerResponse>((resolve) => this.#waiting.set(path, resolve));
     report({ path, bytes: 0 });
@@ -41,6 +43,8 @@ export class Downloads {
     }
     try {
       await pipeline(counted, response, { signal });
+      const text = note?.();
+      if (text !== undefined) report({ bytes, note: text });
       return bytes;
     } catch (error) {
       const isClosed = (error as NodeJS.ErrnoException).code === "ERR_STREAM_PREMATURE_CLOSE";

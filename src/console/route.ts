@@ -15,6 +15,8 @@ export class Refusal extends Error {}
 export interface Download {
   readonly name: string;
   readonly body: AsyncIterable<Uint8Array | string>;
+  /** Returns what the user should know about the file. It is called when the file is complete. */
+  readonly note?: () => string | undefined;
 }
 
 export interface Route<Kind extends string, Request, Result> {

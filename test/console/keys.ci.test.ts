@@ -40,9 +40,11 @@ const fileOf = (pairs: readonly (readonly string[])[]) => {
   return { name: "keys.json", mimeType: "application/json", buffer: Buffer.from(JSON.stringify({ kvs })) };
 };
 
-async function exported(page: Page, format: RegExp): Promise<Buffer> {
+async function exported(page: Page, format: RegExp, withLeased = false): Promise<Buffer> {
   await click(page, "Export");
+  await page.getByLabel("Also export keys with a lease").setChecked(withLeased);
   await page.getByRole("radio", { name: format }).check();
+  await picture(page, "export");
   const [download] = await Promise.all([page.waitForEvent("download"), page.keyboard.press("Enter")]);
   await page.getByRole("dialog").waitFor({ state: "detached" });
   return await readFile(await download.path());
@@ -165,7 +167,7 @@ describeConsole("keys", (stage) => {
     await click(page, "Import");
     const input = page.locator("[type=file]");
     await input.setInputFiles(fileOf([["fine", "1"], [""]]));
-    await shows(page, 'Entry 2 of "kvs" has no key.');
+    await shows(page, 'Entry 2 of "kvs" (line 1) has no key.');
     const kvs = Object.entries({ port: "8080", motto: btoa("long".repeat(99)), none: "" }).map(([key, value]) => ({
       key: btoa(key),
       value,
@@ -198,6 +200,29 @@ describeConsole("keys", (stage) => {
     await shows(page, "Imported 128 of 1,000 keys.");
     await click(page, "Close");
     await row(page, "bulk/ 128 keys").waitFor();
+  });
+
+  stage.testOnce("export and import skip keys with a lease, unless the user asks for them", async () => {
+    const lease = String(await command("lease", "grant", "600")).split(" ")[1] ?? "";
+    await command("put", "mixed/leader", "ann", `--lease=${lease}`);
+    await client.put("mixed/plain", "1");
+    const page = await stage.open("keys?prefix=mixed/");
+    expect(JSON.parse(String(await exported(page, /JSON/))).count).toBe(1);
+    await shows(page, "Skipped 1 key with a lease.");
+    await picture(page, "exported");
+    expect(JSON.parse(String(await exported(page, /JSON/, true))).count).toBe(2);
+
+    await click(page, "Import");
+    await page.locator("[type=file]").setInputFiles(fileOf(["mixed/leader", "mixed/plain"].map((key) => [key, "2"])));
+    await shows(page, "Skipped: 1 key with a lease.");
+    await picture(page, "import-leased");
+    await page.getByLabel("Also import keys with a lease").check();
+    await shows(page, "1 key will lose the lease");
+    await button(page, "Write 2 keys").waitFor();
+    await page.getByLabel("Also import keys with a lease").uncheck();
+    await click(page, "Write 1 key");
+    await shows(page, "Imported 1 of 1 key.");
+    expect((await client.get("mixed/leader"))?.value).toBe("ann");
   });
 
   stage.testOnce("a new key overwrites nothing", async () => {

@@ -1,4 +1,4 @@
-/** Describes `console` and `doctor`, whose code is in console.js. */
+/** Describes the commands whose code is in console.js. Every command reads all of main.js, so that file stays small. */
 import { HISTORY_FLAG, IDENTITY_FLAG } from "../archive/flags.ts";
 import type { Description } from "./command.ts";
 import type { Flag } from "./flags.ts";
@@ -50,5 +50,40 @@ export const consoleDescription: Description = {
     { name: "no-browser", kind: "bool", help: "only print the address" },
     ...archiveFlags,
     ...doctorFlags,
+  ],
+};
+
+export const editDescription: Description = {
+  name: "edit",
+  args: "KEY",
+  about: "change a value in your editor ($VISUAL or $EDITOR)",
+  notes: [
+    "Another client's change in the meantime is not overwritten.",
+    "A value that was JSON is checked before it is saved.",
+  ],
+};
+
+export const dumpDescription: Description = {
+  name: "dump",
+  args: "PREFIX",
+  about: "print the keys of a prefix as a file for `apply`",
+  notes: ["The file is JSON, with keys and values in base64."],
+  flags: [{ name: "with-leased", kind: "bool", help: "also keys with a lease, such as locks and registrations" }],
+};
+
+export const applyDescription: Description = {
+  name: "apply",
+  args: "PREFIX FILE",
+  about: "give the keys of a prefix the values in a file",
+  notes: [
+    "FILE is from `dump`, `get -w json` or the console's export.",
+    "It shows the difference and asks, and refuses if the keys change meanwhile.",
+    "It writes one transaction, or says that the cluster's limits need several.",
+  ],
+  flags: [
+    { name: "delete", kind: "bool", help: "also delete the keys of the prefix that the file lacks" },
+    { name: "dry-run", kind: "bool", help: "show the whole difference, and write nothing" },
+    { name: "yes", kind: "bool", help: "do not ask" },
+    { name: "with-leased", kind: "bool", help: "also write and delete keys with a lease; written keys never expire" },
   ],
 };

@@ -11,6 +11,8 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, readonly str
     txn: ["--interactive"],
     watch: ["--prefix /config/"],
     diff: ["/config/ --rev 120"],
+    dump: ["/config/"],
+    apply: ["/config/ config.json", "/config/ config.json --delete --dry-run"],
   },
   "Use leases, locks and elections": {
     "lease grant": ["60"],

@@ -1,6 +1,12 @@
 import { MOMENT_FLAGS } from "../archive/flags.ts";
 import { withStores } from "../subcommand.ts";
-import { consoleDescription, doctorDescription } from "./bundled-commands.ts";
+import {
+  applyDescription,
+  consoleDescription,
+  doctorDescription,
+  dumpDescription,
+  editDescription,
+} from "./bundled-commands.ts";
 import type { Action, Command } from "./command.ts";
 import type { Flag } from "./flags.ts";
 import { clusterFlag } from "./global-flags.ts";
@@ -354,13 +360,9 @@ export const commands: readonly Command[] = [
     ],
     load: async () => (await import("./recover.ts")).recover,
   },
-  {
-    name: "edit",
-    args: "KEY",
-    about: "change a value in your editor ($VISUAL or $EDITOR)",
-    notes: ["Another client's change in the meantime is not overwritten."],
-    load: async () => (await import("./edit.ts")).edit,
-  },
+  { ...editDescription, isBundled: true },
+  { ...dumpDescription, isBundled: true },
+  { ...applyDescription, isBundled: true },
   {
     name: "diff",
     args: "PREFIX",

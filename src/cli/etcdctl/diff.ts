@@ -1,12 +1,15 @@
 import { styleText } from "node:util";
-import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes, type WireRange, wireRange } from "../../client/key-range.ts";
 import { RequestError } from "../../client/request-error.ts";
+import { latestRevision } from "../key-space/readable.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { clamped, quoted } from "./go-text.ts";
 import { hasSameValue, sideBySide, withValues } from "./revisions.ts";
+
+const SHOWN_LINES = 10;
+const SHOWN_WIDTH = 200;
 
 interface Changed {
   readonly key: string;
@@ -22,8 +25,7 @@ export const diff: Action = async ({ args, flags, session, printer, deps }) => {
   const connection = await session.connection;
   const range = wireRange({ prefix });
   try {
-    const { header } = await connection.call(rpcs.KVRange, { key: "\0" }, { isRepeatable: true });
-    const to = clamped(flags.number("to")) || (header?.revision ?? 0);
+    const to = clamped(flags.number("to")) || (await latestRevision(connection, [range], {}));
     for await (const changed of changes(connection, range, from, to)) {
       const { key, before, after } = changed;
       if (printer.format === "simple") for (const line of linesOf(changed)) deps.out(`${line}\n`);
@@ -58,11 +60,19 @@ export function linesOf({ key, before, after }: Changed, width = Infinity): stri
   let end = 0;
   while (end < Math.min(old.length, present.length) - start && old.at(-1 - end) === present.at(-1 - end)) end++;
   const what = before === undefined ? " (new)" : after === undefined ? " (deleted)" : "";
+  const name = key.includes("\n") ? quoted(keyBytes(key)) : shownText(keyBytes(key));
   return [
-    styleText("bold", `${shownText(keyBytes(key))}${what}`),
+    styleText("bold", `${name}${what}`),
     ...old.slice(start, old.length - end).map((line) => styleText("red", `- ${cut(line)}`)),
     ...present.slice(start, present.length - end).map((line) => styleText("green", `+ ${cut(line)}`)),
   ];
+}
+
+/** Like `linesOf`, but short enough for the preview of many keys. */
+export function firstLinesOf(changed: Changed): string[] {
+  const lines = linesOf(changed, SHOWN_WIDTH);
+  const rest = lines.splice(1 + SHOWN_LINES);
+  return rest.length > 0 ? [...lines, `  and ${rest.length} more lines`] : lines;
 }
 
 const textLines = (value: Uint8Array | undefined): string[] =>
@@ -71,6 +81,5 @@ const textLines = (value: Uint8Array | undefined): string[] =>
 /** Bytes that are no text would confuse the terminal. */
 function shownText(bytes: Uint8Array): string {
   const text = Buffer.from(bytes).toString();
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these characters control a terminal.
-  return /[\x00-\x08\x0b-\x1f\x7f\ufffd]/.test(text) ? quoted(bytes) : text;
+  return /[^\P{Cc}\t\n]|[\p{Bidi_Control}\u2028\u2029\ufeff\ufffd]/u.test(text) ? quoted(bytes) : text;
 }

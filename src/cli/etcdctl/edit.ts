@@ -7,13 +7,15 @@ import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../client/connection.ts";
 import { wireKey } from "../../client/key-range.ts";
+import { jsonMistake } from "../json-lines.ts";
 import type { Action } from "./command.ts";
 import { CommandFailure, Exit, onlyArgument, requestMessage } from "./failure.ts";
+import type { Input } from "./input.ts";
 import { isStillAt, readPair } from "./revisions.ts";
 
 const LINE_BREAK = 0x0a;
 
-export const edit: Action = async ({ args, session, deps }) => {
+export const edit: Action = async ({ args, session, input, deps }) => {
   const name = onlyArgument(args, "edit needs one key");
   const connection = await session.connection;
   const key = wireKey(name);
@@ -27,21 +29,57 @@ export const edit: Action = async ({ args, session, deps }) => {
     await rm(directory, { recursive: true });
     throw error;
   });
-  const edited = withoutAddedLineBreak(await readFile(path), old);
+  const notWritten = (error: unknown): never => {
+    throw new CommandFailure(
+      Exit.failed,
+      `${name} was not written: ${requestMessage(error)}`,
+      `Your text is in ${path}`,
+    );
+  };
+  const edited = await checkedValue(path, old, input, deps.err).catch(notWritten);
   if (edited.equals(old)) {
     await rm(directory, { recursive: true });
     deps.out("Not changed\n");
     return;
   }
-  try {
-    await replace(connection, key, edited, before?.modRevision ?? 0);
-  } catch (error) {
-    const message = `${name} was not written: ${requestMessage(error)}`;
-    throw new CommandFailure(Exit.failed, message, `Your text is in ${path}`);
-  }
+  await replace(connection, key, edited, before?.modRevision ?? 0).catch(notWritten);
   await rm(directory, { recursive: true });
   deps.out("OK\n");
 };
+
+/** Returns the edited value. If the edit has broken JSON, a user at a terminal decides what happens. */
+async function checkedValue(path: string, old: Buffer, input: Input, say: (text: string) => void): Promise<Buffer> {
+  // Programs that read the value accept a byte order mark only if it had one.
+  const textOf = (value: Buffer): string =>
+    String(old).startsWith("\ufeff") ? String(value).replace(/^\ufeff/, "") : String(value);
+  const wasJson = jsonMistake(textOf(old)) === undefined;
+  for (;;) {
+    const edited = withoutAddedLineBreak(await readFile(path), old);
+    const mistake = wasJson ? jsonMistake(textOf(edited)) : undefined;
+    if (mistake === undefined) return edited;
+    const problem = `the value is no longer valid JSON: ${mistake}`;
+    const { isTTY } = process.stdin;
+    // A script may well replace `1` with `auto`, but it does not mean to break an object or a list.
+    if (!isTTY && [old, edited].every((value) => /^\s*[[{]/.test(String(value)))) throw new Error(problem);
+    say(`Warning: ${problem}\n`);
+    if (!isTTY) return edited;
+    const choice = await askWhatToDo(input, say);
+    if (choice === "s") return edited;
+    if (choice === "q") throw new Error(problem);
+    await runEditor(path);
+  }
+}
+
+async function askWhatToDo(input: Input, say: (text: string) => void): Promise<string> {
+  for (;;) {
+    say("Edit again, save anyway, or quit? [E/s/q] ");
+    process.stdin.resume();
+    const answer = ((await input.line()) ?? "q").trim().toLowerCase() || "e";
+    // Otherwise this process would read what the user types in the editor.
+    process.stdin.pause();
+    if (["edit", "save", "quit"].some((word) => word.startsWith(answer))) return answer.charAt(0);
+  }
+}
 
 async function runEditor(path: string): Promise<void> {
   const editor = process.env["VISUAL"] || process.env["EDITOR"] || "vi";

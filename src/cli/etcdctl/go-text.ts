@@ -16,7 +16,7 @@ const ESCAPED = new Map(Object.entries(ESCAPES).map(([char, notation]) => [notat
 /** In a function, because V8 needs a millisecond to create the expression. */
 const isPrintable = (char: string): boolean => /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(char);
 
-const decoder = new TextDecoder("utf-8", { fatal: true });
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Quotes bytes as `%q` does: valid UTF-8 is readable, and all other bytes are escaped. */
 export function quoted(bytes: Uint8Array): string {

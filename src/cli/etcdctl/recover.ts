@@ -1,6 +1,5 @@
 /** `quorate recover`: an undo whose earlier state comes from an archive or a snapshot file. */
 
-import { abortable } from "../../client/abortable.ts";
 import type { Connection } from "../../client/connection.ts";
 import { keyBytes, wireRange } from "../../client/key-range.ts";
 import { type Merge, openMerge } from "../key-space/merge.ts";
@@ -8,16 +7,15 @@ import { doubtAbout, type OldSite } from "../key-space/past.ts";
 import { latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
 import { applyUndo, isWritten, type Step, stepsOf, type Undo, type UndoProgress } from "../key-space/undo.ts";
-import type { Action, Call } from "./command.ts";
-import { linesOf } from "./diff.ts";
+import type { Action } from "./command.ts";
+import { confirm } from "./confirm.ts";
+import { firstLinesOf } from "./diff.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
 import { quoted } from "./go-text.ts";
 import { jsonText } from "./json.ts";
 import { progressLine } from "./progress-line.ts";
 
 const SHOWN_KEYS = 50;
-const SHOWN_LINES = 10;
-const SHOWN_WIDTH = 200;
 const REPORT_MS = 10_000;
 
 const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
@@ -58,7 +56,7 @@ export const recover: Action = async (call) => {
     const result: Result = { written: 0, skipped: 0, skippedKeys: [] };
     try {
       if (total === 0) return;
-      if (!flags.bool("yes")) await confirm(total, signal, call, say);
+      if (!flags.bool("yes")) await confirm(`Write ${keysText(total)}?`, call.input, say, signal);
       await write(applyUndo(connection, undo, signal), total, result, say);
     } finally {
       if (isJson) printer.lines([jsonText({ revision: past.revision, ...counts, ...result })]);
@@ -97,10 +95,9 @@ function splitText({ hasAuthChanges }: OldSite, { split }: Merge): string {
 }
 
 function stepText({ key, value, replaced, conflict }: Step): string {
-  const [name, ...lines] = linesOf({ key, before: replaced, after: value }, SHOWN_WIDTH);
+  const [name, ...lines] = firstLinesOf({ key, before: replaced, after: value });
   const title = conflict === undefined ? name : `${name}: CONFLICT, ${conflict}`;
-  const rest = lines.length > SHOWN_LINES ? [`  and ${lines.length - SHOWN_LINES} more lines`] : [];
-  return `${[title, ...lines.slice(0, SHOWN_LINES), ...rest].join("\n")}\n`;
+  return `${[title, ...lines].join("\n")}\n`;
 }
 
 /** Returns the numbers of the keys to write, and of those that are left out. */
@@ -145,17 +142,6 @@ async function showDifference(connection: Connection, undo: Recovery, signal: Ab
   }
   if (counts.held > 0) say(`Left out: ${keysText(counts.held)} that another lease holds now: ${heldKeys.join(", ")}\n`);
   return counts;
-}
-
-async function confirm(total: number, signal: AbortSignal, { input }: Call, say: Say): Promise<void> {
-  say(`Write ${keysText(total)}? [y/N] `);
-  const answer = await abortable(input.line(), signal).finally(() => process.stdin.destroy());
-  if (/^y(es)?$/i.test(answer?.trim() ?? "")) return;
-  throw new CommandFailure(
-    Exit.failed,
-    "nothing was written",
-    answer === undefined ? "--yes skips the question." : undefined,
-  );
 }
 
 /** Updates `result` after each transaction, so that it is also known after a failure. */

@@ -1,6 +1,6 @@
 /** Writes keys exactly once, and only if no other client has changed them. */
 
-import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../proto/generated/etcdserverpb.ts";
+import { type Compare, DeleteRangeRequest, PutRequest, type RequestOp } from "../../../proto/generated/etcdserverpb.ts";
 import type { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { pause } from "../../client/abortable.ts";
@@ -43,16 +43,18 @@ const TEMPORARY = new Set(["Unavailable", "DeadlineExceeded", "Canceled", "Inter
  * may still arrive, but both have the same condition, so only one of them succeeds.
  *
  * The signal has no effect once the transaction is sent. `repeatSince` continues an earlier call whose outcome was unknown. It
- * is a revision before that call.
+ * is a revision before that call. `guards` are further conditions of the transaction.
  */
 export async function commit(
   connection: Connection,
   writes: readonly Write[],
   signal: AbortSignal,
   repeatSince?: number,
+  guards: readonly Compare[] = [],
 ): Promise<Outcome> {
   const since = repeatSince ?? (await latestRevision(connection, writes, { signal }));
-  const request = { compare: writes.map(({ key, seen }) => isStillAt(key, seen)), success: writes.map(operationOf) };
+  const compare = [...writes.map(({ key, seen }) => isStillAt(key, seen)), ...guards];
+  const request = { compare, success: writes.map(operationOf) };
   const deadline = performance.now() + FIND_OUT_MS;
   let wasInterrupted = repeatSince !== undefined;
   /** The cluster has refused an attempt for good. Only an earlier attempt can have succeeded. */
@@ -117,7 +119,7 @@ export function isTooLarge(error: unknown): boolean {
   return error.reason === "tooManyOps" || error.reason === "requestTooLarge" || isAboveMessageLimit(error);
 }
 
-function operationOf({ key, seen, value, lease }: Write): RequestOp {
+export function operationOf({ key, seen, value, lease }: Write): RequestOp {
   if (value === undefined)
     return { request: { kind: "requestDeleteRange", value: DeleteRangeRequest.create({ key }) } };
   const put = PutRequest.create({ key, value, lease: lease ?? 0n, ignoreLease: lease === undefined && seen > 0 });

@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
+import { bytesOf, shellWord } from "../../cli/text.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import { isUrl } from "../../platform/network/is-url.ts";
-import { bytesOf, shellWord } from "../text.ts";
 import type { ClusterState, MemberState } from "./state.ts";
 
 const text = v.pipe(v.string(), v.maxLength(1_000));

@@ -1,6 +1,9 @@
 import * as v from "valibot";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { keysText } from "../../cli/count-text.ts";
 import { isRequestError } from "../../cli/etcdctl/failure.ts";
+import { ExportedKeys, jsonExport } from "../../cli/key-files/export-file.ts";
+import { checkPuts, writePuts } from "../../cli/key-files/import-batch.ts";
 import { pagesOf } from "../../cli/key-space/range-reader.ts";
 import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
 import { measureSpace } from "../../cli/key-space/space.ts";
@@ -8,9 +11,8 @@ import { pause } from "../../client/abortable.ts";
 import { keyText } from "../../client/key-range.ts";
 import { isDenied } from "../../client/request-error.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
-import { csvExport, jsonExport } from "./export-file.ts";
+import { csvExport } from "./csv-export.ts";
 import { firstPairs } from "./first-pairs.ts";
-import { checkPuts, writePuts } from "./import-batch.ts";
 import { KeyIndex, type Overview } from "./key-index.ts";
 
 const SMALL_BYTES = 4_000_000;
@@ -84,16 +86,20 @@ export const keyRoutes = {
     ({ connection }, { puts }, signal) => writePuts(connection, puts, signal),
   ),
 
-  export: download({ prefix: bytes, format: v.picklist(["json", "csv"]) }, async (cluster, request, signal) => {
-    const { prefix, format } = request;
-    const ranges = await readableRanges(cluster, prefix, signal);
-    const revision = await latestRevision(cluster.connection, ranges, { signal });
-    const pages = pagesOf(cluster.connection, ranges, { revision, signal });
-    return {
-      name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
-      body: format === "json" ? jsonExport(pages, revision) : csvExport(pages),
-    };
-  }),
+  export: download(
+    { prefix: bytes, format: v.picklist(["json", "csv"]), withLeased: v.optional(v.boolean(), false) },
+    async (cluster, { prefix, format, withLeased }, signal) => {
+      const ranges = await readableRanges(cluster, prefix, signal);
+      const revision = await latestRevision(cluster.connection, ranges, { signal });
+      const keys = new ExportedKeys(withLeased);
+      const pages = keys.of(pagesOf(cluster.connection, ranges, { revision, signal }));
+      return {
+        name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
+        body: format === "json" ? jsonExport(pages, revision) : csvExport(pages),
+        note: () => (keys.skipped > 0 ? `Skipped ${keysText(keys.skipped)} with a lease.` : undefined),
+      };
+    },
+  ),
 
   /** Whether the store is so small that the page may measure it without a request. False if the user may not read the size. */
   isSmall: route({}, async ({ connection }, _, signal) => {

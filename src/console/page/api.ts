@@ -39,14 +39,14 @@ export async function save<Name extends NameOf<"download">>(
   name: Name,
   request: RequestOf<Name>,
   signal?: AbortSignal,
-  onBytes?: (bytes: number) => void,
+  onBytes?: (bytes: number, note?: string) => void,
 ): Promise<number> {
   const reports = exchange(name, request, signal);
   for (;;) {
     const { done, value } = await reports.next();
     if (done) return value as number;
-    const { path, bytes } = value as DownloadProgress;
-    if (path === undefined) onBytes?.(bytes);
+    const { path, bytes, note } = value as DownloadProgress;
+    if (path === undefined) onBytes?.(bytes, note);
     else Object.assign(document.createElement("a"), { href: path, download: "" }).click();
   }
 }

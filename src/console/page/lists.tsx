@@ -1,9 +1,9 @@
 /** Long lists: their filter, their pages, and their end. */
 import type { ComponentChildren, HTMLAttributes } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { numberText } from "../../cli/count-text.ts";
 import { Button, TextField } from "./controls.tsx";
 import { useDebounce } from "./hooks.ts";
-import { numberText } from "./keys/counts.ts";
 import { setParams, usePlace } from "./router.ts";
 
 /** A field for the parameter `name` of the address. A change also removes the parameter `resets`. */

@@ -52,6 +52,30 @@ describe("edit", () => {
     expect(await printed("get", "untouched")).toBe("");
   });
 
+  test("refuses broken JSON without a terminal, and warns if JSON becomes something else", async () => {
+    await printed("put", "flag", '{\n"on":true}');
+    const env = { ...(await editor('sed -i s/true/flase/ "$2"')), TMPDIR: cluster.directory };
+    const { code, stderr } = await type(["edit", "flag"], env);
+    expect(`${code} ${stderr}`).toMatch(/^1 Error: flag was not written: .* valid JSON: line 2 has `flase}`/);
+    expect(await readFile(/Your text is in (\S+)/.exec(stderr)?.[1] ?? "", "utf8")).toContain("flase");
+    expect(await printed("get", "flag")).toContain("true");
+    const replaced = await type(["edit", "flag"], await editor('echo auto > "$2"'));
+    expect(replaced).toEqual({ code: 0, stdout: "OK\n", stderr: expect.stringMatching(/^Warning: .* valid JSON/) });
+    expect(await type(["edit", "flag"], await editor('echo "{" > "$2"'))).toMatchObject({ code: 0, stderr: "" });
+  });
+
+  test.each([
+    ["", 0, "[false]"],
+    ["s", 0, "[flase]"],
+    ["q", 1, "[true]"],
+  ])("asks at a terminal before it saves broken JSON, and follows the answer %j", async (answer, code, value) => {
+    await printed("put", "asked", "[true]");
+    const env = { ...(await editor('sed -i "s/flase/false/; s/true/flase/" "$2"')), TMPDIR: cluster.directory };
+    const script = `echo "${answer}" | script --quiet --return /dev/null --command "${quorate} edit asked"`;
+    expect(await type(["-c", script], env, "sh")).toMatchObject({ code, stdout: expect.stringContaining("[E/s/q]") });
+    expect(await printed("get", "asked", "--print-value-only")).toBe(`${value}\n`);
+  });
+
   test("does not overwrite a change of another client, and keeps the text", async () => {
     const change = `${quorate} put contested theirs > /dev/null; echo mine > "$2"`;
     const { code, stderr } = await type(["edit", "contested"], await editor(change));

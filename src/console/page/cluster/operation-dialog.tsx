@@ -1,10 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { sizeText } from "../../../cli/size-text.ts";
+import { bytesOf, visible } from "../../../cli/text.ts";
 import type { Progress as Report } from "../../cluster/operations.ts";
 import type { Operation } from "../../cluster/plans.ts";
 import type { Preview } from "../../cluster/routes.ts";
-import { bytesOf, visible } from "../../text.ts";
 import { items, save } from "../api.ts";
 import { Button } from "../controls.tsx";
 import { Command } from "../copy.tsx";

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
+import { bytesOf, visible } from "../../../cli/text.ts";
 import type { NewMember } from "../../cluster/new-member.ts";
 import type { Operation } from "../../cluster/plans.ts";
 import { type ClusterState, type MemberState, nameOf } from "../../cluster/state.ts";
-import { bytesOf, visible } from "../../text.ts";
 import { Select, TextField } from "../controls.tsx";
 import { OperationDialog } from "./operation-dialog.tsx";
 

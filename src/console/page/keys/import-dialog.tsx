@@ -1,5 +1,13 @@
 /** An import first checks the whole file against the cluster. It then writes only what it has announced. */
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
+import { keysText, numberText } from "../../../cli/count-text.ts";
+import {
+  type ImportedPair,
+  type ImportFile,
+  LARGEST_FILE_BYTES,
+  readImportFile,
+} from "../../../cli/key-files/import-file.ts";
+import { batchesOf, type Plan, type Present, planImport } from "../../../cli/key-files/import-plan.ts";
 import { sizeText } from "../../../cli/size-text.ts";
 import { call } from "../api.ts";
 import { Button } from "../controls.tsx";
@@ -8,13 +16,11 @@ import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
-import { keysText, numberText } from "./counts.ts";
-import { batchesOf, type ImportedPair, LARGEST_FILE_BYTES, readImportFile } from "./import-file.ts";
 
-interface Plan {
-  readonly puts: readonly (ImportedPair & { readonly modRevision: number })[];
-  readonly unchanged: number;
-  readonly warnings: readonly string[];
+/** A file, and what the cluster has for each of its entries. */
+interface Checked {
+  readonly file: ImportFile;
+  readonly present: ReadonlyMap<string, Present>;
 }
 
 interface Outcome {
@@ -25,7 +31,12 @@ interface Outcome {
 
 export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
   const job = useJob();
-  const [plan, setPlan] = useState<Plan>();
+  const [checked, setChecked] = useState<Checked>();
+  const [withLeased, setWithLeased] = useState(false);
+  const plan = useMemo(
+    () => checked && planImport(checked.file, checked.present, { withLeased }),
+    [checked, withLeased],
+  );
   const [outcome, setOutcome] = useState<Outcome>();
 
   const choose = (input: HTMLInputElement): void => {
@@ -33,11 +44,12 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
     if (job.isRunning) input.value = "";
     const file = input.files?.[0];
     if (file === undefined) return;
-    setPlan(undefined);
+    setChecked(undefined);
+    setWithLeased(false);
     setOutcome(undefined);
     void job.run(async (signal, report) => {
       try {
-        setPlan(await planOf(file, signal, report));
+        setChecked(await check(file, signal, report));
       } catch (error) {
         throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
       }
@@ -48,7 +60,7 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
     const { puts } = plan as Plan;
     const skipped: string[] = [];
     let done = 0;
-    setPlan(undefined);
+    setChecked(undefined);
     try {
       for (const batch of batchesOf(puts)) {
         report({ label: "Importing", done, total: puts.length });
@@ -84,6 +96,12 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
           {plan && <PlanView plan={plan} />}
           {outcome && <OutcomeView outcome={outcome} />}
         </div>
+        {plan !== undefined && plan.leased > 0 && (
+          <label>
+            <input type="checkbox" checked={withLeased} onChange={() => setWithLeased(!withLeased)} /> Also import keys
+            with a lease, such as locks and registrations
+          </label>
+        )}
         <JobStatus job={job} />
         <div class="actions" hidden={job.isRunning}>
           <Button label={plan?.puts.length ? "Cancel" : "Close"} onClick={onClose} />
@@ -100,26 +118,19 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
   );
 }
 
-async function planOf(file: File, ...[signal, report]: Parameters<Work>): Promise<Plan> {
-  if (file.size > LARGEST_FILE_BYTES) {
+async function check(chosen: File, ...[signal, report]: Parameters<Work>): Promise<Checked> {
+  if (chosen.size > LARGEST_FILE_BYTES) {
     throw new Error(`The file is larger than ${sizeText(LARGEST_FILE_BYTES)}. Export and import one prefix at a time.`);
   }
   report({ label: "Reading the file" });
-  const { pairs, warnings } = readImportFile(new Uint8Array(await file.arrayBuffer()));
-  const puts: Plan["puts"][number][] = [];
-  let [done, leases] = [0, 0];
-  for (const batch of batchesOf(pairs)) {
-    report({ label: "Checking", done, total: pairs.length });
-    const present = await call("keys.checkImport", { puts: [...batch] }, signal);
-    for (const [at, { isSame, modRevision, hasLease }] of present.entries()) {
-      if (isSame) continue;
-      puts.push({ ...(batch[at] as ImportedPair), modRevision });
-      if (hasLease) leases++;
-    }
-    done += batch.length;
+  const file = readImportFile(new Uint8Array(await chosen.arrayBuffer()));
+  const present = new Map<string, Present>();
+  for (const batch of batchesOf(file.entries)) {
+    report({ label: "Checking", done: present.size, total: file.entries.length });
+    const found = await call("keys.checkImport", { puts: batch.map(({ key, value }) => ({ key, value })) }, signal);
+    for (const [at, { key }] of batch.entries()) present.set(key, found[at] as Present);
   }
-  const leaseWarning = `Overwritten keys with a lease (${leases}) will no longer expire.`;
-  return { puts, unchanged: pairs.length - puts.length, warnings: leases > 0 ? [...warnings, leaseWarning] : warnings };
+  return { file, present };
 }
 
 function PlanView({ plan }: { readonly plan: Plan }) {
@@ -130,6 +141,7 @@ function PlanView({ plan }: { readonly plan: Plan }) {
       <KeyList title="add" keys={keysWhere(false)} />
       <KeyList title="overwrite" keys={keysWhere(true)} />
       {plan.unchanged > 0 && <p class="muted">Already the same as in the file: {keysText(plan.unchanged)}.</p>}
+      {plan.skipped > 0 && <p>Skipped: {keysText(plan.skipped)} with a lease.</p>}
       {plan.warnings.map((warning) => (
         <p key={warning} class="note warning">
           {warning}

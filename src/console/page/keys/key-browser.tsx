@@ -1,14 +1,14 @@
 /** The tree and the results of a search. The command pages both, and sends them again when they change. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { keysText, numberText } from "../../../cli/count-text.ts";
+import { bytesOf } from "../../../cli/text.ts";
 import type { Overview } from "../../keys/key-index.ts";
 import type { Listing } from "../../keys/listing.ts";
-import { bytesOf } from "../../text.ts";
 import { ErrorNote } from "../feedback.tsx";
 import { type Loaded, useStream } from "../hooks.ts";
 import { href, navigate, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
-import { keysText, numberText } from "./counts.ts";
 import { KeyRows, type Row } from "./key-rows.tsx";
 
 /** Where each page before the shown one ends. */

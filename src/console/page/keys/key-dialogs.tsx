@@ -1,7 +1,8 @@
 /** Creating a key, deleting a prefix, and the export. */
 import { useState } from "preact/hooks";
+import { keysText } from "../../../cli/count-text.ts";
 import { sizeText } from "../../../cli/size-text.ts";
-import { bytesOf, piecesOf, textOf } from "../../text.ts";
+import { bytesOf, piecesOf, textOf } from "../../../cli/text.ts";
 import { announce } from "../announce.tsx";
 import { call, save } from "../api.ts";
 import { TextField, VERBATIM } from "../controls.tsx";
@@ -10,7 +11,6 @@ import { Await } from "../feedback.tsx";
 import { useCall, type Work } from "../hooks.ts";
 import { navigate } from "../router.ts";
 import { UserText } from "../user-text.tsx";
-import { keysText } from "./counts.ts";
 
 interface Props {
   readonly prefix: string;
@@ -77,14 +77,19 @@ const FORMATS = [
 
 export function ExportKeys({ prefix, onClose }: Props) {
   const [chosen, setChosen] = useState<"json" | "csv">("json");
+  const [withLeased, setWithLeased] = useState(false);
   const run: Work = async (signal, report) => {
-    const onBytes = (bytes: number): void => report({ label: `Saved ${sizeText(bytes)}` });
-    announce(`Exported ${sizeText(await save("keys.export", { prefix, format: chosen }, signal, onBytes))}.`);
+    let note = "";
+    const size = await save("keys.export", { prefix, format: chosen, withLeased }, signal, (bytes, text = "") => {
+      note = text;
+      report({ label: `Saved ${sizeText(bytes)}` });
+    });
+    announce(`Exported ${sizeText(size)}. ${note}`.trimEnd());
   };
   return (
     <Confirm title="Export keys" action="Export" run={run} onClose={onClose}>
       <p>
-        The file has all keys that you may read{prefix !== "" && " and that begin with "}
+        The file has the keys that you may read{prefix !== "" && " and that begin with "}
         {prefix !== "" && <UserText bytes={prefix} />}, with their values at one revision.
       </p>
       {FORMATS.map(({ format, about }) => (
@@ -92,6 +97,10 @@ export function ExportKeys({ prefix, onClose }: Props) {
           <input type="radio" name="format" checked={format === chosen} onChange={() => setChosen(format)} /> {about}
         </label>
       ))}
+      <label>
+        <input type="checkbox" checked={withLeased} onChange={() => setWithLeased(!withLeased)} /> Also export keys with
+        a lease, such as locks and registrations
+      </label>
     </Confirm>
   );
 }

@@ -1,7 +1,7 @@
 import "./keys.css";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { bytesOf } from "../../../cli/text.ts";
 import type { Overview } from "../../keys/key-index.ts";
-import { bytesOf } from "../../text.ts";
 import { Button, TextField } from "../controls.tsx";
 import { href, setParams, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";

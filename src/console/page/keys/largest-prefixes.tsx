@@ -1,9 +1,10 @@
 import "./keys.css";
 import { useEffect, useState } from "preact/hooks";
+import { numberText } from "../../../cli/count-text.ts";
 import type { PrefixSize } from "../../../cli/key-space/prefix-sizes.ts";
 import type { SpaceReport } from "../../../cli/key-space/space.ts";
 import { sizeText } from "../../../cli/size-text.ts";
-import { bytesOf } from "../../text.ts";
+import { bytesOf } from "../../../cli/text.ts";
 import { announce } from "../announce.tsx";
 import { call, items } from "../api.ts";
 import { Button } from "../controls.tsx";
@@ -12,7 +13,6 @@ import { useJob, type Work } from "../hooks.ts";
 import { href } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
-import { numberText } from "./counts.ts";
 import { useSeparator } from "./separator.ts";
 
 /** Which prefixes use the space, history included. */

@@ -1,11 +1,11 @@
+import { numberText } from "../../../cli/count-text.ts";
+import { bytesOf } from "../../../cli/text.ts";
 import { counted } from "../../../doctor/wording.ts";
 import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
-import { bytesOf } from "../../text.ts";
 import { announce } from "../announce.tsx";
 import { Button, Select } from "../controls.tsx";
 import { ErrorNote } from "../feedback.tsx";
 import { ExcerptText, KeyLink, RangeText } from "../key-text.tsx";
-import { numberText } from "../keys/counts.ts";
 import { Filter } from "../lists.tsx";
 import { href, numberIn, setParams, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";

@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
+import { numberText } from "../../../cli/count-text.ts";
+import { bytesOf } from "../../../cli/text.ts";
 import type { LeaseRow, LeaseTime, LineRow } from "../../live/holders.ts";
 import type { Held } from "../../live/routes.ts";
-import { bytesOf } from "../../text.ts";
 import { Await, Progress } from "../feedback.tsx";
 import { type Loaded, useCall } from "../hooks.ts";
 import { ExcerptText, KeyLink } from "../key-text.tsx";
-import { numberText } from "../keys/counts.ts";
 import { Filter, Pager } from "../lists.tsx";
 import { href, navigate, numberIn, usePlace } from "../router.ts";
 import type { TableProps } from "../table.tsx";

@@ -1,12 +1,12 @@
 import "./permissions.css";
 import type { Permission } from "../../../../proto/generated/authpb.ts";
+import { numberText } from "../../../cli/count-text.ts";
+import { bytesOf } from "../../../cli/text.ts";
 import type { Overview } from "../../permissions/directory.ts";
-import { bytesOf } from "../../text.ts";
 import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
 import { RangeText } from "../key-text.tsx";
-import { numberText } from "../keys/counts.ts";
 import { Filter, Pager } from "../lists.tsx";
 import { numberIn, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { bytesOf, visible } from "../../../cli/text.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import type { Answer, Overview } from "../../permissions/directory.ts";
 import type { Grant, Verdict } from "../../permissions/verdict.ts";
-import { bytesOf, visible } from "../../text.ts";
 import type { RequestOf } from "../api.ts";
 import { Select, TextField } from "../controls.tsx";
 import { Await } from "../feedback.tsx";

@@ -1,7 +1,7 @@
 import { useMemo, useState } from "preact/hooks";
+import { numberText } from "../../../cli/count-text.ts";
 import type { Format } from "../../values/formats.ts";
 import { Button } from "../controls.tsx";
-import { numberText } from "../keys/counts.ts";
 import { UserText } from "../user-text.tsx";
 import { hunksOf } from "./merge.ts";
 import { useShown } from "./shown.ts";

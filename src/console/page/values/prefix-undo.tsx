@@ -1,14 +1,14 @@
 import "./values.css";
 import { useEffect, useState } from "preact/hooks";
+import { keysText, numberText } from "../../../cli/count-text.ts";
 import type { UndoProgress } from "../../../cli/key-space/undo.ts";
+import { visible } from "../../../cli/text.ts";
 import { counted } from "../../../doctor/wording.ts";
-import { visible } from "../../text.ts";
 import type { DeletedKey, PrefixChange } from "../../values/history.ts";
 import { Button, TextField } from "../controls.tsx";
 import { Await, JobStatus } from "../feedback.tsx";
 import { useCall, useDebounce, useJob } from "../hooks.ts";
 import { KeyLink } from "../key-text.tsx";
-import { keysText, numberText } from "../keys/counts.ts";
 import { place, usePlace } from "../router.ts";
 import { useShared } from "../shared-value.ts";
 import { drafts } from "./drafts.ts";

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
+import { keysText, numberText } from "../../../cli/count-text.ts";
 import type { Preview, StepKind, UndoProgress } from "../../../cli/key-space/undo.ts";
 import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
 import { useStream, type Work } from "../hooks.ts";
-import { keysText, numberText } from "../keys/counts.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { arrayOf, bytesOf, csvCell, piecesOf, shellWord, textOf, visible } from "../../src/console/text.ts";
+import { arrayOf, bytesOf, csvCell, piecesOf, shellWord, textOf, visible } from "../../src/cli/text.ts";
 
 test.each([
   ["<b>é 漢 שלום</b>", "<b>é 漢 שלום</b>"],

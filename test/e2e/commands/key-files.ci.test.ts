@@ -1,0 +1,249 @@
+/** `quorate dump` and `quorate apply`, on a real member of each program. */
+import { readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { readImportFile } from "../../../src/cli/key-files/import-file.ts";
+import { SeenPrefix } from "../../../src/cli/key-files/seen-prefix.ts";
+import type { Connection } from "../../../src/client/connection.ts";
+import { wireRange } from "../../../src/client/key-range.ts";
+import { LossyRelay } from "../../console/lossy-relay.ts";
+import { describePrograms, oneMember } from "../../console/servers.ts";
+import { block, runRecorded, testThatBlocksRan } from "../../manual/blocks.ts";
+import { quorate } from "../../support/cluster.ts";
+import { CommandSession, patient, run } from "../../support/etcdctl.ts";
+import { directoryForTest } from "../../support/fixtures.ts";
+
+/** Keys and values have one character for each byte. */
+type Pairs = Readonly<Record<string, string>>;
+
+const EVERY_BYTE = String.fromCharCode(...new Array(256).keys());
+
+const textOf = (pairs: Pairs, fields = {}): string =>
+  JSON.stringify({
+    kvs: Object.entries(pairs).map(([key, value]) => ({ key: btoa(key), value: btoa(value) })),
+    ...fields,
+  });
+
+const numbered = (prefix: string, count: number, value: string): Pairs =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${1_000 + at}`, value]));
+
+async function fileOf(content: Pairs | string): Promise<string> {
+  const path = join(directoryForTest(), "keys.json");
+  await writeFile(path, typeof content === "string" ? content : textOf(content));
+  return path;
+}
+
+describePrograms("keys in files", (binary) => {
+  const site = oneMember(binary, ["--max-txn-ops=200"]);
+  const testOnce = (name: string, body: () => Promise<void>) => binary === quorate && test(name, body);
+  const type = (...words: string[]) => run(quorate, [...words, `--endpoints=${site.member.endpoint}`, ...patient]);
+  const revision = async () => (await site.connection.call(rpcs.KVRange, { key: "a" })).header?.revision ?? 0;
+  const newLease = async () => (await site.connection.call(rpcs.LeaseLeaseGrant, { TTL: 600 })).ID;
+  const remove = (key: string) => site.connection.call(rpcs.KVDeleteRange, { key });
+
+  async function put(pairs: Pairs, lease = 0n): Promise<void> {
+    for (const [key, value] of Object.entries(pairs)) {
+      await site.connection.call(rpcs.KVPut, { key, value: Buffer.from(value, "latin1"), lease });
+    }
+  }
+
+  async function stored(prefix: string): Promise<Pairs> {
+    const { kvs = [] } = JSON.parse((await type("get", "--prefix", prefix, "-w", "json")).stdout);
+    return Object.fromEntries(kvs.map(({ key = "", value = "" }) => [atob(key), atob(value)]));
+  }
+
+  /** Resolves when the command asks its question. */
+  async function asking(words: readonly string[], endpoints = [site.member.endpoint]) {
+    const session = new CommandSession(quorate, endpoints, ["apply", ...words]);
+    onTestFinished(() => session.stop());
+    await session.until("[y/N]", 60_000);
+    return async (answer: string, lastWords: string): Promise<string> => {
+      session.type(`${answer}\n`);
+      const output = await session.until(lastWords, 60_000);
+      return `${output.split("[y/N] ")[1]}exit ${await session.ended}`;
+    };
+  }
+
+  test("a dump brings back every byte in one transaction, and the difference cannot control a terminal", async () => {
+    const pairs = { "odd/\x1b[2J": EVERY_BYTE, "odd/a\n+ b": "\xc2\x9b2J", "odd/e": "", "odd/\xff": "\xe2\x80\xaex" };
+    await put(pairs);
+    const dumped = await type("dump", "odd/");
+    expect(dumped).toMatchObject({ code: 0, stderr: `Dumped 4 keys of revision ${await revision()}.\n` });
+    await type("del", "--prefix", "odd/");
+    const before = await revision();
+    const words = ["apply", "odd/", await fileOf(dumped.stdout), "--yes"];
+    const { stdout, stderr } = await type(...words);
+    expect(stdout).toContain(`Changed 4 keys in one transaction. The revision is ${before + 1}.`);
+    expect(stdout).toContain('"odd/a\\n+ b" (new)\n+ "\\u009b2J"\n');
+    expect(stdout + stderr).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+    expect(await stored("odd/")).toEqual(pairs);
+    expect((await type(...words)).stdout).toBe("0 keys to add, 0 to change, 0 to delete, 4 already the same.\n");
+    expect(await revision()).toBe(before + 1);
+  });
+
+  testOnce("apply shows the difference first, and deletes only if it is asked to", async () => {
+    await put({ "app/a": "1", "app/b": "2", "app/c": "3", app0: "beside" });
+    const path = await fileOf({ "app/a": "1", "app/b": "two", "app/d": "4" });
+    const before = await revision();
+    expect(await type("apply", "app/", path, "--delete", "--dry-run", "--yes")).toEqual({
+      code: 0,
+      stderr: "",
+      stdout: `\
+app/b
+- 2
++ two
+app/d (new)
++ 4
+app/c (deleted)
+- 3
+1 key to add, 1 to change, 1 to delete, 1 already the same.
+This was a dry run. Nothing was written.
+`,
+    });
+    expect(await (await asking(["app/", path]))("n", "written\n")).toBe("Error: nothing was written\nexit 1");
+    const script = `"$0" apply app/ ${path} --endpoints=${site.member.endpoint} ${patient.join(" ")} < /dev/null`;
+    expect(await run("sh", ["-c", script, quorate])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("--yes"),
+    });
+    expect(await revision()).toBe(before);
+    expect((await type("apply", "app/", path, "--yes")).stdout).toContain("Kept 1 key that the file lacks.");
+    expect(await stored("app/")).toHaveProperty("app/c");
+    await type("apply", "app/", path, "--yes", "--delete");
+    expect(await stored("app")).toEqual({ "app/a": "1", "app/b": "two", "app/d": "4", app0: "beside" });
+  });
+
+  testOnce("a file that is empty, cut or of other keys changes nothing", async () => {
+    await put({ "cut/a": "1", "cut/b": "2" });
+    const before = await revision();
+    const printed = async (...words: string[]) => (await type(...words)).stdout;
+    for (const [text, message] of [
+      ["", "The file is empty."],
+      [await printed("dump", "none/"), "contains no keys"],
+      [(await printed("dump", "cut/")).split("\n").slice(0, 2).join("\n"), "it ends in line 2"],
+      [await printed("get", "--prefix", "cut/", "--limit=1", "-w", "json"), "only 1 of the 2 keys"],
+      [await printed("get", "--prefix", "cut/", "--keys-only", "-w", "json"), "has no values"],
+      [textOf({ "cut/a": "new", cut: "" }), 'The key "cut" in line 1 does not begin with "cut/".'],
+    ] as const) {
+      const result = await type("apply", "cut/", await fileOf(text), "--delete", "--yes");
+      expect(result).toMatchObject({ code: 3, stdout: "", stderr: expect.stringContaining(message) });
+    }
+    expect(await revision()).toBe(before);
+  });
+
+  test("keys with a lease stay out of a dump, and are neither written nor deleted", async () => {
+    await put({ "mixed/plain": "1" });
+    await put({ "mixed/leader": "ann", "mixed/lock": "", "mixed/ended": "x" }, await newLease());
+    const dumped = await type("dump", "mixed/");
+    expect([JSON.parse(dumped.stdout).count, dumped.stderr]).toEqual([1, expect.stringContaining("Skipped 3 keys")]);
+    const all = (await type("dump", "mixed/", "--with-leased")).stdout;
+    await remove("mixed/ended");
+    const path = await fileOf({ "mixed/plain": "2", "mixed/leader": "bob" });
+    expect((await type("apply", "mixed/", await fileOf(all), "--yes")).stdout).toContain("Skipped 1 key with a lease");
+    expect((await type("apply", "mixed/", path, "--delete", "--yes")).stdout).toContain("Skipped 2 keys with a lease");
+    expect(await stored("mixed/")).toEqual({ "mixed/plain": "2", "mixed/leader": "ann", "mixed/lock": "" });
+    const forced = await type("apply", "mixed/", path, "--delete", "--yes", "--with-leased");
+    expect(forced.stderr).toBe("Warning: 1 key will lose the lease, and never expire.\n");
+    expect(await stored("mixed/")).toEqual({ "mixed/plain": "2", "mixed/leader": "bob" });
+  });
+
+  const CHANGES: readonly (readonly [string, string, (prefix: string) => Promise<unknown>])[] = [
+    ["changed", "same", (prefix) => put({ [`${prefix}same`]: "theirs" })],
+    ["added", "late", (prefix) => put({ [`${prefix}late`]: "theirs" })],
+    ["deleted", "same", (prefix) => remove(`${prefix}same`)],
+    ["leased", "new", async (prefix) => put({ [`${prefix}new`]: "theirs" }, await newLease())],
+  ];
+
+  testOnce("apply refuses if a key was changed, added or deleted during its question", async () => {
+    for (const [prefix, key, change] of CHANGES) {
+      await put({ [`${prefix}/same`]: "1" });
+      const answer = await asking([`${prefix}/`, await fileOf({ [`${prefix}/same`]: "1", [`${prefix}/new`]: "2" })]);
+      await change(`${prefix}/`);
+      const before = await revision();
+      expect(await answer("y", "now.\n")).toBe(`\
+Error: another client has changed 1 key meanwhile: "${prefix}/${key}"
+Nothing was written. Run the command again to see what differs now.
+exit 1`);
+      expect(await revision()).toBe(before);
+    }
+  });
+
+  /** Writes the key `new`. Another client runs `meddle` right before each transaction. */
+  async function commitDespite(prefix: string, meddle: () => Promise<unknown>) {
+    const call: Connection["call"] = async (method, request, options) => {
+      if (method.path === rpcs.KVTxn.path) await meddle();
+      return await site.connection.call(method, request, options);
+    };
+    const { closed } = site.connection;
+    await put({ [`${prefix}same`]: "1" });
+    const seen = await SeenPrefix.read({
+      connection: { call, closed } as Connection,
+      range: wireRange({ prefix }),
+      file: readImportFile(Buffer.from(textOf({ [`${prefix}new`]: "2" }))),
+      withLeased: false,
+      signal: closed,
+    });
+    return await seen.commit([{ key: `${prefix}new`, seen: 0, value: Buffer.from("2") }]);
+  }
+
+  test.each(CHANGES)("the transaction itself notices a key that was %s", async (name, key, change) => {
+    const prefix = `last/${name}/`;
+    expect(await commitDespite(prefix, () => change(prefix))).toEqual({ kind: "changed", keys: [prefix + key] });
+  });
+
+  test("locks that come and go do not prevent the transaction", async () => {
+    const lease = await newLease();
+    expect(await commitDespite("busy/", () => put({ "busy/lock": "" }, lease))).toMatchObject({ kind: "written" });
+  });
+
+  test("it is one transaction up to the member's own limit, and says so beyond it", async () => {
+    const applied = async (pairs: Pairs) => await type("apply", "many/", await fileOf(pairs), "--delete", "--yes");
+    expect((await applied(numbered("many/", 200, "1"))).stdout).toContain("Changed 200 keys in one transaction");
+    const { stdout } = await applied(numbered("many/x", 100, "2"));
+    expect(stdout).toContain("and 50 keys more, which --dry-run shows\nmany/1000 (deleted)\n");
+    expect(stdout).toMatch(/too much for one transaction, and takes 3\..*\nChanged 300 keys in 3 transactions/);
+    expect(await stored("many/")).toEqual(numbered("many/x", 100, "2"));
+    const large = numbered("many/", 4, "x".repeat(600_000));
+    const before = await revision();
+    const refused = await applied({ ...large, "many/z": "x".repeat(3 << 20) });
+    expect([refused.stderr, await revision()]).toEqual([expect.stringContaining('"many/z" is refused'), before]);
+    expect((await applied(large)).stdout).toContain("Changed 104 keys in 4 transactions");
+  });
+
+  testOnce(
+    "several transactions survive a lost answer, and stop at a key that another client has written",
+    async () => {
+      const relay = await LossyRelay.start([site.member.clientPort]);
+      const answer = await asking(["long/", await fileOf(numbered("long/", 300, "mine-"))], relay.endpoints);
+      const lost = relay.lose("answer", "mine-");
+      const output = answer("y", "now.\n");
+      await lost;
+      await expect.poll(() => site.client.get("long/1000"), { timeout: 60_000 }).toBeDefined();
+      await put({ "long/1299": "theirs" });
+      relay.cut();
+      expect(await output).toContain("Only 256 of 300 keys were changed.");
+      expect(await stored("long/")).toEqual({ ...numbered("long/", 256, "mine-"), "long/1299": "theirs" });
+    },
+  );
+
+  testOnce("the example of the manual", async () => {
+    await put({ "/config/color": "blue" });
+    const cwd = directoryForTest();
+    const env = {
+      ETCDCTL_ENDPOINTS: site.member.endpoint,
+      ETCDCTL_COMMAND_TIMEOUT: "60s",
+      ETCDCTL_DIAL_TIMEOUT: "60s",
+      PATH: `${dirname(quorate)}:${process.env["PATH"]}`,
+    };
+    await runRecorded(block("quorate dump /config/"), async (text) => {
+      const { code, stdout, stderr } = await run("bash", ["-eu", "-c", text], { cwd, env });
+      expect(code, stderr).toBe(0);
+      expect(stdout).toContain(block("This was a dry run", "text"));
+    });
+    expect(await readFile(join(cwd, "config.json"), "utf8")).toContain(btoa("blue"));
+    expect(await stored("/config/")).toEqual({ "/config/color": "blue" });
+  });
+});
+
+testThatBlocksRan(import.meta.url);
