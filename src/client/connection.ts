@@ -174,7 +174,7 @@ export class Connection {
           signal?.throwIfAborted();
           const error = this.#errorOf(thrown);
           if (attempt === 0 && this.renewsLogin(error, credentials)) continue;
-          if (await this.#changesUser(error, credentials, deadline, signal)) continue;
+          if (attempt <= 1 && (await this.#changesUser(error, credentials, deadline, signal))) continue;
           const mayBeApplied = !isReadOnly(rpc.path, request) && mayBeCarriedOut(thrown);
           throw withMemberAddress(error, endpoint.address, timeoutMs).with({ mayBeApplied });
         }
@@ -262,7 +262,9 @@ export class Connection {
     const error = this.#errorOf(thrown);
     if (origin !== undefined) this.#recordFailure(error, origin);
     if (this.#closed.signal.aborted || error instanceof UnknownHostsError) throw error;
-    if (origin && (await this.#changesUser(error, origin.credentials, wallNow() + this.timeoutMs, signal))) return;
+    const hasNewUser =
+      origin && (await this.#changesUser(error, origin.credentials, wallNow() + this.timeoutMs, signal));
+    if (hasNewUser && attempt === 0) return;
     if (task !== undefined && this.isLastingDenial(error)) {
       if (!task.denials.mayRetry(error)) throw error;
       warnOfRetry(this, task.name, error);
@@ -309,6 +311,8 @@ export class Connection {
     let mayBeApplied = false;
     /** The error of the previous attempt, if it explains a timeout of this one. */
     let noLeader: RequestError | undefined;
+    /** The function `user` may name another user each time. */
+    let hasChangedUser = false;
     for (let attempt = 0; ; attempt++) {
       let origin: Origin | undefined;
       try {
@@ -324,7 +328,10 @@ export class Connection {
           mayBeApplied ||= writes && mayBeCarriedOut(thrown);
           error = withMemberAddress(error, origin.endpoint.address, timeoutMs);
           this.#recordFailure(error, origin);
-          if (await this.#changesUser(error, origin.credentials, deadline, signal)) continue;
+          if (!hasChangedUser && (await this.#changesUser(error, origin.credentials, deadline, signal))) {
+            hasChangedUser = true;
+            continue;
+          }
         }
         if (error.code === "DeadlineExceeded")
           throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });

@@ -35,14 +35,19 @@ const final = new WeakSet<Error>();
 
 /** The denials that one task has met in a row. */
 export class Denials {
+  readonly #patienceMs: number;
   #firstAt = 0;
   #lastAt = Number.NEGATIVE_INFINITY;
+
+  constructor(patienceMs = PATIENCE_MS) {
+    this.#patienceMs = Math.min(patienceMs, PATIENCE_MS);
+  }
 
   /** Records a denial. Returns whether the task should try again. */
   mayRetry(denial: Error, now = steadyNow()): boolean {
     if (now - this.#lastAt > GAP_MS) this.#firstAt = now;
     this.#lastAt = now;
-    if (now - this.#firstAt >= PATIENCE_MS) final.add(denial);
+    if (now - this.#firstAt >= this.#patienceMs) final.add(denial);
     return !final.has(denial);
   }
 
@@ -70,8 +75,8 @@ export async function outlastDenials<Result>(
   what: string,
   step: () => Promise<Result>,
   signal: AbortSignal | undefined,
+  denials = new Denials(),
 ): Promise<Result> {
-  const denials = new Denials();
   for (;;) {
     try {
       return await step();

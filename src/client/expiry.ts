@@ -10,8 +10,6 @@ import { steadyNow } from "./timers.ts";
 
 /** The lease that a put needs before it is sent. */
 export interface Expiry {
-  /** As the cluster stores it. */
-  readonly key: string;
   readonly lease: bigint;
   readonly ttlSeconds: number;
 }
@@ -25,10 +23,9 @@ interface ExpiryOptions {
 /** The limit of etcd's API. */
 const MAX_TTL_SECONDS = 9_000_000_000;
 const CLEAN_UP_MS = 1_000;
-const MAX_REMEMBERED_KEYS = 10_000;
 
 /** Returns undefined for a put that needs no new lease. */
-export function expiryOf(key: string, { ttlSeconds, lease = 0n, keepLease }: ExpiryOptions): Expiry | undefined {
+export function expiryOf({ ttlSeconds, lease = 0n, keepLease }: ExpiryOptions): Expiry | undefined {
   if (ttlSeconds === undefined) return undefined;
   if (lease !== 0n || keepLease === true) {
     warnOnce('put() ignores the option "ttlSeconds" beside "lease" or "keepLease"', "The key expires with that lease.");
@@ -39,7 +36,7 @@ export function expiryOf(key: string, { ttlSeconds, lease = 0n, keepLease }: Exp
       `ttlSeconds must be a number above 0 and up to ${MAX_TTL_SECONDS}, not ${inspect(ttlSeconds)}`,
     );
   }
-  return { key, lease: randomBytes(8).readBigUInt64BE() >> 1n, ttlSeconds: Math.ceil(ttlSeconds) };
+  return { lease: randomBytes(8).readBigUInt64BE() >> 1n, ttlSeconds: Math.ceil(ttlSeconds) };
 }
 
 export interface ExpiringWrite<Response> {
@@ -50,7 +47,7 @@ export interface ExpiringWrite<Response> {
 }
 
 /** Grants the leases, and then sends the write. A `timeoutMs` limits both steps together. */
-export async function writeExpiring<Response extends { readonly header?: { readonly revision: number } | undefined }>(
+export async function writeExpiring<Response>(
   connection: Connection,
   { expiries, send, usedBy }: ExpiringWrite<Response>,
   kind: CallKind,
@@ -65,16 +62,13 @@ export async function writeExpiring<Response extends { readonly header?: { reado
   } catch (error) {
     // If the write may be applied, its keys need their leases.
     if (error instanceof RequestError && !error.mayBeApplied && error.code !== "DeadlineExceeded") {
-      await settledWithin(CLEAN_UP_MS, Promise.all(expiries.map(({ lease }) => revokeIfUnused(connection, lease))));
+      await settledWithin(CLEAN_UP_MS, Promise.all(expiries.map(({ lease }) => revoke(connection, lease))));
     }
     throw error;
   }
-  const used = usedBy(response);
-  for (const expiry of expiries) {
-    if (used.includes(expiry)) replaceLease(connection, expiry, response.header?.revision ?? 0);
-    // An earlier attempt of a repeated transaction may have taken the other branch.
-    else if (kind.isRepeatable !== true) void revokeIfUnused(connection, expiry.lease);
-  }
+  // An earlier attempt of a repeated transaction may have taken the other branch.
+  const used = kind.isRepeatable === true ? expiries : usedBy(response);
+  for (const expiry of expiries) if (!used.includes(expiry)) void revoke(connection, expiry.lease);
   return response;
 }
 
@@ -88,29 +82,10 @@ async function grant(connection: Connection, { lease, ttlSeconds }: Expiry, kind
   }
 }
 
-/** For each client, the latest lease of the keys that it has written last. */
-const latestLeases = new WeakMap<Connection, Map<string, { readonly lease: bigint; readonly revision: number }>>();
-
-/** Without this, a key that is written each second, to expire after a day, would leave 86,400 leases in the cluster. */
-function replaceLease(connection: Connection, { key, lease }: Expiry, revision: number): void {
-  const latest = latestLeases.get(connection) ?? new Map();
-  latestLeases.set(connection, latest);
-  const [known, own] = [latest.get(key), { lease, revision }];
-  // The answers to concurrent puts can arrive in any order.
-  const [older, newer] = known?.revision > revision ? [own, known] : [known, own];
-  latest.delete(key);
-  latest.set(key, newer);
-  if (latest.size > MAX_REMEMBERED_KEYS) latest.delete(latest.keys().next().value);
-  if (older !== undefined) void revokeIfUnused(connection, older.lease);
-}
-
-/** A program may have given the lease to another key. Never rejects, because a lease that stays expires by itself. */
-async function revokeIfUnused(connection: Connection, ID: bigint): Promise<void> {
-  const kind = { isRepeatable: true };
-  try {
-    const { keys, TTL } = await connection.call(rpcs.LeaseLeaseTimeToLive, { ID, keys: true }, kind);
-    if (TTL > 0 && keys.length === 0) await connection.call(rpcs.LeaseLeaseRevoke, { ID }, kind);
-  } catch {
-    return;
-  }
+/**
+ * Only for a lease that no key has ever had. Another program may have read the lease of a key, and may be giving it to a key of its own.
+ * Never rejects, because a lease that stays expires by itself.
+ */
+async function revoke(connection: Connection, ID: bigint): Promise<void> {
+  await connection.call(rpcs.LeaseLeaseRevoke, { ID }, { isRepeatable: true }).catch(() => undefined);
 }

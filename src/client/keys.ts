@@ -161,7 +161,7 @@ export class Keys<Value> {
 
   #putExpiring(request: Partial<PutRequest>, options: PutOptions, kind: CallKind): Promise<PutResponse> {
     const { connection } = this.#scope;
-    const expiry = expiryOf(request.key ?? "", options);
+    const expiry = expiryOf(options);
     if (expiry === undefined) return connection.call(rpcs.KVPut, request, kind);
     const send = (given: CallKind) => connection.call(rpcs.KVPut, { ...request, lease: expiry.lease }, given);
     return writeExpiring(connection, { expiries: [expiry], send, usedBy: () => [expiry] }, kind);

@@ -7,4 +7,6 @@ export interface Scope<Value> {
   readonly connection: Connection;
   readonly prefix: KeyPrefix;
   readonly codec: ValueCodec<Value>;
+  /** Shortens the time for which watches and queues retry after a denial. */
+  readonly denialPatienceMs?: number;
 }

@@ -86,7 +86,7 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
 
   #branch(operations: Operations<Value>): { requests: pb.RequestOp[]; expiries: Expiry[] } {
     const expiries = operations.map((operation) =>
-      operation.kind === "put" ? expiryOf(this.#scope.prefix.key(operation.key), operation.options) : undefined,
+      operation.kind === "put" ? expiryOf(operation.options) : undefined,
     );
     return {
       requests: operations.map((operation, at) => requestOf(operation, this.#scope, expiries[at]?.lease)),

@@ -86,7 +86,8 @@ export class Turn implements AsyncDisposable {
       await queue.wait(place, whileWaiting);
       const release = () => writesEnded(scope.connection).then(() => leave(place.key));
       const turn = new Turn(place, queue.guardOf(place), lease, release);
-      turn.#watch(queue, place);
+      // A holder that is denied cannot see its key. Like one that is cut off, it gives up after the time of its lease.
+      turn.#watch(new WaitQueue({ ...scope, denialPatienceMs: lease.ttlSeconds * 1_000 }, name), place);
       return turn;
     } catch (error) {
       await settledWithin(LEAVE_TIMEOUT_MS, leave(key));

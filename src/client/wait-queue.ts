@@ -5,7 +5,7 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "./abortable.ts";
 import { type Condition, compare, isMissing } from "./conditions.ts";
-import { outlastDenials } from "./denials.ts";
+import { Denials, isDenial, outlastDenials } from "./denials.ts";
 import { type Key, keyBytes, keyText } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
@@ -60,7 +60,9 @@ export class WaitQueue<Value> {
       const { succeeded, revision, results } = await abortable(joining, signal);
       return { key, revision: succeeded ? revision : (results[0]?.createRevision ?? 0) };
     } catch (error) {
-      const leaving = joining.catch(() => undefined).then(() => this.leave(key, lease));
+      const remove = () => retryWhileUnavailable(() => this.#keys.delete(key, { repeat: true }), lease.signal);
+      // If the deletion fails, the key was never written, or expires with its lease.
+      const leaving = joining.then(remove, remove).catch(() => undefined);
       await settledWithin(LEAVE_TIMEOUT_MS, leaving);
       throw error;
     }
@@ -105,9 +107,12 @@ export class WaitQueue<Value> {
     }
   }
 
-  /** Never rejects. If the cluster cannot be reached, the key expires with its lease. */
-  async leave(key: string, lease: Lease): Promise<void> {
-    await retryWhileUnavailable(() => this.#keys.delete(key, { repeat: true }), lease.signal).catch(() => undefined);
+  /** Never rejects. After a denial, it goes on in the background. If that fails too, the key expires with its lease. */
+  async leave(key: string, { signal }: Lease): Promise<void> {
+    const remove = () => this.#keys.delete(key, { repeat: true });
+    await retryWhileUnavailable(remove, signal).catch((error: unknown) => {
+      if (isDenial(error)) this.#retry(remove, signal).catch(() => undefined);
+    });
   }
 
   async #predecessor(revision: number, signal: AbortSignal): Promise<Place<Key> | undefined> {
@@ -135,7 +140,8 @@ export class WaitQueue<Value> {
   /** For the steps after `join`, which has shown that the user may use the queue. */
   #retry<Result>(step: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     const attempt = () => retryWhileUnavailable(step, signal);
-    return outlastDenials(this.#scope.connection, "a lock or an election", attempt, signal);
+    const { connection, denialPatienceMs } = this.#scope;
+    return outlastDenials(connection, "a lock or an election", attempt, signal, new Denials(denialPatienceMs));
   }
 }
 

@@ -188,7 +188,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   async #connect(failure?: { readonly error: unknown; readonly stream: Opened | undefined }): Promise<void> {
     const { signal } = this.#closed;
     const deadline = failure === undefined ? steadyNow() + this.#scope.connection.timeoutMs : Number.POSITIVE_INFINITY;
-    const task = failure && { name: "a watch", denials: new Denials() };
+    const task = failure && { name: "a watch", denials: new Denials(this.#scope.denialPatienceMs) };
     let last = failure;
     for (let attempt = 0; ; attempt++) {
       if (last !== undefined) {

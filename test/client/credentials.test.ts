@@ -44,6 +44,33 @@ describe("users", () => {
     return { ...ANN, name };
   }
 
+  test("a function that names another user each time gets the denial", async () => {
+    const users = [await addUser("odd"), await addUser("even")];
+    for (const { name } of users) await admin.access.forbid(name, range);
+    let calls = 0;
+    await using db = cluster.connect({ user: () => users[calls++ % 2] as User });
+    await expect(db.put("k", "v")).rejects.toMatchObject({ reason: "permissionDenied", mayBeApplied: false });
+    expect(calls).toBeLessThan(5);
+  });
+
+  test("a holder that is denied for the time of its lease gives up", async () => {
+    warnings();
+    await using db = cluster.connect({ user: await addUser("holder") });
+    const lock = await db.lock("held", { ttlSeconds: 2 });
+    await admin.access.forbid("holder", range);
+    await until(() => lock.signal.aborted);
+  });
+
+  test("a lock that is released during a denial becomes free afterwards", async () => {
+    warnings();
+    await using db = cluster.connect({ user: await addUser("leaver") });
+    const lock = await db.lock("left", { lease: await db.lease({ ttlSeconds: 600 }) });
+    await admin.access.forbid("leaver", range);
+    await lock.release();
+    await admin.access.allow("leaver", { level: "readwrite", range });
+    await until(async () => (await admin.count({ prefix: "left/" })) === 0);
+  });
+
   test.for<[string, () => unknown]>([
     ["has thrown Error: ENOENT", () => readFileSync("no-such-secret")],
     ["has thrown SyntaxError", async () => JSON.parse("hunter2")],

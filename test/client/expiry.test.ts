@@ -47,11 +47,11 @@ test("a key expires although its client runs, and each put decides anew", async 
   await leases().toBe(0);
 });
 
-test("many puts of one key leave one lease, and spare a lease that another key uses", async () => {
+test("a put spares the former lease of its key, which another program may be about to use", async () => {
   await db.put("a", "first", { ttlSeconds: 600 });
-  await db.put("b", "", { lease: (await db.get("a"))?.lease as bigint });
-  await Promise.all(Array.from({ length: 50 }, (_, at) => db.put("a", String(at), { ttlSeconds: 600 })));
-  await leases().toBe(2);
+  const lease = (await db.get("a"))?.lease as bigint;
+  for (let at = 0; at < 20; at++) await db.put("a", String(at), { ttlSeconds: 600 });
+  await db.put("b", "", { lease });
   expect(await keys()).toEqual(["a", "b"]);
 });
 

@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import { onAbort, pause, settledWithin } from "../abortable.ts";
 import type { Condition } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
+import { Denials, denialIn } from "../denials.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import type { Pair } from "../pair.ts";
 import { writesEnded } from "../pending-writes.ts";
@@ -36,13 +37,25 @@ export async function lead(candidacy: Candidacy, work: Work, { ttlSeconds, ...op
   if (typeof work !== "function") throw new TypeError("lead() takes a value, and then a function");
   const retries = new Retries("lead()", candidacy.connection, options);
   const { signal } = retries;
+  // Unlike the denials of `retries`, these do not end when a probe succeeds. The function may need other keys than the probe.
+  const denialsOfWork = new Denials();
+  const countedWork: Work = async (leading) => {
+    try {
+      await work(leading);
+    } catch (error) {
+      const denial = denialIn(error);
+      // A denial with which one task has given up is final for `retries` too.
+      if (denial !== undefined) denialsOfWork.mayRetry(denial);
+      throw error;
+    }
+  };
   let lease: Lease | undefined;
   try {
     await retries.run(async () => {
       // After an outage, the cluster gives each lease its full time again. The former key would hold up all instances for so long.
       await lease?.revoke({ signal });
       lease = await Lease.grant(candidacy.connection, { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) });
-      await leadOnce(candidacy, lease, work, retries);
+      await leadOnce(candidacy, lease, countedWork, retries);
     }, isCausedByOutage);
   } finally {
     retries.stop();
@@ -86,7 +99,7 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
     };
     signal.throwIfAborted();
     const stopWarning = warnWhileStuck(turn.key, signal);
-    const [outcome] = await Promise.allSettled([(async () => work(leading))()]);
+    const [outcome] = await Promise.allSettled([work(leading)]);
     stopWarning();
     const hasFailed = outcome.status === "rejected";
     // The function may have noticed the loss first, because a guarded write has failed.
