@@ -6,10 +6,10 @@ import { SMALL_RESPONSE_BYTES } from "../api/response-room.ts";
 import type { AnyHandler, RequestReceiver } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import type { Timer } from "../platform/env.ts";
-import { microtask } from "../platform/microtask.ts";
 import type { ServiceOptions } from "./options.ts";
 import { type StreamCall, stoppableStream } from "./stream-call.ts";
 import { watchPermission } from "./watch-permission.ts";
+import { WatchSender } from "./watch-sender.ts";
 
 /** The bytes of responses that are sent before `writable` is checked again. */
 const BATCH_BYTES = 256 << 10;
@@ -17,10 +17,11 @@ const MIN_PROGRESS_NOTIFY_MS = 100;
 
 export function watchService(server: Server, options: ServiceOptions): AnyHandler[] {
   const notifier = createNotifier(server, options);
+  const sender = new WatchSender(options.env.scheduler.lanes.events);
   return [
     stoppableStream(rpcs.WatchWatch, options.stopping, (call) => {
       notifier.add();
-      return openWatch(server, call, options, notifier.remove);
+      return openWatch(server, call, options, sender, notifier.remove);
     }),
   ];
 }
@@ -32,19 +33,11 @@ function openWatch(
   server: Server,
   { context, responses, end }: StreamCall<WatchResponse>,
   { accounting }: ServiceOptions,
+  sender: WatchSender,
   onClosed: () => void,
 ): RequestReceiver<WatchRequest> {
-  let isScheduled = false;
   let isOver = false;
-  // In a microtask, so that the events of all entries that are applied in this turn are sent together.
-  const wake = (): void => {
-    if (isScheduled) return;
-    isScheduled = true;
-    microtask(() => {
-      isScheduled = false;
-      pump();
-    });
-  };
+  const wake = (): void => sender.add(pump);
   let isWaiting = false;
   const hasRoom = (bytes: number, isTight: boolean): boolean => {
     if (bytes <= SMALL_RESPONSE_BYTES || context.room === undefined) return true;
@@ -63,16 +56,18 @@ function openWatch(
   };
   const watch = server.watch.openStream(wake, watchPermission(server, context), hasRoom);
   const count = accounting?.watching(context, watch.watchers);
-  const pump = (): void => {
+  const pump = (): number => {
+    let sent = 0;
     let header: ResponseHeader | undefined;
     if (watch.failure !== undefined) end(new ApiError(Code.Unavailable, watch.failure));
     while (!isOver && responses.writable) {
       if (watch.hasQueued && context.room?.isCrowded?.()) {
         waitForRoom(SMALL_RESPONSE_BYTES);
-        return;
+        break;
       }
       const batch = watch.take(BATCH_BYTES);
-      if (batch.length === 0) return;
+      if (batch.length === 0) break;
+      sent += batch.length;
       for (const response of batch) {
         const revision = response.header?.revision ?? 0;
         if (header?.revision !== revision) header = server.header(revision);
@@ -82,6 +77,7 @@ function openWatch(
         responses.send(part?.isFirst === false ? WatchResponse.create({ events }) : response, part?.restBytes);
       }
     }
+    return sent;
   };
 
   return {
@@ -111,6 +107,7 @@ function openWatch(
     closed() {
       isOver = true;
       watch.close();
+      sender.remove(pump);
       onClosed();
     },
   };

@@ -10,6 +10,8 @@ export const TURN_WORK = 30 * SLICE_WORK;
 const SHARES = {
   /** Applying entries, and queuing their events for the watchers. */
   apply: 1 / 3,
+  /** Sending the queued events to the watch streams. */
+  events: 1 / 3,
   /** Ranges, trials of transactions, and lists. */
   reads: 1 / 6,
   /** Fetching values for ranges. Only two fetches run at a time, so they must not wait behind a crowd of reads. */
