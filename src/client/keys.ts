@@ -28,7 +28,7 @@ import { type Registration, register } from "./recipes/registration.ts";
 import type { Scope } from "./scope.ts";
 import { transact } from "./transact.ts";
 import { Transaction, WRITE_OPTIONS, type WriteOptions } from "./transaction.ts";
-import type { ValueCodec } from "./value-codec.ts";
+import { guardedCodec, type ValueCodec } from "./value-codec.ts";
 import { WATCH_OPTIONS, Watch, type WatchOptions } from "./watch.ts";
 
 const PUT_CALL_OPTIONS = { ...PUT_OPTIONS, ...WRITE_OPTIONS };
@@ -45,7 +45,7 @@ export class Keys<Value> {
 
   /** The same keys with values of another type. */
   as<Other>(codec: ValueCodec<Other>): Keys<Other> {
-    return new Keys({ ...this.#scope, codec });
+    return new Keys({ ...this.#scope, codec: guardedCodec(codec) });
   }
 
   /** The keys that begin with this prefix. Requests add the prefix to every key, and results come without it. */

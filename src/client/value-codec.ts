@@ -63,6 +63,22 @@ export function withCheck<Value>(format: ValueCodec<unknown>, check?: ValueCheck
   return codec;
 }
 
+/** A schema of zod has `encode` and `decode` too, but most of them do not produce bytes. */
+export function guardedCodec<Value>(codec: ValueCodec<Value>): ValueCodec<Value> {
+  if (!("~standard" in codec)) return codec;
+  const refuse = (): never => {
+    throw new TypeError("as() takes a codec, and not a schema: pass json(schema)");
+  };
+  if (typeof codec.encode !== "function") refuse();
+  return {
+    encode(value) {
+      const stored = codec.encode(value);
+      return types.isUint8Array(stored) ? stored : refuse();
+    },
+    decode: (stored) => codec.decode(stored),
+  };
+}
+
 /** A condition writes nothing, so it may name a value that the check refuses. */
 export function encodeOperand<Value>(codec: ValueCodec<Value>, value: Value): Uint8Array {
   return (formats.get(codec) ?? codec).encode(value);

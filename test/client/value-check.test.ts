@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
-import { json, type ValueCodec } from "../../src/client/exports.ts";
+import { connect, json, type ValueCodec } from "../../src/client/exports.ts";
 import { messagePack } from "../../src/client/message-pack.ts";
 
 const stored = (value: unknown) => Buffer.from(JSON.stringify(value));
@@ -70,4 +70,10 @@ test("the check sees the stored form of a value", () => {
 
 test("a check that is neither a function nor a schema is refused", () => {
   expect(() => json({ type: "string" } as never)).toThrow("must be a function or a Standard Schema");
+});
+
+test("a schema in the place of a codec writes nothing, and the error names json()", async () => {
+  await using db = connect("http://127.0.0.1:1");
+  await expect(db.as(z.string() as never).put("k", "hello")).rejects.toThrow("pass json(schema)");
+  expect(() => db.as(v.string() as never)).toThrow("pass json(schema)");
 });

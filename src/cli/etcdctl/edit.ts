@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -52,15 +53,16 @@ async function checkedValue(path: string, old: Buffer, input: Input, say: (text:
   // Programs that read the value accept a byte order mark only if it had one.
   const textOf = (value: Buffer): string =>
     String(old).startsWith("\ufeff") ? String(value).replace(/^\ufeff/, "") : String(value);
-  const wasJson = jsonMistake(textOf(old)) === undefined;
+  const mistakeIn = (value: Buffer) => (isUtf8(value) ? jsonMistake(textOf(value)) : "it is not text in UTF-8");
+  const wasJson = mistakeIn(old) === undefined;
   for (;;) {
     const edited = withoutAddedLineBreak(await readFile(path), old);
-    const mistake = wasJson ? jsonMistake(textOf(edited)) : undefined;
+    const mistake = wasJson ? mistakeIn(edited) : undefined;
     if (mistake === undefined) return edited;
     const problem = `the value is no longer valid JSON: ${mistake}`;
     const { isTTY } = process.stdin;
-    // A script may well replace `1` with `auto`, but it does not mean to break an object or a list.
-    if (!isTTY && [old, edited].every((value) => /^\s*[[{]/.test(String(value)))) throw new Error(problem);
+    // A script may well replace a value with `auto`, but it does not mean to empty an object or a list, or to leave a part of it.
+    if (!isTTY && /^\s*[[{]/.test(String(old)) && /^\s*$|[[\]{}]/.test(String(edited))) throw new Error(problem);
     say(`Warning: ${problem}\n`);
     if (!isTTY) return edited;
     const choice = await askWhatToDo(input, say);

@@ -64,6 +64,13 @@ describe("edit", () => {
     expect(await type(["edit", "flag"], await editor('echo "{" > "$2"'))).toMatchObject({ code: 0, stderr: "" });
   });
 
+  test.each(["", '"a":1}', '{"a":"\\351"}'])("does not replace an object with %j without a terminal", async (text) => {
+    await printed("put", "object", '{"a":1}');
+    const env = { ...(await editor(`printf '${text}' > "$2"`)), TMPDIR: cluster.directory };
+    expect(await type(["edit", "object"], env)).toMatchObject({ code: 1, stderr: expect.stringContaining("JSON") });
+    expect(await printed("get", "object", "--print-value-only")).toBe('{"a":1}\n');
+  });
+
   test.each([
     ["", 0, "[false]"],
     ["s", 0, "[flase]"],
