@@ -19,6 +19,7 @@ import { QuorumWatch } from "./quorum-watch.ts";
 import { Random } from "./random.ts";
 import { keepDisarming, startRareRequests } from "./rare-requests.ts";
 import type { Recorder } from "./recorder.ts";
+import type { Clock } from "./sim-env.ts";
 import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
 import { ClientPort } from "./sim-rpc.ts";
@@ -155,8 +156,9 @@ class Run {
     const port = new ClientPort(world, network, random.split("client port"));
     port.onLoss = () => counts.add("client connection broken");
     const parts = { plan, world, history, network, port, counts, random, onChange, fail };
+    const clocks = (): Clock[] => cluster.machines.map(({ clock }) => clock);
     this.#archive =
-      plan.archive && new ArchiveChecker({ ...parts, random: random.split("restores") }, this.storeCounts);
+      plan.archive && new ArchiveChecker({ ...parts, clocks, random: random.split("restores") }, this.storeCounts);
     const lifeDeps: Omit<LifeDeps, "cluster"> = {
       ...parts,
       storeCounts: this.storeCounts,

@@ -13,6 +13,7 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/archive/catalog.ts";
 import { REGISTER } from "../../../src/archive/lineage.ts";
 import { LogReader } from "../../../src/archive/log-object.ts";
+import { CLOCK_TOLERANCE_MS } from "../../../src/archive/marks.ts";
 import { basesOf, logsOf, type Point } from "../../../src/archive/objects.ts";
 import { readOverview } from "../../../src/archive/overview.ts";
 import { byAnyRoute, replay } from "../../../src/archive/replay.ts";
@@ -24,7 +25,7 @@ import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import type { Counter } from "../collections.ts";
 import type { Life } from "../member-life.ts";
 import { type ArchiveEvents, historyAt, isObject, MemoryArchive, SimArchive } from "../sim-archive.ts";
-import { wallClockOf } from "../sim-env.ts";
+import { type Clock, wallClockOf } from "../sim-env.ts";
 import type { Simulation } from "../simulation.ts";
 import { logEntryOf } from "../wire.ts";
 import { buildTruth } from "./truth.ts";
@@ -32,6 +33,8 @@ import { buildTruth } from "./truth.ts";
 const RESTORED_MOMENTS = 3;
 /** One second, the error of the machines' clocks, and the time that a member may need to apply an entry. */
 const TIME_ERROR_MS = 2_500;
+/** The largest error with which a member adopts the time of a peer. */
+const PEER_CLOCK_ERROR_MS = CLOCK_TOLERANCE_MS / 3;
 
 /** Under other faults, the member that ships an entry may have applied it much later than the first one. */
 const PROMPT: ReadonlySet<string> = new Set([
@@ -44,7 +47,9 @@ const PROMPT: ReadonlySet<string> = new Set([
   "secondFault",
 ]);
 
-type Deps = Pick<Simulation, "plan" | "world" | "history" | "random" | "counts">;
+type Deps = Pick<Simulation, "plan" | "world" | "history" | "random" | "counts"> & {
+  readonly clocks: () => readonly Clock[];
+};
 
 export class ArchiveChecker {
   readonly archive: SimArchive;
@@ -52,11 +57,11 @@ export class ArchiveChecker {
   readonly #checked: Counter;
   /** The sender of each base and log object. */
   readonly #sent = new Map<string, Life>();
+  /** The simulated time at which each of these objects was first sent. */
+  readonly #sentAt = new Map<string, number>();
   #hasBranched = false;
   /** The indexes that these objects can restore. */
   #reached = 0;
-  /** The latest clock of a member that pruned. Two may prune at once, and the one that is ahead decides what is retained. */
-  #prunedAt = 0;
 
   constructor(deps: Deps, checked: Counter) {
     this.archive = new SimArchive(deps);
@@ -73,7 +78,7 @@ export class ArchiveChecker {
   }
 
   async #put(life: Life, path: string, bytes: Buffer): Promise<void> {
-    const { history } = this.#deps;
+    const { history, world } = this.#deps;
     if (path.startsWith(REGISTER) && bytes.includes('"branched"')) await this.#checkBranch(life);
     if (!isObject(path)) return;
     const alone = new MemoryArchive();
@@ -83,6 +88,7 @@ export class ArchiveChecker {
     const { value: log } = await logsOf(alone, id).next();
     const isFirst = (await basesOf(this.archive.stored, id)).length === 0 || this.#sent.size === 0;
     this.#sent.set(path, life);
+    if (!this.#sentAt.has(path)) this.#sentAt.set(path, world.now);
     const point = (base ?? log) as Point;
     const first = log ? log.first : point.index + 1;
     if (first > this.#reached + 1 && !base?.followsGap && !(base && isFirst)) {
@@ -128,11 +134,13 @@ export class ArchiveChecker {
     this.#deps.counts.add("archive: gap");
   }
 
-  #removed({ name, machine }: Life, path: string): void {
-    const { world, plan } = this.#deps;
+  /** A later base must be older than the retention, both in truth and by the time in its name. */
+  #removed({ name }: Life, path: string): void {
+    const { world, plan, clocks } = this.#deps;
     if (!isObject(path)) return;
-    this.#prunedAt = Math.max(this.#prunedAt, wallClockOf(world, machine.clock));
-    const since = this.#prunedAt - (plan.archive?.retentionMs ?? 0);
+    const retentionMs = plan.archive?.retentionMs ?? 0;
+    // A leader names and prunes objects by the time of most members, which may be ahead of its own clock.
+    const latestTime = Math.max(...clocks().map((clock) => wallClockOf(world, clock))) + PEER_CLOCK_ERROR_MS;
     const fields = (each: string) => /\/(\d+)-r\d+-(....)(..)(..T..)(..)([\d.]+Z)/.exec(each)?.slice(1) ?? [];
     const indexOf = (each: string): number => Number(fields(each)[0]);
     const timeOf = (each: string): number => {
@@ -140,11 +148,15 @@ export class ArchiveChecker {
       return Date.parse(`${year}-${month}-${hour}:${minute}:${rest}`);
     };
     const isLater = (base: string): boolean => (path.includes("/base/") ? base > path : indexOf(base) >= indexOf(path));
+    const isOld = (base: string): boolean =>
+      (this.#sentAt.get(base) ?? world.now) <= world.now - retentionMs / (1 + plan.drift);
+    // A clock may have been set back since the member decided.
+    const looksOld = (base: string): boolean =>
+      plan.faults.includes("clockJump") || timeOf(base) <= latestTime - retentionMs;
     const replaces = (each: string): boolean =>
-      each.startsWith(`${historyAt(path)}/base/`) && isLater(each) && timeOf(each) <= since;
+      each.startsWith(`${historyAt(path)}/base/`) && isLater(each) && isOld(each) && looksOld(each);
     this.#checked.add("archive: removals");
-    // The clock of the member may have been set back since it decided.
-    if (plan.faults.includes("clockJump") || [...this.archive.stored.objects.keys()].some(replaces)) return;
+    if ([...this.archive.stored.objects.keys()].some(replaces)) return;
     this.#report(`${name} removes ${path}, which a moment within the retention needs`);
   }
 
