@@ -13,6 +13,7 @@ import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
 import { fakePasswords } from "../member/auth/fake-passwords.ts";
 import type { Counter } from "./collections.ts";
+import { DiskDelays } from "./disk-delays.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { MemberLife } from "./program.ts";
@@ -74,6 +75,7 @@ export class Life implements Owner {
   booted: MemberData | undefined;
   readonly endpoint: Endpoint;
   readonly observer: Observer;
+  readonly diskDelays = new DiskDelays();
   readonly #deps: LifeDeps;
   readonly #env: Env;
   #life: MemberLife | undefined;
@@ -118,6 +120,7 @@ export class Life implements Owner {
     driveDisk(machine.disk, {
       ...deps,
       onNewLog,
+      onDelay: (milliseconds) => this.diskDelays.add(deps.world.now, milliseconds),
       owner: this,
       state: machine.diskState,
       random: random.split("disk"),

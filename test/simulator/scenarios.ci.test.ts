@@ -53,6 +53,17 @@ test.each(LASTING_FAULTS)("the others serve while the leader has a lasting fault
   expect(checked["lasting faults: majorities that serve"]).toBe(1);
 });
 
+test("a stop may give up on a disk that stalls again and again", async () => {
+  const plan: Plan = {
+    ...drawPlan("1024171387522"),
+    members: 1,
+    faults: ["stalledDisk", "stop"],
+    faultEveryMs: 50,
+    safetyMs: 40_000,
+  };
+  expect((await runPassing(plan)).faults["the disk outlasted a stop"]).toBeGreaterThan(0);
+});
+
 test("leases do not age while the event loop of the leader is blocked", async () => {
   const plan = directed(mutantNamed("lease-clock-runs-during-blocks"), drawPlan("1"));
   expect((await runPassing(plan)).faults["slow leader: loop is blocked"]).toBe(4);

@@ -56,6 +56,8 @@ export interface DiskDeps {
   readonly stores: Pick<SimStores, "operated" | "met">;
   /** Called when a healing has put a new log in place. */
   readonly onNewLog: () => void;
+  /** Called when an operation begins to wait for this long on a disk that hangs or is slow. */
+  readonly onDelay?: (milliseconds: number) => void;
 }
 
 /** Operations that hang check at this interval whether the fault has ended. */
@@ -154,7 +156,10 @@ async function waitForStore(operation: DiskOperation, deps: DiskDeps): Promise<v
   if (kind !== "sync" || !isOfTable(operation)) return;
   const since = world.now;
   // Checks repeatedly, because the fault may end meanwhile.
-  while (state.storeHangs || world.now < since + state.storeDelayMs) await world.delay(owner, LOOK_MS, "slow flush");
+  while (state.storeHangs || world.now < since + state.storeDelayMs) {
+    deps.onDelay?.(LOOK_MS);
+    await world.delay(owner, LOOK_MS, "slow flush");
+  }
 }
 
 /**
@@ -168,13 +173,16 @@ export function tear(n: number, random: Random): number {
 }
 
 /** Waits while the disk hangs or is slow. */
-async function work({ world, owner, state }: DiskDeps, milliseconds: number, kind: string): Promise<void> {
+async function work({ world, owner, state, onDelay }: DiskDeps, milliseconds: number, kind: string): Promise<void> {
   let left = milliseconds;
   do {
     const { slowFactor } = state;
     const step = Math.min(left * slowFactor, LOOK_MS);
-    if (state.stalledUntil > world.now) await world.delay(owner, LOOK_MS, "disk hangs");
-    else {
+    if (state.stalledUntil > world.now) {
+      onDelay?.(LOOK_MS);
+      await world.delay(owner, LOOK_MS, "disk hangs");
+    } else {
+      if (slowFactor > 1) onDelay?.(step);
       await world.delay(owner, step, kind);
       left -= step / slowFactor;
     }

@@ -129,7 +129,7 @@ export class Supervisor {
 
   /** A member may only end itself because of a fault of its disk. */
   #judgeEnd(life: Life, error: unknown): void {
-    const { plan, cluster, counts, fail } = this.#deps;
+    const { plan, world, cluster, counts, fail } = this.#deps;
     const { machine } = life;
     if (error instanceof Retired) {
       machine.retired = true;
@@ -149,7 +149,13 @@ export class Supervisor {
     if (/\(simulated\)/.test(text)) return;
     // A stop has a time limit, which a lasting fault of the disk can exceed.
     const isSlow = machine.diskState.slowFactor > 1 || machine.diskState.stalledUntil === Infinity;
-    if (plan.lasting !== undefined && isSlow && text.includes("the disk did not finish its work")) return;
+    const isStopLate = text.includes("the disk did not finish its work");
+    if (isStopLate && plan.lasting !== undefined && isSlow) return;
+    // Short faults that overlap can exceed the limit too.
+    if (isStopLate && life.diskDelays.explainTimeoutAt(world.now)) {
+      counts.add("the disk outlasted a stop");
+      return;
+    }
     // The members that it was told are outdated, or none responded. It gets a new list and tries again.
     if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isFounder) {
       counts.add("joined in vain");
