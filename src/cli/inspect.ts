@@ -89,7 +89,9 @@ function linesOf(inspected: Inspected): string[] {
     const range = lastIndex < firstIndex ? `no entries after ${lastIndex}` : `entries ${firstIndex} to ${lastIndex}`;
     row("log", `${range}; last: entry ${lastIndex} of term ${lastTerm}`);
     row("hard state", `term ${log.term}, vote ${hexId(log.vote)}, commit ${log.commit}`);
-    if (tornBytes > 0) row("torn write", `${tornBytes} bytes at the end, which were never acknowledged`);
+    // Damage to acknowledged entries can look like a torn write.
+    const fate = damage.length === 0 ? "were never acknowledged" : "may have been acknowledged";
+    if (tornBytes > 0) row("torn write", `${tornBytes} bytes at the end, which ${fate}`);
   }
   if (state !== undefined) {
     row("state store", `at entry ${state.appliedIndex} of term ${state.appliedTerm}, revision ${state.revision}`);

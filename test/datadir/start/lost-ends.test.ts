@@ -48,6 +48,8 @@ async function writeAndFlush(member: LivedMember, ...commands: Command[]): Promi
   }
 }
 
+const inspection = async () => (await typed(["inspect", source])).out.replace(/\s+/g, " ");
+
 const logAndSegments = () => Object.entries(filesIn(source)).filter(([path]) => /\.(wal|seg|idx|key)$/.test(path));
 
 describe("a log that cannot write the revisions of the segments again", () => {
@@ -67,7 +69,7 @@ describe("a log that cannot write the revisions of the segments again", () => {
     await expect(refused).rejects.toThrow(LostDataError);
     await expect(refused).rejects.toThrow(new RegExp(`has lost entries.* revision ${last},.*quorate restore DATA-DIR`));
     expect(logAndSegments()).toEqual(before);
-    expect((await typed(["inspect", source])).out).toMatch(/has\s+lost\s+entries/);
+    expect(await inspection()).toMatch(/at the end, which may have been acknowledged .* has lost entries/);
 
     const { err } = await restore(source, target, "--yes", "--without-auth");
     expect(err).toContain(`lost: the writes after revision ${last}, if there were any`);
@@ -132,6 +134,7 @@ describe("a flush without its commit is no loss", () => {
     await member.stop();
     cutTable();
     zeroLogFrom("a torn write");
+    expect(await inspection()).toContain("at the end, which were never acknowledged");
     const data = await openData(source);
     await release(data);
     expect([data.machine.mvcc.currentRevision, data.uncommitted?.revision]).toEqual([1, 5]);
