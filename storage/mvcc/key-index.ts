@@ -172,6 +172,12 @@ export function isVisible(index: KeyIndex, revision: number): boolean {
   return visibleGeneration(index, revision) !== undefined;
 }
 
+/** A revision from which on the key is always visible, or infinity if it is deleted. */
+export function existsFrom(index: KeyIndex): number {
+  if (!isLive(index)) return Number.POSITIVE_INFINITY;
+  return index.revisions === undefined ? index.main : firstMain(index);
+}
+
 /** Returns the newest part that starts at or below `revision`. */
 function partAt(newest: Generation, revision: number): Generation | undefined {
   return firstMain(newest) <= revision ? newest : oldestAbove(newest, firstMain, revision).older;

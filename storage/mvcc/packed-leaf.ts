@@ -1,6 +1,6 @@
 import { EMPTY, putLatin1, putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
 import { copy, LOOPED_BYTES } from "../short-copy.ts";
-import { isVisible, type KeyIndex, type OnlyVersion, versionAt } from "./key-index.ts";
+import { existsFrom, isVisible, type KeyIndex, type OnlyVersion, versionAt } from "./key-index.ts";
 import {
   commonBytes,
   HEAD_BYTES,
@@ -50,8 +50,8 @@ export class PackedLeaf {
   /** Unused positions are undefined. */
   #onHeap = NONE;
   #heapCount = 0;
-  /** No packed index has a higher revision. */
-  #newest = 0;
+  /** All keys exist from this revision on. It may be higher than necessary, until a count has passed the whole leaf. */
+  #allExistFrom = 0;
 
   /** The keys must ascend. Returns undefined if they are too long for one leaf. */
   static of(keys: readonly string[], indexes: readonly KeyIndex[]): PackedLeaf | undefined {
@@ -135,9 +135,15 @@ export class PackedLeaf {
 
   /** Counts the keys from `from` to `to` - 1 that exist at the revision. */
   countVisible(from: number, to: number, revision: number): number {
-    if (this.#heapCount === 0 && this.#newest <= revision) return to - from;
+    if (this.#allExistFrom <= revision) return to - from;
     let count = 0;
-    for (let at = from; at < to; at++) if (isVisible(this.indexAt(at), revision)) count++;
+    let allExistFrom = 0;
+    for (let at = from; at < to; at++) {
+      const index = this.indexAt(at);
+      if (isVisible(index, revision)) count++;
+      allExistFrom = Math.max(allExistFrom, existsFrom(index));
+    }
+    if (to - from === this.count) this.#allExistFrom = allExistFrom;
     return count;
   }
 
@@ -172,6 +178,7 @@ export class PackedLeaf {
     if (this.#bytes[kindAt] === ON_HEAP && !isPackable(index)) {
       // The usual put of an existing key. The block does not change.
       this.#onHeap[this.#bytes[kindAt + 1] as number] = index;
+      this.#allExistFrom = Math.max(this.#allExistFrom, existsFrom(index));
     } else if (kindAt + sizeOfIndex(index) <= indexEnd(this.#bytes, kindAt)) {
       this.#releaseIndex(kindAt);
       this.#writeIndex(kindAt, index);
@@ -262,7 +269,7 @@ export class PackedLeaf {
     built.#prefixBytes = prefix.length;
     built.#end = putLatin1(prefix, built.#bytes, TABLE_BYTES);
     for (const { leaf, from, to } of parts) {
-      built.#newest = Math.max(built.#newest, leaf.#newest);
+      built.#allExistFrom = Math.max(built.#allExistFrom, leaf.#allExistFrom);
       for (let at = from; at < to; at++) built.#appendEntryOf(leaf, at);
     }
     built.#moveToNewBlock(neededBytes === undefined ? 0 : neededBytes + built.#expectedGrowth());
@@ -310,12 +317,13 @@ export class PackedLeaf {
     this.#end = other.#end;
     this.#onHeap = other.#onHeap;
     this.#heapCount = other.#heapCount;
-    this.#newest = other.#newest;
+    this.#allExistFrom = other.#allExistFrom;
   }
 
   /** Returns the position after the index. */
   #writeIndex(kindAt: number, index: KeyIndex): number {
     const bytes = this.#bytes;
+    this.#allExistFrom = Math.max(this.#allExistFrom, existsFrom(index));
     if (!isPackable(index)) {
       const unused = this.#onHeap.indexOf(undefined);
       bytes[kindAt] = ON_HEAP;
@@ -323,7 +331,6 @@ export class PackedLeaf {
       return kindAt + HEAP_INDEX_BYTES;
     }
     const { main, sub, createRevision, version } = index;
-    this.#newest = Math.max(this.#newest, main);
     bytes[kindAt] = PACKED;
     const versionAt = writeUint(main - createRevision, bytes, writeUint(main, bytes, kindAt + 1));
     return writeUint(sub, bytes, writeUint(version, bytes, versionAt));
