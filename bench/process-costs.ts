@@ -9,7 +9,16 @@ const STIME = 12;
 
 /** User and system time of all its threads since its start. */
 export function cpuMicroseconds(pid: number): number | undefined {
-  const text = textOf(`/proc/${pid}/stat`);
+  return microsecondsIn(`/proc/${pid}/stat`);
+}
+
+/** User and system time of its first thread, which runs Node's event loop. */
+export function mainThreadMicroseconds(pid: number): number | undefined {
+  return microsecondsIn(`/proc/${pid}/task/${pid}/stat`);
+}
+
+function microsecondsIn(statFile: string): number | undefined {
+  const text = textOf(statFile);
   if (text === undefined) return undefined;
   const words = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return ((Number(words[UTIME]) + Number(words[STIME])) * 1e6) / TICKS_PER_SECOND;

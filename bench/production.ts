@@ -6,9 +6,10 @@ import { runProgram, wholeNumber } from "../test/support/harness.ts";
 import { machine } from "./machine.ts";
 import { chosenParts } from "./peers/parts.ts";
 import { pictureOf } from "./peers/picture.ts";
-import { type Running, storesOf, withClusters } from "./peers/stores.ts";
+import { type Running, withClusters } from "./peers/stores.ts";
 import { less, more, rounded, Table } from "./peers/table.ts";
-import { rsaCertificates, startWithTls } from "./production/cluster.ts";
+import { rsaCertificates, STORE_OPTIONS, STORE_USAGE, storesWithTls } from "./production/cluster.ts";
+import { coresMarkdown } from "./production/cores.ts";
 import { type Load, prepareLoad, WORKLOADS, type Workload } from "./production/load.ts";
 
 const USAGE = `usage: node --import tsx bench/production.ts [options] [WORKLOAD...]
@@ -16,8 +17,7 @@ const USAGE = `usage: node --import tsx bench/production.ts [options] [WORKLOAD.
 Loads three members of Quorate and of etcd in turns, with mutual TLS and with etcd's Go client on all members. Without a workload,
 it runs all eight, in about 10 minutes: ${WORKLOADS.join(", ")}.
 Needs Linux, Go and \`npm run build\`. Exits with 1 if a turn has a failed request or a wrong response.
-  --stores NAME,...  of etcd and quorate (both)
-  --versus CHECKOUT  also measure another built checkout of Quorate
+${STORE_USAGE}
   --warm-up S        the workload update before all turns (10)
   --seconds S        the length of a turn (10)
   --rounds N         turns of each store for each workload (3)
@@ -30,8 +30,7 @@ function readOptions() {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      stores: { type: "string", default: "etcd,quorate" },
-      versus: { type: "string" },
+      ...STORE_OPTIONS,
       "warm-up": { type: "string", default: "10" },
       seconds: { type: "string", default: "10" },
       rounds: { type: "string", default: "3" },
@@ -40,8 +39,7 @@ function readOptions() {
   });
   return {
     workloads: [...chosenParts(positionals, WORKLOADS)],
-    stores: [...chosenParts(values.stores.split(","), ["etcd", "quorate"])],
-    versus: values.versus,
+    storeChoice: values,
     warmUpSeconds: wholeNumber("warm-up", values["warm-up"], 0),
     seconds: wholeNumber("seconds", values.seconds),
     rounds: wholeNumber("rounds", values.rounds),
@@ -58,18 +56,19 @@ async function compare(
   { workloads, warmUpSeconds, seconds, rounds, picture }: ReturnType<typeof readOptions>,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const [rates, latencies, costs] = [new Table(all), new Table(all), new Table(all)];
+  const [rates, latencies, costs, busiest] = [new Table(all), new Table(all), new Table(all), new Table(all)];
   let isValid = true;
 
   async function turn(store: Running, workload: Workload, round: number): Promise<void> {
     const about = `${workload}, round ${round}, ${store.title}`;
     const leadInSeconds = round === 1 ? LEAD_IN_SECONDS.first : LEAD_IN_SECONDS.later;
     try {
-      const { perSecond, p99Ms, cpuUs } = await load(store, { workload, leadInSeconds, seconds });
+      const { perSecond, p99Ms, cpuUs, busiestUs } = await load(store, { workload, leadInSeconds, seconds });
       console.error(`${about}: ${rounded(perSecond)} a second, p99 ${rounded(p99Ms)} ms, CPU ${rounded(cpuUs)} µs`);
       rates.add(rateRow(workload), store, perSecond);
       latencies.add(less(`${workload}: p99, ms`), store, p99Ms);
       costs.add(less(`${workload}: CPU time of an operation, µs`), store, cpuUs);
+      busiest.add(less(`${workload}: CPU time of an operation at the busiest member, µs`), store, busiestUs);
     } catch (error) {
       signal.throwIfAborted();
       console.error(`${about}: ${error}`);
@@ -93,7 +92,7 @@ async function compare(
       await writeFile(picture, pictureOf(title, rates, workloads.map(rateRow)));
       console.log(`![${title}](${basename(picture)})\n`);
     }
-    console.log(`${latencies.markdown()}\n\n${costs.markdown()}`);
+    console.log(`${latencies.markdown()}\n\n${costs.markdown()}\n\n${coresMarkdown(busiest, all)}`);
   }
   return isValid;
 }
@@ -101,11 +100,9 @@ async function compare(
 await runProgram(USAGE, async (signal) => {
   const options = readOptions();
   const here = machine(tmpdir());
-  // The members run on the Node that the output names.
-  process.env["QUORATE_NODE"] = process.execPath;
   const certificates = rsaCertificates();
   try {
-    const stores = storesOf(options.stores, options.versus, (binary) => startWithTls(certificates, binary));
+    const stores = storesWithTls(certificates, options.storeChoice);
     const load = await prepareLoad(certificates.files.directory, signal);
     console.log(`${here.cpu}, ${here.cores} cores, load ${here.load.toFixed(1)}, Node ${here.node}.`);
     return (await withClusters(stores, (all) => compare(all, load, options, signal))) ? 0 : 1;

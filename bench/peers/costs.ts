@@ -8,13 +8,17 @@ import type { Running } from "./stores.ts";
 
 const [SECTORS_WRITTEN, SECTOR_BYTES] = [6, 512];
 
-function total({ title, cluster }: Running, read: (pid: number) => number | undefined): number {
-  return cluster.members.reduce((sum, { name, pid }) => {
+type Read = (pid: number) => number | undefined;
+
+export function memberCosts({ title, cluster }: Running, read: Read): number[] {
+  return cluster.members.map(({ name, pid }) => {
     const figure = read(pid);
     if (figure === undefined) throw new Error(`/proc does not show the member ${name} of ${title}`);
-    return sum + figure;
-  }, 0);
+    return figure;
+  });
 }
+
+const total = (store: Running, read: Read): number => memberCosts(store, read).reduce((sum, one) => sum + one, 0);
 
 export const totalCpuUs = (store: Running): number => total(store, cpuMicroseconds);
 export const meanMemoryMiB = (store: Running): number =>

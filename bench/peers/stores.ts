@@ -13,6 +13,7 @@ export const VERSIONS = { etcd: "3.7.4", zookeeper: "3.9.6", nats: "2.15.3" };
 export interface Store {
   readonly title: string;
   readonly protocol: keyof typeof VERSIONS;
+  readonly isQuorate: boolean;
   /** Members of ZooKeeper and NATS do not serve yet when this resolves. The load waits for them. */
   start(): Promise<Cluster>;
 }
@@ -80,37 +81,48 @@ function peerStore(title: string, protocol: Store["protocol"], create: typeof na
     for (const member of members) member.start();
     return new Cluster(members, directory);
   };
-  return { title: `${title} ${VERSIONS[protocol]}`, protocol, start };
+  return { title: `${title} ${VERSIONS[protocol]}`, protocol, isQuorate: false, start };
 }
 
 /** Starts a cluster of etcd or Quorate. */
-type Start = (binary: string) => Promise<Cluster>;
+type Start = (binary: string, flags: readonly string[]) => Promise<Cluster>;
 
-const startPlain: Start = (binary) => startCluster(3, [], binary);
+const startPlain: Start = (binary, flags) => startCluster(3, flags, binary);
 
-const withEtcdApi = (title: string, binary: string, start: Start): Store => ({
-  title,
-  protocol: "etcd",
-  start: () => start(binary),
-});
+function etcdStore(start: Start): Store {
+  const binary = join(unpack("etcd", VERSIONS.etcd), "etcd");
+  return { title: `etcd ${VERSIONS.etcd}`, protocol: "etcd", isQuorate: false, start: () => start(binary, []) };
+}
+
+function quorateStore(title: string, binary: string, start: Start, flags: readonly string[]): Store {
+  return { title, protocol: "etcd", isQuorate: true, start: () => start(binary, flags) };
+}
 
 const STORES = {
-  etcd: (start: Start) => withEtcdApi(`etcd ${VERSIONS.etcd}`, join(unpack("etcd", VERSIONS.etcd), "etcd"), start),
+  etcd: etcdStore,
   zookeeper: () => peerStore("ZooKeeper", "zookeeper", zooKeepers),
   nats: () => peerStore("NATS", "nats", natsServers),
-  quorate: (start: Start) => withEtcdApi("Quorate", quorate, start),
+  quorate: (start: Start, flags: readonly string[]) =>
+    quorateStore(["Quorate", ...flags].join(" "), quorate, start, flags),
 };
 
-/** Installs the stores that are missing. `versus` is another built checkout of Quorate. */
-export function storesOf(names: readonly string[], versus: string | undefined, start = startPlain): Store[] {
+/** Installs the stores that are missing. `versus` is another built checkout of Quorate. Only this checkout gets `quorateFlags`. */
+export function storesOf(
+  names: readonly string[],
+  versus: string | undefined,
+  start = startPlain,
+  quorateFlags: readonly string[] = [],
+): Store[] {
   const unknown = names.find((name) => !Object.hasOwn(STORES, name));
   if (unknown !== undefined) throw new UsageError(`"${unknown}" is not one of ${Object.keys(STORES).join(", ")}`);
   if (versus !== undefined && !existsSync(join(versus, "dist")))
     throw new UsageError(`${versus} is no built checkout of Quorate`);
-  const other = versus === undefined ? [] : [withEtcdApi(versus, resolve(versus, "bin", "quorate"), start)];
+  const other = versus === undefined ? [] : [quorateStore(versus, resolve(versus, "bin", "quorate"), start, [])];
   return [
     ...other,
-    ...Object.entries(STORES).flatMap(([name, provide]) => (names.includes(name) ? [provide(start)] : [])),
+    ...Object.entries(STORES).flatMap(([name, provide]) =>
+      names.includes(name) ? [provide(start, quorateFlags)] : [],
+    ),
   ];
 }
 

@@ -5,6 +5,11 @@ export interface Row {
   readonly better: "more" | "less";
 }
 
+interface LastColumn {
+  readonly title: string;
+  cellOf(row: Row): string;
+}
+
 export const more = (about: string): Row => ({ about, better: "more" });
 export const less = (about: string): Row => ({ about, better: "less" });
 export const rounded = (figure: number): string => figure.toLocaleString("en", { maximumSignificantDigits: 3 });
@@ -36,17 +41,20 @@ export class Table {
     return this.#rows.get(about)?.columns.map(median) ?? [];
   }
 
-  markdown(): string {
-    const head = [
-      "",
-      ...this.titles,
-      `${this.titles.at(-1)} ÷ ${this.titles.length === 2 ? this.titles[0] : "best other"}`,
-    ];
-    const rows = [...this.#rows.values()].map((row) => [row.about, ...row.columns.map(cellOf), this.#ratio(row)]);
+  markdown(last = this.#ratios()): string {
+    const head = ["", ...this.titles, last.title];
+    const rows = [...this.#rows.values()].map((row) => [row.about, ...row.columns.map(cellOf), last.cellOf(row)]);
     const lines = [head, head.map((_, i) => (i === 0 ? "---" : "--:")), ...rows].map(
       (cells) => `| ${cells.join(" | ")} |`,
     );
     return [lines.join("\n"), ...this.#notes].join("\n\n");
+  }
+
+  #ratios(): LastColumn {
+    return {
+      title: `${this.titles.at(-1)} ÷ ${this.titles.length === 2 ? this.titles[0] : "best other"}`,
+      cellOf: (row) => this.#ratio(row),
+    };
   }
 
   #ratio(row: Row): string {

@@ -3,6 +3,25 @@ import type { Cluster } from "../../test/support/cluster.ts";
 import { authority, craft, places, uses } from "../../test/support/crafted.ts";
 import { freePorts } from "../../test/support/ports.ts";
 import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
+import { chosenParts } from "../peers/parts.ts";
+import { type Store, storesOf } from "../peers/stores.ts";
+
+/** The options that choose the stores, for `parseArgs`. */
+export const STORE_OPTIONS = {
+  stores: { type: "string", default: "etcd,quorate" },
+  versus: { type: "string" },
+  "quorate-flags": { type: "string", default: "" },
+} as const;
+
+export const STORE_USAGE = `  --stores NAME,...  of etcd and quorate (both)
+  --versus CHECKOUT  also measure another built checkout of Quorate
+  --quorate-flags="..."  flags for the members of this checkout, but not for those of --versus`;
+
+interface StoreChoice {
+  readonly stores: string;
+  readonly versus?: string | undefined;
+  readonly "quorate-flags": string;
+}
 
 const FLAGS = [
   // etcd would log each slow request, and each client that leaves during its handshake.
@@ -25,13 +44,22 @@ export function rsaCertificates(): Certificates {
   return certificates;
 }
 
+export function storesWithTls(certificates: Certificates, choice: StoreChoice): Store[] {
+  // The members run on the Node that the output names.
+  process.env["QUORATE_NODE"] = process.execPath;
+  const names = [...chosenParts(choice.stores.split(","), ["etcd", "quorate"])];
+  const quorateFlags = choice["quorate-flags"].match(/\S+/g) ?? [];
+  return storesOf(names, choice.versus, (binary, flags) => startWithTls(certificates, binary, flags), quorateFlags);
+}
+
 /** Starts three members that require certificates from clients and peers. */
-export async function startWithTls(certificates: Certificates, binary: string): Promise<Cluster> {
+async function startWithTls(certificates: Certificates, binary: string, flags: readonly string[]): Promise<Cluster> {
   const httpPorts = await freePorts(3);
   const cluster = await createSecureCluster(certificates, [binary, binary, binary], (position) => [
     ...FLAGS,
     // With TLS on a shared port, etcd passes gRPC through Go's slower HTTP server, and advises against that.
     `--listen-client-http-urls=https://127.0.0.1:${httpPorts[position]}`,
+    ...flags,
   ]);
   try {
     // `cluster.start` would wait for a line that the members do not log at this level.
