@@ -24,15 +24,20 @@ export class Table {
     this.titles = stores.map(({ title }) => title);
   }
 
-  add(row: Row, { title }: { title: string }, figure: number): void {
+  /** A row without any figure is shown with dashes. */
+  add(row: Row, { title }: { title: string }, figure: number | undefined): void {
     const found = this.#rows.get(row.about) ?? { ...row, columns: this.titles.map((): number[] => []) };
     this.#rows.set(row.about, found);
-    found.columns[this.titles.indexOf(title)]?.push(figure);
+    if (figure !== undefined) found.columns[this.titles.indexOf(title)]?.push(figure);
+  }
+
+  note(text: string): void {
+    this.#notes.add(text);
   }
 
   /** Says below the table why something is missing. */
   omit(what: string, reason: unknown): void {
-    this.#notes.add(
+    this.note(
       `Not measured: ${what} (${reason instanceof Error ? reason.message.trim().split("\n").at(-1) : reason}).`,
     );
   }
@@ -61,7 +66,9 @@ export class Table {
     const medians = this.medians(row);
     const [last, others] = [medians.at(-1), medians.slice(0, -1).filter((figure) => figure !== undefined)];
     if (last === undefined || others.length === 0) return "–";
-    const ratio = (last / (row.better === "more" ? Math.max(...others) : Math.min(...others))).toFixed(2);
+    const best = row.better === "more" ? Math.max(...others) : Math.min(...others);
+    if (best === 0) return row.better === "less" && last > 0 ? "behind" : "–";
+    const ratio = (last / best).toFixed(2);
     return (row.better === "more" ? Number(ratio) < 1 : Number(ratio) > 1) ? `${ratio}, behind` : ratio;
   }
 }

@@ -36,9 +36,11 @@ export function rsaCertificates(): Certificates {
   const certificates = new Certificates();
   const issuer = craft({ name: "ca", key: newKey(), extensions: [authority()] });
   certificates.files.text("ca.crt", issuer.cert);
-  for (const name of ["member", "client"]) {
+  // The agents of a fleet share the cores with the members, and an elliptic curve makes their part of a handshake cheap.
+  const agentKey = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey;
+  for (const [name, ownKey] of Object.entries({ member: newKey(), client: newKey(), agent: agentKey })) {
     const extensions = [places("localhost", "127.0.0.1"), uses("server", "client")];
-    const { cert, key } = craft({ name, key: newKey(), extensions }, issuer);
+    const { cert, key } = craft({ name, key: ownKey, extensions }, issuer);
     certificates.files.write(name, { name, cert, key: key.export({ type: "pkcs8", format: "pem" }).toString() });
   }
   return certificates;

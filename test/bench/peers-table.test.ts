@@ -20,3 +20,18 @@ test("the last store is compared with the best other one, and a missing figure i
     "Not measured: the slow disk (no permission).",
   ]);
 });
+
+test("a count of zero has no ratio, and a row without figures keeps its place", () => {
+  const [other, ours] = [{ title: "A" }, { title: "Quorate" }];
+  const table = new Table([other, ours]);
+  table.add(less("ready"), other, undefined);
+  for (const count of [0, 3]) {
+    table.add(less(`${count} lost`), other, 0);
+    table.add(less(`${count} lost`), ours, count);
+  }
+  expect(table.markdown().split("\n").slice(2)).toEqual([
+    "| ready | – | – | – |",
+    "| 0 lost | 0 | 0 | – |",
+    "| 3 lost | 0 | 3 | behind |",
+  ]);
+});

@@ -4,19 +4,16 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"log"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
+	"quorate/bench/secure"
 )
 
 var job struct {
@@ -41,11 +38,7 @@ func must[T any](value T, err error) T {
 
 // A client connects to all members, and sends its calls to them in turn.
 func newClient() *etcd.Client {
-	path := func(file string) string { return filepath.Join(job.Certificates, file) }
-	secure := &tls.Config{RootCAs: x509.NewCertPool()}
-	secure.RootCAs.AppendCertsFromPEM(must(os.ReadFile(path("ca.crt"))))
-	secure.Certificates = append(secure.Certificates, must(tls.LoadX509KeyPair(path("client.crt"), path("client.key"))))
-	return must(etcd.New(etcd.Config{Endpoints: job.Endpoints, TLS: secure, Logger: zap.NewNop()}))
+	return must(etcd.New(must(secure.Config(job.Endpoints, job.Certificates, "client"))))
 }
 
 // repeat returns the duration of each operation. Each caller completes at least one.
