@@ -1,19 +1,13 @@
 /** Starts the load of a workload by its name. */
-import { encode } from "../proto/codec.ts";
-import { RangeRequest } from "../proto/generated/etcdserverpb.ts";
-import { rpcs } from "../proto/generated/services.ts";
-import { startBigRange } from "./big-range-load.ts";
+
 import { startBulk } from "./bulk-load.ts";
-import { call } from "./call.ts";
 import { fill, startLoop } from "./closed-loop.ts";
 import type { Connection } from "./connection.ts";
-import { startKeepAlive } from "./keep-alive-load.ts";
 import { fillObjects, startKubernetes } from "./kubernetes-load.ts";
 import { type ClientKind, type Lane, openLane, openRaw } from "./lane.ts";
+import { startListKeys } from "./list-keys-load.ts";
 import type { Load } from "./load.ts";
 import { questionsOf } from "./questions.ts";
-import { keyOf } from "./values.ts";
-import { startWatch } from "./watch-load.ts";
 import type { Shape } from "./workloads.ts";
 
 export interface Order {
@@ -54,9 +48,6 @@ async function fillFirst(order: Order, keys: number): Promise<void> {
   const lanes = await openAll(FILL_CONNECTIONS, order, openRaw);
   try {
     await fill(lanes, keys, order.valueBytes);
-    // A follower may still lack the last keys, and serializable reads would miss them. A linearizable one waits for them.
-    const read = encode(RangeRequest, RangeRequest.create({ key: keyOf(0) }));
-    await Promise.all(lanes.map((lane) => call(lane, rpcs.KVRange.path, read)));
   } finally {
     closeAll(lanes);
   }
@@ -67,30 +58,17 @@ export async function beginLoad(order: Order): Promise<Running> {
   const { shape, client, valueBytes, callKeys } = order;
   switch (shape.kind) {
     case "calls": {
-      const { calls: kind, connections, clientsPerConnection, serializable = false, pauseMs = 0 } = shape;
+      const { calls: kind, connections, clientsPerConnection } = shape;
       await fillFirst(order, callKeys);
       const lanes = await openAll(connections, order, (endpoint, token) => openLane(client, endpoint, token));
-      const ask = questionsOf({ kind, keys: callKeys, valueBytes, serializable }, callKeys);
-      const load = startLoop({ lanes, clientsPerLane: clientsPerConnection, ask, pauseMs });
+      const ask = questionsOf({ kind, keys: callKeys, valueBytes }, callKeys);
+      const load = startLoop({ lanes, clientsPerLane: clientsPerConnection, ask });
       return { load, close: () => closeAll(lanes) };
     }
-    case "watch": {
-      const all = await openAll(shape.connections + 1, order, openRaw);
-      const [putter, ...connections] = all as [Connection, ...Connection[]];
-      const { watchers, putsAtATime } = shape;
-      const load = await startWatch({ connections, putter, watchers, putsAtATime, valueBytes });
-      return { load, close: () => closeAll(all) };
-    }
-    case "keep-alive": {
-      const connections = await openAll(shape.connections, order, openRaw);
-      const load = await startKeepAlive(connections, shape.streamsPerConnection);
-      return { load, close: () => closeAll(connections) };
-    }
-    case "big-range": {
-      const objects = { ...shape, valueBytes: shape.valueBytes ?? valueBytes };
-      await fillFirst({ ...order, valueBytes: objects.valueBytes }, shape.keys);
-      const [big, other] = (await openAll(2, order, openRaw)) as [Connection, Connection];
-      return { load: startBigRange(big, other, objects), close: () => closeAll([big, other]) };
+    case "list-keys": {
+      await fillFirst({ ...order, valueBytes: shape.valueBytes }, shape.keys);
+      const [lister, other] = (await openAll(2, order, openRaw)) as [Connection, Connection];
+      return { load: startListKeys(lister, other, shape), close: () => closeAll([lister, other]) };
     }
     case "bulk": {
       const all = await openAll(BULK_CONNECTIONS + 1, order, openRaw);

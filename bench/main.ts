@@ -27,10 +27,8 @@ const USAGE = `usage: npm run bench -- [options]
 Starts Quorate and a real etcd in turn, with new members on this machine, and
 puts the same load on both. A separate process creates the load and checks the
 responses.
-  --workload NAME[,...]  ${namesOf(0, 6)}
-                         ${namesOf(6, 12)}
-                         ${namesOf(12, 17)}
-                         ${namesOf(17)} memory
+  --workload NAME[,...]  ${namesOf(0, 5)}
+                         ${namesOf(5)} memory
                          (default: all except memory)
   --memory               also run the workload memory
   --seconds S            duration of a measurement (10)
@@ -52,8 +50,7 @@ responses.
   --client raw|grpc-js   client for single requests (raw)
   --value-bytes N        size of a value (${VALUE_BYTES})
   --keys N               keys from which single requests choose (${CALL_KEYS})
-  --memory-keys N, --big-range-keys N   keys of these workloads
-                         (1000000, 100000)
+  --memory-keys N        keys of the workload memory (1000000)
   --quorate-flags="..."  flags for the members of Quorate
   --etcd-flags="..."     flags for the members of etcd
   --data-dir DIR         parent of the data directories (${tmpdir()})
@@ -90,7 +87,6 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
       "value-bytes": { type: "string", default: String(VALUE_BYTES) },
       keys: { type: "string", default: String(CALL_KEYS) },
       "memory-keys": { type: "string" },
-      "big-range-keys": { type: "string" },
       "quorate-flags": { type: "string", default: "" },
       "etcd-flags": { type: "string", default: "" },
       "data-dir": { type: "string", default: tmpdir() },
@@ -105,10 +101,7 @@ async function main(words: readonly string[], signal: AbortSignal): Promise<numb
     process.stdout.write(USAGE);
     return 0;
   }
-  const wanted = sized(chosen(values.workload, values.memory), {
-    memory: values["memory-keys"],
-    "big-range": values["big-range-keys"],
-  });
+  const wanted = sized(chosen(values.workload, values.memory), values["memory-keys"]);
   const options: BenchOptions = {
     workloads: wanted,
     rounds: numberOf("rounds", values.rounds),
@@ -193,18 +186,12 @@ function chosen(names: readonly string[] | undefined, withMemory: boolean): Work
   return all.filter(({ name }) => wanted.includes(name) || (withMemory && name === memoryWorkload.name));
 }
 
-/** Replaces the default numbers of keys, and notes that in the description. */
-function sized(
-  list: readonly Workload[],
-  keys: Readonly<Record<"memory" | "big-range", string | undefined>>,
-): Workload[] {
+/** Replaces the number of keys of the workload memory, and notes that in the description. */
+function sized(list: readonly Workload[], memoryKeys: string | undefined): Workload[] {
   return list.map((workload) => {
-    const { name, shape, about } = workload;
-    if (shape.kind !== "fill" && shape.kind !== "big-range") return workload;
-    const text =
-      shape.kind === "big-range" ? keys["big-range"] : name === memoryWorkload.name ? keys.memory : undefined;
-    if (text === undefined) return workload;
-    const count = numberOf(`${name}-keys`, text);
+    const { shape, about } = workload;
+    if (shape.kind !== "fill" || memoryKeys === undefined) return workload;
+    const count = numberOf("memory-keys", memoryKeys);
     const [from, to] = [shape.keys, count].map((value) => value.toLocaleString("en-US")) as [string, string];
     return { ...workload, about: about.replace(from, to), shape: { ...shape, keys: count } };
   });

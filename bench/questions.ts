@@ -26,13 +26,13 @@ export interface Question {
 export type Ask = (asker: Asker) => Question;
 
 export interface Shape {
-  readonly kind: "put" | "txn" | "range" | "mixed";
+  readonly kind: "put" | "range" | "mixed";
   readonly keys: number;
   readonly valueBytes: number;
   readonly serializable?: boolean;
 }
 
-/** The part of ranges in the mixed workload, in percent. */
+/** The part of ranges in mixed calls, in percent. */
 const MIXED_RANGES = 80;
 
 /** `number` is that of the first value. Each value has its own number. */
@@ -41,8 +41,6 @@ export function questionsOf(shape: Shape, number: number): Ask {
   switch (shape.kind) {
     case "put":
       return askPut(shape, number, draw);
-    case "txn":
-      return askTxn(shape, number, draw);
     case "range":
       return askRange(shape, draw);
     case "mixed": {
@@ -85,42 +83,6 @@ export function ascends(header: pb.ResponseHeader | undefined, asker: Asker): st
   const before = asker.revision;
   asker.revision = Math.max(before, revision);
   return revision > before ? undefined : `revision ${revision} of a write after one of ${before}`;
-}
-
-/** A transaction that puts a key if it exists, which is always true. */
-function askTxn({ keys, valueBytes }: PutShape, first: number, draw: (below: number) => number): Ask {
-  const key = keyOf(0);
-  const compare = pb.Compare.create({
-    result: pb.CompareCompareResult.GREATER,
-    target: pb.CompareCompareTarget.MOD,
-    key,
-    targetUnion: { kind: "modRevision", value: 0 },
-  });
-  const put = pb.PutRequest.create({ key, value: valueFor(0, 0, valueBytes) });
-  const message = encode(
-    pb.TxnRequest,
-    pb.TxnRequest.create({ compare: [compare], success: [{ request: { kind: "requestPut", value: put } }] }),
-  );
-  const compareAt = message.indexOf(key);
-  const keyAt = message.indexOf(key, compareAt + 1);
-  const valueAt = message.length - valueBytes;
-  let number = first;
-  const question: Question = { path: rpcs.KVTxn.path, message, check: checkTxn };
-  return (asker) => {
-    asker.key = draw(keys);
-    writeKey(message, compareAt, asker.key);
-    writeKey(message, keyAt, asker.key);
-    writeValue(message, valueAt, valueBytes, asker.key, number++);
-    return question;
-  };
-}
-
-function checkTxn(body: Buffer, asker: Asker): string | undefined {
-  const { header, succeeded, responses } = decode(pb.TxnResponse, body);
-  if (!succeeded) return "a comparison that holds was answered with no";
-  const kind = responses[0]?.response?.kind;
-  if (responses.length !== 1 || kind !== "responsePut") return `a put is answered with ${responses.length} (${kind})`;
-  return ascends(header, asker);
 }
 
 function askRange({ keys, valueBytes, serializable = false }: Shape, draw: (below: number) => number): Ask {

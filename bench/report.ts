@@ -95,7 +95,7 @@ const OTHERS_TEXT =
   "which is not counted while a bulk operation is prepared. In the workload kubernetes, it tries to list all pods twice a second:";
 const CPU_TEXT =
   "CPU is the user and system time of the servers per operation, in microseconds. Memory is the resident memory at the " +
-  "end of a run, or 5 s later for put-first and memory. The last column is the CPU time of the process that creates the load, as a share of one core.";
+  "end of a run, or 5 s later for the workload memory. The last column is the CPU time of the process that creates the load, as a share of one core.";
 
 const NAMES: Readonly<Record<Maker, string>> = { quorate: "Quorate", etcd: "etcd", other: "server" };
 

@@ -52,7 +52,7 @@ export async function runVersus(options: VersusOptions, shown: Progress, signal:
     throw new Error(`${against.root} has no built Quorate: npm run build`);
   }
   if (workloads.some(({ shape }) => shape.kind === "fill")) {
-    throw new Error("--versus and --login cannot measure put-first and memory, which need new members each time");
+    throw new Error("--versus and --login cannot measure the workload memory, which needs new members each time");
   }
   const results: Versus[] = [];
   for (const workload of workloads) {

@@ -28,12 +28,8 @@ function smaller(shape: Shape): Shape {
   switch (shape.kind) {
     case "calls":
       return { ...shape, connections: Math.min(shape.connections, 5) };
-    case "watch":
-      return { ...shape, connections: 3, watchers: 20 };
-    case "keep-alive":
-      return { ...shape, connections: 3, streamsPerConnection: 5 };
-    case "big-range":
-      return { ...shape, keys: 1_000, ...(shape.pageKeys && { pageKeys: 300 }) };
+    case "list-keys":
+      return { ...shape, keys: 1_000 };
     case "bulk":
       return { ...shape, size: 100 };
     case "kubernetes":
@@ -108,7 +104,7 @@ test.each(effort(firstOfEachKind, small).map(({ name }) => name))(
     // Longer than the time-to-live of its leases.
     const result = await bench(name, name === "bulk-leases" ? { seconds: 3 } : {});
     expectSound(result, "quorate");
-    if (name === "big-range") expect(runsOf(result, "quorate")[0]?.others?.count).toBeGreaterThan(0);
+    if (name === "list-keys") expect(runsOf(result, "quorate")[0]?.others?.count).toBeGreaterThan(0);
   },
 );
 
@@ -116,7 +112,7 @@ test.each([
   ["two checkouts in turns", { kind: "checkout", root } as const],
   ["one cluster in turns, with a login and without", { kind: "no login" } as const],
 ])("%s", { timeout: TIMEOUT_MS }, async (_name, against) => {
-  const chosen = [workloadOf("put-100"), workloadOf("watch")];
+  const chosen = [workloadOf("put-1000"), workloadOf("range-lin")];
   const options = {
     ...base,
     workloads: chosen,
@@ -127,8 +123,8 @@ test.each([
   };
   const results = await runVersus(options, silent, new AbortController().signal);
   expect(results.map(({ workload, faults }) => ({ workload, faults }))).toEqual([
-    { workload: "put-100", faults: [] },
-    { workload: "watch", faults: [] },
+    { workload: "put-1000", faults: [] },
+    { workload: "range-lin", faults: [] },
   ]);
   for (const { throughput, p99, cpu } of results) {
     for (const { median } of [throughput, p99, cpu]) expect(median).toBeGreaterThan(0);
@@ -146,7 +142,7 @@ test("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, as
   }
 });
 
-test.each(effort(["put-100"], ["put-100", "range-ser", "watch", "keep-alive"]))(
+test.each(effort(["put-1000"], ["put-1000", "range-lin", "kubernetes"]))(
   "%s beside etcd, three members each, in turn",
   { timeout: TIMEOUT_MS },
   async (name) => {
@@ -188,23 +184,15 @@ describe("what a load makes of a server", () => {
   });
 
   test.each<[string, Fault, string]>([
-    ["put-100", "refuses puts", "8 etcdserver: mvcc: database space exceeded"],
-    ["put-100", "answers puts with nothing", "a call is answered with 0 messages"],
-    ["put-100", "answers puts twice", "a call is answered with 2 messages"],
-    ["put-100", "gives revisions again", "of a write after one of"],
-    ["put-100", "breaks connections", "the connection was closed"],
+    ["put-1000", "refuses puts", "8 etcdserver: mvcc: database space exceeded"],
+    ["put-1000", "answers puts with nothing", "a call is answered with 0 messages"],
+    ["put-1000", "answers puts twice", "a call is answered with 2 messages"],
+    ["put-1000", "gives revisions again", "of a write after one of"],
+    ["put-1000", "breaks connections", "the connection was closed"],
     ["range-lin", "gives other values", "has a value that nobody wrote"],
-    ["range-ser", "gives no values", "is there 0 times"],
+    ["range-lin", "gives no values", "is there 0 times"],
     ["range-lin", "goes back when it reads", "a read of revision"],
-    ["mixed", "gives other values", "has a value that nobody wrote"],
-    ["txn", "denies comparisons", "a comparison that holds was answered with no"],
-    ["watch", "tells an event twice", "more events than there are watchers"],
-    ["watch", "tells other events", "has a value that nobody wrote"],
-    ["watch", "ends watches", "of a watch"],
-    ["keep-alive", "renews other leases", "is renewed for"],
-    ["keep-alive", "renews for a moment", "is renewed for 1 s"],
-    ["big-range", "leaves one key out", "the keys from 0 on came in"],
-    ["list-pages", "leaves one key out", "on came in"],
+    ["list-keys", "leaves one key out", "the keys came in"],
     ["bulk-compaction", "refuses puts", "database space exceeded"],
     ["bulk-leases", "tells an event twice", "is deleted twice"],
     ["bulk-watches", "tells an event twice", "in event"],
@@ -224,8 +212,8 @@ describe("what a load makes of a server", () => {
   });
 
   test("the same through grpc-js", async () => {
-    expect(await faultsWith("put-100", undefined, "grpc-js")).toEqual({ failures: {}, problems: [] });
-    const { failures } = await faultsWith("put-100", "refuses puts", "grpc-js");
+    expect(await faultsWith("put-1000", undefined, "grpc-js")).toEqual({ failures: {}, problems: [] });
+    const { failures } = await faultsWith("put-1000", "refuses puts", "grpc-js");
     expect(Object.keys(failures)).toEqual(["8 etcdserver: mvcc: database space exceeded"]);
   });
 
@@ -236,11 +224,11 @@ describe("what a load makes of a server", () => {
       return beginLoad({ shape: workloadOf(name).shape, endpoints, client: "raw", valueBytes: 256, callKeys: 100 });
     };
     server.misbehave("leaves one key out");
-    const { load, close } = await begin("big-range");
+    const { load, close } = await begin("list-keys");
     await until("a fault is found", () => load.meter.faultCount > 0);
     await load.stop();
     close();
-    expect(load.meter.faults().problems[0]).toContain("999 of 1000 keys came from 0 on");
+    expect(load.meter.faults().problems[0]).toContain("999 of 1000 keys came");
     server.misbehave("refuses puts");
     await expect(begin("range-lin")).rejects.toThrow("of 100 keys 0 were put");
     await server.close();
@@ -264,23 +252,27 @@ describe("the command", () => {
     return `--against=${server.url}`;
   }
   const command = (...words: string[]) =>
-    run(process.execPath, ["--import", "tsx", "bench/main.ts", "--rounds=1", "--seconds=1", "--warm-up=1", ...words], {
-      cwd: root,
-      timeoutMs: 110_000,
-    });
+    run(
+      process.execPath,
+      ["--import", "tsx", "bench/main.ts", "--rounds=1", "--seconds=1", "--warm-up=1", "--keys=100", ...words],
+      {
+        cwd: root,
+        timeoutMs: 110_000,
+      },
+    );
 
   test("exit code 0, a table, and results.md where it is told, at most 80 columns wide", async () => {
-    const { code, stdout, stderr } = await command("--workload=keep-alive", await against(), `--out=${out}`);
-    expect(stderr).toContain("1/1 keep-alive, other, round 1 of 1");
+    const { code, stdout, stderr } = await command("--workload=put-1", await against(), `--out=${out}`);
+    expect(stderr).toContain("1/1 put-1, other, round 1 of 1");
     expect(code).toBe(0);
-    expect(stdout).toMatch(/^\| keep-alive +\| server +\| +[\d,]+ \|/m);
+    expect(stdout).toMatch(/^\| put-1 +\| server +\| +[\d,]+ \|/m);
     const written = await readFile(join(out, "results.md"), "utf8");
     const wide = written.split("\n").filter((line) => line.length > 80 && !line.includes("npm run bench"));
     expect(wide).toEqual([]);
   });
 
   test("exit code 2 where an answer was wrong, and the figures are called not valid", async () => {
-    const { code, stdout } = await command("--workload=keep-alive", await against("renews for a moment"));
+    const { code, stdout } = await command("--workload=range-lin", await against("gives other values"));
     expect(code).toBe(2);
     expect(stdout).toContain("NOT VALID");
   });
@@ -294,7 +286,7 @@ describe("the command", () => {
   });
 
   test("--json is for programs", async () => {
-    const { code, stdout } = await command("--workload=watch,keep-alive", await against(), "--json");
+    const { code, stdout } = await command("--workload=put-1,range-lin", await against(), "--json");
     expect(code).toBe(0);
     const { results, faults } = JSON.parse(stdout) as { results: { medians: object }[]; faults: string[] };
     expect(faults).toEqual([]);

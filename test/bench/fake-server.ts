@@ -19,12 +19,9 @@ export type Fault =
   | "ignores comparisons"
   | "goes back when it reads"
   | "tells an event twice"
-  | "tells other events"
   | "loses events"
   | "promises progress too early"
   | "ends watches"
-  | "renews other leases"
-  | "renews for a moment"
   | "leaves one key out"
   | "reads the present instead of the past"
   | "lists the past instead of the present"
@@ -91,9 +88,8 @@ export async function startFakeServer(): Promise<FakeServer> {
     const ofKey = versions.get(pair.key) ?? [];
     versions.set(pair.key, ofKey);
     ofKey.push(pair);
-    const told = has("tells other events") ? { ...pair, value: Buffer.from("nobody wrote this") } : pair;
     const prevKv = before === undefined ? Buffer.alloc(0) : encode(mvccpb.KeyValue, before);
-    const event = mvccpb.Event.create({ type, kv: encode(mvccpb.KeyValue, told), prevKv });
+    const event = mvccpb.Event.create({ type, kv: encode(mvccpb.KeyValue, pair), prevKv });
     history.push(event);
     for (const watch of watches) if (isWatched(watch, pair.key)) tellWatch(watch, event);
   };
@@ -154,10 +150,10 @@ export async function startFakeServer(): Promise<FakeServer> {
   };
 
   /** Compares only revisions of changes. */
-  const holds = ({ key, result, targetUnion }: pb.Compare): boolean => {
+  const holds = ({ key, targetUnion }: pb.Compare): boolean => {
     const wanted = targetUnion?.kind === "modRevision" ? targetUnion.value : 0;
     const modRevision = pairs.get(key)?.modRevision ?? 0;
-    return result === pb.CompareCompareResult.GREATER ? modRevision > wanted : modRevision === wanted;
+    return modRevision === wanted;
   };
 
   const operate = ({ request }: pb.RequestOp): pb.ResponseOp => {
@@ -225,11 +221,6 @@ export async function startFakeServer(): Promise<FakeServer> {
         return answer(rpcs.KVCompact, () => ({}));
       case rpcs.LeaseLeaseGrant.path:
         return answer(rpcs.LeaseLeaseGrant, grant);
-      case rpcs.LeaseLeaseKeepAlive.path:
-        return answer(rpcs.LeaseLeaseKeepAlive, ({ ID: lease }) => ({
-          ID: has("renews other leases") ? lease + 1n : lease,
-          TTL: has("renews for a moment") ? 1 : 3_600,
-        }));
       case rpcs.WatchWatch.path:
         return answerWatch(stream, decode(pb.WatchRequest, message));
       default:
