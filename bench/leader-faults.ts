@@ -19,7 +19,7 @@ function onLoopback(strike: Strike, env = {}): Fault {
   };
 }
 
-export const endedBy = (signal: NodeJS.Signals): Fault =>
+const endedBy = (signal: NodeJS.Signals): Fault =>
   onLoopback((leader) => {
     leader.signal(signal);
     return () => leader.exited().then(() => leader.start());

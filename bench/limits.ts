@@ -10,11 +10,11 @@ import { distance } from "./limits/distance.ts";
 import type { Figures } from "./limits/figure.ts";
 import { floods } from "./limits/floods.ts";
 import { client, testing } from "./limits/library.ts";
-import { defragment, failover, shutdown } from "./limits/member.ts";
+import { defragment, shutdown } from "./limits/member.ts";
 import { report } from "./limits/report-page.ts";
 
 const GROUPS = new Map<string, () => Figures>(
-  Object.entries({ failover, shutdown, defragment, distance, client, testing, algorithms, accounting, report, floods }),
+  Object.entries({ shutdown, defragment, distance, client, testing, algorithms, accounting, report, floods }),
 );
 
 const names = process.argv.slice(2);

@@ -11,9 +11,9 @@ import { type Running, storesOf, withClusters } from "./peers/stores.ts";
 import { less, more, rounded, Table } from "./peers/table.ts";
 import { Throttles } from "./peers/throttles.ts";
 
-const USAGE = `usage: node --import tsx bench/peers.ts [options] [puts] [memory] [slow-disk] [lists]
+const USAGE = `usage: node --import tsx bench/peers.ts [options] [puts] [memory] [slow-disk]
 
-Loads three members of each store with the store's Go client, in turns. Without a part, it runs all four, in about 7 minutes.
+Loads three members of each store with the store's Go client, in turns. Without a part, it runs all three, in about 7 minutes.
 Needs Linux, Go and \`npm run build\`, and for ZooKeeper Java and Maven. Exits with 1 if a request fails.
   --stores NAME,...  of etcd, zookeeper, nats and quorate (all)
   --versus CHECKOUT  also measure another built checkout of Quorate
@@ -27,7 +27,6 @@ const REST_SECONDS = 10;
 /** Before each turn, the store gets the same load for this long. The previous store finishes its flushes meanwhile. */
 const LEAD_IN_SECONDS = 1.5;
 const [SLOW_WRITES, SLOW_CLIENTS] = [100, 64];
-const FILL: Job = { request: "fill", clients: 50, seconds: 120 };
 
 const named = (clients: number): string => (clients === 1 ? "1 client" : `${clients} clients`);
 const ROWS = {
@@ -38,8 +37,6 @@ const ROWS = {
   memory: less("Memory of a member at the end of the load, MiB"),
   rested: less(`Memory of a member after ${REST_SECONDS} s of rest, MiB`),
   slow: more(`Slow disk, ${named(SLOW_CLIENTS)}: puts a second`),
-  lists: more("Lists of 10,000 objects of 2 KiB a second"),
-  listCpu: less("CPU time of such a list, ms"),
 };
 
 await runProgram(USAGE, async (signal) => {
@@ -55,7 +52,7 @@ await runProgram(USAGE, async (signal) => {
       picture: { type: "string" },
     },
   });
-  const parts = chosenParts(positionals, ["puts", "memory", "slow-disk", "lists"]);
+  const parts = chosenParts(positionals, ["puts", "memory", "slow-disk"]);
   const [rounds, seconds] = [wholeNumber("rounds", values.rounds), wholeNumber("seconds", values.seconds)];
   const crowds = values.clients.split(",").map((text) => wholeNumber("clients", text));
   const warmUp = { clients: Math.max(...crowds), seconds: wholeNumber("warm-up", values["warm-up"]) };
@@ -123,19 +120,10 @@ await runProgram(USAGE, async (signal) => {
       table.add(ROWS.slow, store, perSecond);
   }
 
-  async function lists(all: readonly Running[]): Promise<void> {
-    for (const store of all) await load(store, FILL);
-    for await (const { store, perSecond, cpuUs } of turns(all, "lists", { request: "list", clients: 1 })) {
-      table.add(ROWS.lists, store, perSecond);
-      table.add(ROWS.listCpu, store, cpuUs / 1_000);
-    }
-  }
-
   try {
     await withClusters(stores, async (all) => {
       for (const store of all) await warm(store);
       if (parts.has("puts")) for (const clients of crowds) await puts(all, clients);
-      if (parts.has("lists")) await lists(all.filter(({ protocol }) => protocol === "etcd"));
       if (parts.has("slow-disk")) await slowDisk(all);
     });
   } finally {

@@ -2,27 +2,10 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { rpcs } from "../../proto/generated/services.ts";
-import { quorate, startCluster } from "../../test/support/cluster.ts";
+import { startCluster } from "../../test/support/cluster.ts";
 import { ALL_KEYS, compactAll } from "../../test/support/requests.ts";
 import { until } from "../../test/support/until.ts";
-import { median } from "../judge.ts";
-import { endedBy, round } from "../leader-faults.ts";
 import { durationMs, type Figures, inMs } from "./figure.ts";
-
-async function gapsAfter(signal: NodeJS.Signals): Promise<number[]> {
-  const gaps: number[] = [];
-  await endedBy(signal)(quorate, async (cluster, strike) => {
-    while (gaps.length < 5) gaps.push((await round(cluster, strike)).puts.longestGapMs);
-  });
-  return gaps;
-}
-
-export async function* failover(): Figures {
-  yield inMs("longest pause of puts after SIGKILL", Math.max(...(await gapsAfter("SIGKILL"))), 2_000);
-  const gaps = await gapsAfter("SIGTERM");
-  yield inMs("median pause of puts after SIGTERM", median(gaps), 200);
-  yield inMs("longest pause of puts after SIGTERM", Math.max(...gaps), 1_000);
-}
 
 /** The limit is shorter than the grace period of running calls. */
 export async function* shutdown(): Figures {

@@ -7,7 +7,6 @@ import { buildGoProgram } from "../go-program.ts";
 import type { Running } from "./stores.ts";
 
 export interface Job {
-  readonly request?: "put" | "fill" | "list";
   readonly clients: number;
   readonly seconds: number;
   /** Between the starts of a client's requests. */
@@ -23,8 +22,8 @@ const GRACE_SECONDS = 90;
 /** Go builds the program only if its source has changed. */
 export async function prepareLoad(signal: AbortSignal): Promise<Load> {
   const program = await buildGoProgram("steady", join(root, ".tools", "bench"));
-  return async ({ protocol, cluster: { endpoints } }, { request = "put", clients, seconds, intervalMs = 0 }) => {
-    const flags = { protocol, endpoints, request, clients, duration: `${seconds}s`, interval: `${intervalMs}ms` };
+  return async ({ protocol, cluster: { endpoints } }, { clients, seconds, intervalMs = 0 }) => {
+    const flags = { protocol, endpoints, clients, duration: `${seconds}s`, interval: `${intervalMs}ms` };
     const words = Object.entries(flags).map(([name, value]) => `-${name}=${value}`);
     const { stdout } = await promisify(execFile)(program, words, {
       signal,

@@ -1,4 +1,4 @@
-// The clients of bench/peers.ts and bench/everyday.ts. They repeat one request until the time is over, and print a summary.
+// The clients of bench/peers.ts and bench/everyday.ts. They repeat a put until the time is over, and print a summary.
 // A failed request ends the program. This is a module of its own, so that the tests need no client of ZooKeeper or NATS.
 package main
 
@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-const objects, objectBytes, valueBytes, maxConnections = 10_000, 2048, 256, 10
+const valueBytes, maxConnections = 256, 10
 
 func check(err error) {
 	if err != nil {
@@ -27,16 +27,6 @@ func noise(length int) []byte {
 	value := make([]byte, length)
 	rand.Read(value)
 	return value
-}
-
-var requests = map[string]func(to connection, client, number int) error{
-	"put": func(to connection, client, _ int) error {
-		return to.put(fmt.Sprintf("/client-%d", client), noise(valueBytes))
-	},
-	"fill": func(to connection, _, number int) error {
-		return to.put(fmt.Sprintf("/objects/%05d", number), noise(objectBytes))
-	},
-	"list": func(to connection, _, _ int) error { return to.(etcdConnection).list("/objects/", objects) },
 }
 
 // findLeader also waits for a new cluster to start.
@@ -63,14 +53,12 @@ func findLeader(of protocol, endpoints []string) string {
 func main() {
 	protocolName := flag.String("protocol", "etcd", "etcd, zookeeper or nats")
 	endpoints := flag.String("endpoints", "", "all members, with commas. The load goes to the leader")
-	name := flag.String("request", "put", "put, or with etcd's protocol fill or list. fill ends when each object exists")
 	clients := flag.Int("clients", 1, "")
 	duration := flag.Duration("duration", time.Minute, "")
 	interval := flag.Duration("interval", 0, "between the starts of a client's requests")
 	flag.Parse()
 	chosen, isKnown := protocols[*protocolName]
-	request := requests[*name]
-	if !isKnown || request == nil || *endpoints == "" || *clients < 1 {
+	if !isKnown || *endpoints == "" || *clients < 1 {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -86,9 +74,9 @@ func main() {
 	var running sync.WaitGroup
 	for i := range times {
 		running.Go(func() {
-			for number := i; time.Since(start) < *duration && (*name != "fill" || number < objects); number += *clients {
+			for time.Since(start) < *duration {
 				since := time.Now()
-				check(request(connections[i%len(connections)], i, number))
+				check(connections[i%len(connections)].put(fmt.Sprintf("/client-%d", i), noise(valueBytes)))
 				times[i] = append(times[i], time.Since(since))
 				time.Sleep(time.Duration(len(times[i]))**interval - time.Since(start))
 			}

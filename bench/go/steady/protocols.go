@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"time"
@@ -61,14 +60,6 @@ func (c etcdConnection) close() { c.Close() }
 
 func (c etcdConnection) put(key string, value []byte) error {
 	_, err := c.Put(context.Background(), key, string(value))
-	return err
-}
-
-func (c etcdConnection) list(prefix string, expected int) error {
-	response, err := c.Get(context.Background(), prefix, etcd.WithPrefix())
-	if err == nil && len(response.Kvs) != expected {
-		return fmt.Errorf("a list has %d objects", len(response.Kvs))
-	}
 	return err
 }
 
