@@ -47,6 +47,6 @@ export class IdleConnections {
   }
 }
 
-function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+export function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }

@@ -20,8 +20,10 @@ import type { PlainHandler } from "../../../src/client-port/rpc/plain-http.ts";
 import type { Env } from "../../../src/platform/env.ts";
 import type { Logger } from "../../../src/platform/logging/log.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
+import type { ThreadUse } from "../../../src/platform/network/threads/thread-use.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import type { TlsConfig } from "../../../src/platform/tls/tls-config.ts";
+import { forcedThreads } from "../../support/io-threads.ts";
 import type { Secured } from "../../support/secured.ts";
 import { until } from "../../support/until.ts";
 
@@ -68,6 +70,7 @@ export interface PortOptions {
   readonly listenerEnv?: Env;
   readonly headTimeoutMs?: number;
   readonly maxConnections?: number;
+  readonly threads?: ThreadUse;
 }
 
 /**
@@ -121,6 +124,8 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     maxConnections: options.maxConnections ?? 1_000,
     handshakeTimeoutMs: options.handshakeTimeoutMs ?? 10_000,
     tls: secured?.open(logger, options.tls),
+    // A thread has its own clock.
+    threads: options.threads ?? (options.listenerEnv === undefined ? forcedThreads : undefined),
     env: options.listenerEnv ?? env,
     logger,
   });

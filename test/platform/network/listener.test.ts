@@ -8,6 +8,8 @@ import { Listener, type ListenerOptions } from "../../../src/platform/network/li
 import { peek } from "../../../src/platform/network/peek.ts";
 import { canSharePorts } from "../../../src/platform/network/shared-ports.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
+import { isEncrypted } from "../../../src/platform/tls/identity.ts";
+import { forcedThreads } from "../../support/io-threads.ts";
 import { freePort } from "../../support/ports.ts";
 import { createSecured } from "../../support/secured.ts";
 import { silent as logger } from "../../support/silent-logger.ts";
@@ -26,6 +28,7 @@ const plainOptions: ListenerOptions = {
   endpoint: "client",
   maxConnections: 100,
   handshakeTimeoutMs: 1_000,
+  threads: forcedThreads,
   env: createNodeEnv(),
   logger,
 };
@@ -36,7 +39,7 @@ function create(options: ListenerOptions = { ...plainOptions, tls: { files: secu
   return listener;
 }
 
-const greet = (socket: Socket): void => void socket.end("encrypted" in socket ? "over TLS" : "in plain text");
+const greet = (socket: Socket): void => void socket.end(isEncrypted(socket) ? "over TLS" : "in plain text");
 
 /** Sends some bytes, and resolves with the answer. */
 function ask(socket: Socket): Promise<string> {
