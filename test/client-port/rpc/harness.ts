@@ -20,7 +20,6 @@ import type { PlainHandler } from "../../../src/client-port/rpc/plain-http.ts";
 import type { Env } from "../../../src/platform/env.ts";
 import type { Logger } from "../../../src/platform/logging/log.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
-import type { ThreadUse } from "../../../src/platform/network/threads/thread-use.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import type { TlsConfig } from "../../../src/platform/tls/tls-config.ts";
 import { forcedThreads } from "../../support/io-threads.ts";
@@ -70,7 +69,6 @@ export interface PortOptions {
   readonly listenerEnv?: Env;
   readonly headTimeoutMs?: number;
   readonly maxConnections?: number;
-  readonly threads?: ThreadUse;
 }
 
 /**
@@ -125,7 +123,7 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     handshakeTimeoutMs: options.handshakeTimeoutMs ?? 10_000,
     tls: secured?.open(logger, options.tls),
     // A thread has its own clock.
-    threads: options.threads ?? (options.listenerEnv === undefined ? forcedThreads : undefined),
+    threads: options.listenerEnv === undefined ? forcedThreads : undefined,
     env: options.listenerEnv ?? env,
     logger,
   });

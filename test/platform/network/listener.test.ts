@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -112,7 +113,10 @@ describe("a listener", () => {
     async () => {
       const listener = create({ ...plainOptions, maxIdlePerSource: 3 });
       const [address] = await listener.listen(["http://127.0.0.1:0"], (socket) => {
-        socket.on("data", () => listener.used(socket));
+        socket.on("data", () => {
+          listener.used(socket);
+          socket.write("an answer");
+        });
       });
       if (address?.kind !== "tcp") throw new Error("no TCP address");
       const closed: string[] = [];
@@ -126,6 +130,7 @@ describe("a listener", () => {
       };
       const used = await open("used");
       used.write("a request");
+      await once(used, "data");
       await open("other address", "127.0.0.2");
       for (const name of ["1", "2", "3"]) await open(name);
       expect(listener.connectionCount).toBe(5);

@@ -110,6 +110,7 @@
 - initial-cluster-state
 - initial-cluster-token
 - initial-election-tick-advance
+- io-threads
 - join
 - join-token-file
 - key-file

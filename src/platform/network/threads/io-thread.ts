@@ -13,7 +13,6 @@ import { type Adoption, Kind, Outbox, type Report, readRecords, type ThreadData,
 
 /** The time for writes that the main thread took for complete when it closed their connection. */
 const LINGER_MS = 500;
-const NO_BYTES = Buffer.alloc(0);
 
 const port = parentPort as MessagePort;
 const { endpoint, handshakeTimeoutMs, tls } = workerData as ThreadData;
@@ -96,10 +95,8 @@ class Connection {
   #linger(): void {
     const socket = this.#socket;
     const timer = env.setTimer(() => socket.destroy(), LINGER_MS);
-    socket.write(NO_BYTES, () => {
-      timer.cancel();
-      socket.destroy();
-    });
+    socket.once("close", () => timer.cancel());
+    socket.destroySoon();
   }
 
   #count(bytes: number): void {
@@ -143,4 +140,8 @@ function adopt({ id, socket, schemes, isReady, contents }: Adoption): void {
 port.on("message", (message: ArrayBuffer | Adoption) => {
   if ("socket" in message) adopt(message);
   else readRecords(message, (kind, id, bytes) => connections.get(id)?.onRecord(kind, bytes));
+});
+// The main thread would wait for the lost connection for ever.
+port.on("messageerror", (error) => {
+  throw error;
 });

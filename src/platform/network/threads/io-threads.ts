@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { Budget, type Rate } from "../../budget.ts";
+import { QuietLog } from "../../logging/quiet-log.ts";
 import type { TlsGateOptions } from "../../tls/tls-gate.ts";
 import type { Arrival } from "./messages.ts";
 import { ThreadHandle, type ThreadOptions } from "./thread-handle.ts";
@@ -22,12 +23,14 @@ export class IoThreads {
   readonly #gate: TlsGateOptions | undefined;
   readonly #threads = new Set<ThreadHandle>();
   readonly #arrivals = new Budget(USUAL_ARRIVALS);
+  readonly #quietLog: QuietLog;
   #mayStartAt = Number.NEGATIVE_INFINITY;
 
   constructor(use: ThreadUse, options: ThreadOptions, gate: TlsGateOptions | undefined) {
     this.#use = use;
     this.#options = options;
     this.#gate = gate;
+    this.#quietLog = new QuietLog(options.env, options.logger);
   }
 
   /** Connections that are destroyed, and whose files are still open. */
@@ -46,7 +49,13 @@ export class IoThreads {
     if (accepted.remoteAddress === undefined) return undefined;
     const isUsual = this.#arrivals.spend(this.#options.env.now()) && openCount < MANY_CONNECTIONS;
     if (isUsual && !this.#use.isForced) return undefined;
-    return this.#leastUsed()?.adopt(accepted, arrival, serve);
+    try {
+      return this.#leastUsed()?.adopt(accepted, arrival, serve);
+    } catch (error) {
+      // For example, no file descriptor is left. Node has detached the socket already.
+      this.#quietLog.warn({ error: String(error) }, "closed a client connection that could not be passed to a thread");
+      return accepted.destroy();
+    }
   }
 
   /** All sockets must be destroyed before. */

@@ -60,7 +60,7 @@ export class RelayedSocket extends Duplex {
       case Kind.data:
         this.#receivedBytes += bytes.length;
         this.push(bytes);
-        this._read();
+        this.#reportTaken();
         return;
       case Kind.end:
         this.push(null);
@@ -91,14 +91,19 @@ export class RelayedSocket extends Duplex {
     else this.once("finish", () => this.destroy());
   }
 
-  override resume(): this {
-    super.resume();
-    this._read();
-    return this;
+  /** A stream calls this for the bytes that have arrived during a pause. */
+  override read(size?: number): unknown {
+    const chunk: unknown = super.read(size);
+    this.#reportTaken();
+    return chunk;
+  }
+
+  override _read(): void {
+    // The thread sends without being asked.
   }
 
   /** Lets the thread read on. It stops by itself when its window is full. */
-  override _read(): void {
+  #reportTaken(): void {
     const takenBytes = this.#receivedBytes - this.readableLength;
     if (takenBytes < SMALL_WINDOW_BYTES / 2 || this.isPaused() || this.destroyed) return;
     const count = Buffer.allocUnsafe(4);
@@ -128,8 +133,8 @@ export class RelayedSocket extends Duplex {
 
   override _destroy(error: Error | null, done: Done): void {
     this.#timer?.cancel();
+    this.#relay.outbox.add(this.#awaitedBytes === 0 ? Kind.close : Kind.abort, this.#id);
     const onWritten = this.#stopWaiting();
-    this.#relay.outbox.add(onWritten === undefined ? Kind.close : Kind.abort, this.#id);
     this.#relay.release();
     onWritten?.(error ?? new Error("the connection is closed"));
     done(error);

@@ -96,13 +96,13 @@ export class ThreadHandle implements Relay {
     while (this.#sockets.has(this.#lastId));
     const id = this.#lastId;
     const relayed = new RelayedSocket(id, accepted, this, serve);
-    this.#sockets.set(id, relayed);
     const current = arrival.schemes === "plain" ? this.#contents : this.#gate?.files.current().contents;
     const contents = current === this.#contents ? undefined : current;
-    this.#contents = current;
     const adoption: Adoption = { ...arrival, id, socket: accepted, contents };
     // The types of Node do not know yet that a socket can be transferred.
     this.#worker.postMessage(adoption, [accepted as never]);
+    this.#contents = current;
+    this.#sockets.set(id, relayed);
     return relayed.asSocket;
   }
 
