@@ -35,6 +35,8 @@ const WITH_THREADS = "env IO_THREADS=2";
 const ALSO_WITH_THREADS = [
   "test/client-port/",
   "test/platform/network/listener",
+  "test/e2e/api/websocket.ci",
+  "test/e2e/auth/audit.ci",
   "test/e2e/tls/tls.ci",
   "test/e2e/resources/open-files.ci",
 ];
@@ -78,7 +80,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   threads: {
     tier: "all",
     command: `${WITH_THREADS} node node_modules/vitest/vitest.mjs run ${ALSO_WITH_THREADS.join(" ")}`,
-    tools: CLUSTER,
+    tools: [...CLUSTER, "newer etcd"],
     cores: ALL_CORES,
   },
   "chaos-with-threads": {

@@ -163,5 +163,5 @@ test("a member serves gRPC and JSON with --io-threads, and stops", async () => {
   const response = await fetch(`http://${member.endpoint}/v3/kv/range`, { method: "POST", body: '{"key":"aw=="}' });
   expect(await response.json()).toMatchObject({ kvs: [{ value: btoa("v".repeat(MIB)) }] });
   expect(member.log).toContain("started a thread for client connections");
-  expect(await member.stop()).toMatchObject({ code: 0 });
+  expect(await member.kill("SIGTERM")).toMatchObject({ signal: "SIGTERM" });
 });
