@@ -40,7 +40,6 @@ import { MemoryPressure } from "./platform/memory/pressure.ts";
 import { processMemory } from "./platform/memory/process-memory.ts";
 import { Observer } from "./platform/metrics/observer.ts";
 import { forDistance } from "./platform/network/distance.ts";
-import { threadUseOf } from "./platform/network/threads/thread-use.ts";
 import { createNodeEnv } from "./platform/node-env.ts";
 import { heapLimitBytes } from "./platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "./platform/process/open-files.ts";
@@ -115,7 +114,6 @@ export async function createNodeHost(
     pressure,
     processMetrics,
     maxConnections,
-    threads: threadUseOf(config.ioThreads, config.memoryBytes, log),
   });
   const passwords = createPasswords(config.bcryptCost, passwordThreads(limits.passwordThreads));
   const listener = new PeerListener({

@@ -12,7 +12,6 @@ export const threads = {
   "password-thread": "src/member/auth/password-thread",
   "archive-thread": "src/archive/thread/archive-thread",
   "hash-thread": "src/replication/snapshots/hash-thread",
-  "io-thread": "src/platform/network/threads/io-thread",
 };
 
 /** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */

@@ -69,7 +69,6 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
   "heal",
   "memory-limit",
-  "io-threads",
   "audit-log",
   "archive",
   "archive-interval",

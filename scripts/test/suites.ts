@@ -29,17 +29,6 @@ export const ALL_CORES = Number.POSITIVE_INFINITY;
 const CLUSTER: readonly Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
 const NETWORK: readonly Tool[] = ["ip", "nft", "namespaces"];
 const IN_DOCKER = "scripts/with-engine.sh npm run test:docker -- FILES";
-/** See test/support/io-threads.ts. */
-const WITH_THREADS = "env IO_THREADS=2";
-/** The starts of the paths of tests that run a second time. */
-const ALSO_WITH_THREADS = [
-  "test/client-port/",
-  "test/platform/network/listener",
-  "test/e2e/api/websocket.ci",
-  "test/e2e/auth/audit.ci",
-  "test/e2e/tls/tls.ci",
-  "test/e2e/resources/open-files.ci",
-];
 
 export const SUITES: Readonly<Record<string, Suite>> = {
   static: { tier: "quick", command: "npm run check:sources", cores: 1 },
@@ -77,18 +66,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: 2,
   },
   "lasting-faults": { tier: "all", files: ["chaos/lasting.long"], tools: NETWORK, cores: 2 },
-  threads: {
-    tier: "all",
-    command: `${WITH_THREADS} node node_modules/vitest/vitest.mjs run ${ALSO_WITH_THREADS.join(" ")}`,
-    tools: [...CLUSTER, "newer etcd"],
-    cores: ALL_CORES,
-  },
-  "chaos-with-threads": {
-    tier: "all",
-    command: `${WITH_THREADS} npm run chaos -- --seed 2 --members 3 --seconds 45`,
-    tools: NETWORK,
-    cores: 2,
-  },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {

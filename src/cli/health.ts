@@ -8,7 +8,7 @@ import { request as requestHttps } from "node:https";
 import { text } from "node:stream/consumers";
 import { type Config, parseConfig } from "../config/config.ts";
 import { type Address, parseAddress } from "../platform/network/address.ts";
-import { ONLY_IF_READY } from "../platform/network/entrance.ts";
+import { ONLY_IF_READY } from "../platform/network/listener.ts";
 import { commandLineOf } from "../platform/process/process-name.ts";
 import { withSecurityLevel } from "../platform/tls/tls-context.ts";
 import type { Run, Terminal } from "./subcommand.ts";

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from "node:http";
-import { isEncrypted } from "../platform/tls/identity.ts";
+import { TLSSocket } from "node:tls";
 
 /** Which web pages and host names may reach the HTTP endpoints. In both lists, "*" allows all. */
 export interface HttpAccess {
@@ -16,7 +16,7 @@ export interface HttpAccess {
  * request then names that host. With TLS, the certificate protects.
  */
 export function refusedHost({ headers, socket }: IncomingMessage, { allowedHosts }: HttpAccess): string | undefined {
-  if (allowedHosts.includes("*") || isEncrypted(socket)) return undefined;
+  if (allowedHosts.includes("*") || socket instanceof TLSSocket) return undefined;
   const host = withoutPort(headers.host ?? "");
   return allowedHosts.includes(host) ? undefined : host;
 }

@@ -2,7 +2,6 @@ import type { Config } from "../config/config.ts";
 import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
-import type { ThreadUse } from "../platform/network/threads/thread-use.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
 import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
@@ -18,8 +17,6 @@ const SEND_ON_MS = 250;
 
 export interface MemberPortsOptions extends ClientPortOptions {
   readonly maxConnections: { readonly clients: number; readonly metrics: number };
-  /** For the client port. */
-  readonly threads?: ThreadUse | undefined;
 }
 
 interface Listeners {
@@ -71,7 +68,6 @@ export class MemberPorts {
       ...common,
       maxConnections: maxConnections.clients,
       waitingRoom: this.#room,
-      threads: options.threads,
     });
     try {
       const servers = absentMetricsServers(config, options);

@@ -154,8 +154,6 @@ function build(
     archive: archiveConfig(flags),
     /** The memory from which `limits` has its shares. Infinity if it is unknown. */
     memoryBytes,
-    /** Undefined if the member decides. */
-    ioThreads: flags.text("io-threads") === "" ? undefined : flags.int("io-threads", 0, 16),
     /** The value of each flag, for the log. */
     settings: flags.effective(),
     dataDir,

@@ -178,8 +178,6 @@ export interface MemberFlags {
   readonly walSegmentBytes?: number | undefined;
   /** Memory to stay within, such as 512MiB (default: the container's; not in etcd) */
   readonly memoryLimit?: string | undefined;
-  /** Threads for the TLS and sockets of clients; 0 is none (default: some for many clients, with spare cores; not in etcd) */
-  readonly ioThreads?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
   /** Clear NOSPACE alarms once space is free (default: only alarms that members have raised themselves; not in etcd) */

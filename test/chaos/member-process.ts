@@ -1,10 +1,8 @@
 /** One member of a round, with a supervisor that starts it again. Several faults can act on it at the same time. */
-
 import { type ChildProcess, spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { threadVariables } from "../support/io-threads.ts";
 import { now, recordEvent } from "./events.ts";
 import { ORDERS, type Order } from "./inside/orders.ts";
 import type { Place } from "./network.ts";
@@ -132,12 +130,7 @@ export class MemberProcess {
       ...this.flags,
     ];
     const child = spawn(command, words, {
-      env: {
-        PATH: process.env["PATH"],
-        UV_THREADPOOL_SIZE: "16",
-        ...threadVariables,
-        [ORDERS]: JSON.stringify(this.#currentOrders()),
-      },
+      env: { PATH: process.env["PATH"], UV_THREADPOOL_SIZE: "16", [ORDERS]: JSON.stringify(this.#currentOrders()) },
       stdio: ["ignore", "ignore", "pipe", this.program.isTestBuild ? "ipc" : "ignore"],
     });
     const ended = new Promise<void>((resolve) => {

@@ -4,7 +4,6 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
-import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "esbuild";
 import { plant } from "../simulator/mutants/bundle.ts";
 import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
@@ -56,9 +55,7 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
   const folder = mkdtempSync(join(BUILDS, "build-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   const outfile = join(folder, "member.cjs");
-  const packed = (name: string): string =>
-    gzipSync(readFileSync(join(root, `dist/threads/${name}.js`))).toString("base64");
-  const threads = { "password-thread": packed("password-thread"), "io-thread": packed("io-thread") };
+  const threads = { "password-thread": readFileSync(join(root, "dist/threads/password-thread.js"), "utf8") };
   await build({
     absWorkingDir: root,
     entryPoints: ["src/main.ts"],

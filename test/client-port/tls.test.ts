@@ -84,7 +84,7 @@ describe("protocols over TLS", () => {
     expect(await closedBy(port, { ...shown(), ALPNProtocols: ["spdy/3"] })).toBe(
       "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL",
     );
-    await expect.poll(() => rejections(port)).toMatchObject([{ error: "no application protocol" }]);
+    expect(rejections(port)).toMatchObject([{ error: "no application protocol" }]);
   });
 
   it("HTTP/1.1 and gRPC without ALPN", async () => {
@@ -125,7 +125,7 @@ describe("protocols over TLS", () => {
     const [posted] = await ask({ ":method": "POST", ":path": "/p" }, Buffer.alloc(100_000));
     expect(posted[":status"]).toBe(404);
     expect(await ask({ ":method": "HEAD", ":path": "/h" })).toMatchObject([{ "content-length": "200000" }, 0]);
-    expect(port.logger.lines.filter(({ msg }) => !msg.startsWith("started a thread"))).toEqual([]);
+    expect(port.logger.lines).toEqual([]);
     const [fault] = await ask({ ":path": "/fault" });
     expect(fault[":status"]).toBe(500);
     expect(port.logger.lines.find(({ level }) => level === "error")?.fields).toMatchObject({ url: "/fault" });
@@ -256,12 +256,10 @@ describe("settings of a port", () => {
     for (const options of [issue([], []), issue(["b.example.org"], ["10.0.0.2"])]) {
       await closedBy(port, options);
     }
-    await expect
-      .poll(() => rejections(port))
-      .toMatchObject([
-        { "ip-addresses": [], "dns-names": [], error: "the certificate is for none of the allowed host names" },
-        { "ip-addresses": ["10.0.0.2"], "dns-names": ["b.example.org"] },
-      ]);
+    expect(rejections(port)).toMatchObject([
+      { "ip-addresses": [], "dns-names": [], error: "the certificate is for none of the allowed host names" },
+      { "ip-addresses": ["10.0.0.2"], "dns-names": ["b.example.org"] },
+    ]);
   });
 
   it("refuse revoked clients of all lists in the file", async () => {
@@ -271,7 +269,7 @@ describe("settings of a port", () => {
     await stillServes(port);
     for (const { cert, key } of revoked) await closedBy(port, { ca: own.authority.cert, cert, key });
     const isRevoked = { error: expect.stringContaining("is revoked") };
-    await expect.poll(() => rejections(port)).toMatchObject([isRevoked, isRevoked]);
+    expect(rejections(port)).toMatchObject([isRevoked, isRevoked]);
   });
 });
 
@@ -345,7 +343,7 @@ describe("certificate files that change while a member runs", () => {
     expect(await subjectSeen(port, own.authority.cert, own)).toBe("server");
     own.files.text("list.crl", own.authority.revoke(own.client));
     await closedBy(port, shown(own));
-    await expect.poll(() => rejections(port)).toMatchObject([{ error: expect.stringContaining("is revoked") }]);
+    expect(rejections(port)).toMatchObject([{ error: expect.stringContaining("is revoked") }]);
   });
 });
 

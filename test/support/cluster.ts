@@ -8,7 +8,6 @@ import { fileURLToPath } from "node:url";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
 import { ApiClient } from "./client.ts";
-import { threadVariables } from "./io-threads.ts";
 import { freePorts } from "./ports.ts";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
@@ -97,7 +96,7 @@ export class MemberProcess {
     this.#log = "";
     this.#asked = false;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("ETCD"));
-    const env = { ...Object.fromEntries(inherited), ...threadVariables, ...this.env };
+    const env = { ...Object.fromEntries(inherited), ...this.env };
     const child = spawn(this.binary, this.flags, { stdio: ["ignore", "pipe", "pipe"], env });
     this.#child = child;
     running.add(child);

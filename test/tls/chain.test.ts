@@ -3,11 +3,10 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { afterAll, expect, test } from "vitest";
 import { verifiedChain } from "../../src/platform/tls/chain.ts";
-import { commonNameOf } from "../../src/platform/tls/identity.ts";
 import { ShownCertificate } from "../../src/platform/tls/shown-certificate.ts";
 import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
-import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
+import { commonNameOf, TlsGate } from "../../src/platform/tls/tls-gate.ts";
 import { recordingLogger } from "../client-port/rpc/harness.ts";
 import { CertificateFiles } from "../support/certificates.ts";
 import {

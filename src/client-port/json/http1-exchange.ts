@@ -2,7 +2,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { errors } from "../../api/errors.ts";
 import { remoteOf } from "../../platform/network/address.ts";
-import { commonNameOf } from "../../platform/tls/identity.ts";
+import { commonNameOf } from "../../platform/tls/tls-gate.ts";
 import type { Exchange } from "./exchange.ts";
 
 export class Http1Head {

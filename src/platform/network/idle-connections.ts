@@ -47,6 +47,6 @@ export class IdleConnections {
   }
 }
 
-export function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }

@@ -8,10 +8,8 @@ import { QuietLog } from "../logging/quiet-log.ts";
 import { HandshakeQueue } from "../tls/handshake-queue.ts";
 import { TlsGate, type TlsGateOptions } from "../tls/tls-gate.ts";
 import { type Address, isSamePlace, parseAddress, remoteOf, sourceOf } from "./address.ts";
-import { Entrance, ONLY_IF_READY, type Schemes } from "./entrance.ts";
 import { IdleConnections } from "./idle-connections.ts";
-import { IoThreads } from "./threads/io-threads.ts";
-import type { ThreadUse } from "./threads/thread-use.ts";
+import { peek } from "./peek.ts";
 
 export interface ListenerOptions {
   /** Names the other side in log messages. */
@@ -27,8 +25,6 @@ export interface ListenerOptions {
   readonly isReady?: () => boolean;
   /** Needed for URLs whose scheme uses TLS. */
   readonly tls?: Omit<TlsGateOptions, "handshakeTimeoutMs" | "env" | "logger">;
-  /** Without it, the main thread serves all connections. Not for certificates whose source is checked. */
-  readonly threads?: ThreadUse | undefined;
   readonly env: Env;
   readonly logger: Logger;
   readonly auditLog?: AuditOutput | undefined;
@@ -41,8 +37,6 @@ export interface ListenerOptions {
 const IDLE_PER_SOURCE = 5_000;
 /** Other work does not wait for more connections of an address that has this many without a request. */
 const RUSHED_PER_SOURCE = 500;
-/** A connection that is closed keeps its file until its thread has closed it, too. This many may exceed the limit. */
-const CLOSING_ABOVE_LIMIT = 16;
 
 /**
  * Connections that the kernel has opened and Node has not accepted, as in etcd. Node accepts one per turn of the event
@@ -50,14 +44,24 @@ const CLOSING_ABOVE_LIMIT = 16;
  */
 const BACKLOG = 4_096;
 
+/** Lets a health check without a client certificate find out whether the member is ready. */
+export const ONLY_IF_READY = "ready.quorate.invalid";
+
 /** The reason for a denial may quote the certificate. */
 const MAX_REASON_CHARS = 1_024;
+
+/** The first byte of a TLS connection. No request of HTTP begins with it. */
+const TLS_HANDSHAKE = 0x16;
+/** The record header of TLS, which ends with the length of the record. */
+const RECORD_HEAD_BYTES = 5;
+/** More than the first message of any usual client. */
+const LONGEST_HELLO_BYTES = 4_096;
 
 /** An address to listen on. It can have a URL with TLS and one without. */
 interface Place {
   readonly address: Address;
   readonly urls: readonly string[];
-  readonly schemes: Schemes;
+  readonly schemes: "plain" | "tls" | "both";
   /** The socket also accepts IPv6 if the machine has it. */
   readonly isDualStack: boolean;
 }
@@ -72,8 +76,6 @@ export class Listener {
   readonly #idle = new IdleConnections();
   readonly #handshakes: HandshakeQueue;
   readonly #quietLog: QuietLog;
-  readonly #gateOptions: TlsGateOptions | undefined;
-  readonly #threads: IoThreads | undefined;
   #refused = 0;
   #closed: Promise<unknown> | undefined;
 
@@ -81,8 +83,6 @@ export class Listener {
     this.#options = options;
     this.#handshakes = new HandshakeQueue(options.env);
     this.#quietLog = new QuietLog(options.env, options.logger);
-    this.#gateOptions = gateOptionsOf(options);
-    this.#threads = options.threads && new IoThreads(options.threads, options, this.#gateOptions);
   }
 
   get connectionCount(): number {
@@ -130,7 +130,6 @@ export class Listener {
     this.stopAccepting();
     // A server can report its end before its last sockets do.
     await Promise.all([this.#closed, this.closeConnections()]);
-    await this.#threads?.close();
   }
 
   async closeConnections(): Promise<void> {
@@ -143,7 +142,7 @@ export class Listener {
   async #open(place: Place, start: Serve): Promise<Address[]> {
     const { address, urls, schemes } = place;
     const { endpoint, logger, sharesPorts } = this.#options;
-    const server = createServer({ noDelay: true }, start);
+    const server = createServer({ noDelay: true }, (socket) => this.#accept(socket, start));
     await bind(server, place, sharesPorts === true);
     // Accepting can fail later, when no file descriptor is left. Open connections are not affected.
     server.on("error", ({ message: error }) =>
@@ -158,6 +157,7 @@ export class Listener {
 
   /** Returns a function that gives the handler for the accepted connections of an address. */
   #starter(serve: Serve): (place: Place) => Serve {
+    const { tls, handshakeTimeoutMs, env, logger, auditLog, endpoint } = this.#options;
     const start: Serve = (socket) => {
       // Node remembers the address of a closed socket only if it was read before.
       void socket.remoteAddress;
@@ -167,34 +167,46 @@ export class Listener {
       });
       serve(socket);
     };
-    const gate = this.#gateOptions && new TlsGate(this.#gateOptions, start);
-    const entrance = new Entrance(this.#options, this.#handshakes, gate, start);
+    const onDenied: TlsGateOptions["onDenied"] = (address, error, serverName) => {
+      // The health check has no certificate, and does not ask for access.
+      if (serverName === ONLY_IF_READY && error.includes("did not return a certificate")) return;
+      auditLog?.write(
+        earlyDenial(endpoint === "peer" ? "PeerTLS" : "ClientTLS", address, error.slice(0, MAX_REASON_CHARS)),
+      );
+    };
+    const gate = tls && new TlsGate({ ...tls, handshakeTimeoutMs, env, logger, onDenied }, start);
     return ({ schemes, urls }) => {
-      if (schemes !== "plain" && gate === undefined) {
-        throw new Error(`cannot listen on ${urls.join()} without a certificate`);
-      }
-      const isReady = (): boolean => this.#options.isReady?.() !== false;
-      return (accepted) => {
-        if (!this.#admits(accepted)) return void accepted.destroy();
-        const relayed = this.#threads?.adopt(accepted, { schemes, isReady: isReady() }, this.#sockets.size, start);
-        this.#track(relayed ?? accepted);
-        if (relayed === undefined) entrance.enter(accepted, schemes, isReady);
-      };
+      if (schemes === "plain") return start;
+      if (gate === undefined) throw new Error(`cannot listen on ${urls.join()} without a certificate`);
+      return this.#secured(schemes, start, gate);
     };
   }
 
-  #admits(socket: Socket): boolean {
-    if (this.#idle.countFrom(socket.remoteAddress) < RUSHED_PER_SOURCE) this.#options.env.rush?.();
-    return this.#closed === undefined && this.#makeRoomFor(socket);
+  #secured(schemes: Place["schemes"], serve: Serve, gate: TlsGate): Serve {
+    const { env, handshakeTimeoutMs: timeoutMs, isReady } = this.#options;
+    return (socket) => {
+      const late = (): void => gate.timedOut(socket);
+      peek(socket, { env, timeoutMs, late, decide: protocolOf }, (protocol) => {
+        if (protocol === "other" && schemes === "both") serve(socket);
+        else if (protocol === "check" && isReady?.() === false) socket.destroy();
+        else this.#handshakes.add(socket, () => gate.accept(socket));
+      });
+    };
   }
 
-  #track(socket: Socket): void {
-    const { endpoint, logger } = this.#options;
+  #accept(socket: Socket, start: Serve): void {
+    const { endpoint, env, logger } = this.#options;
+    if (this.#idle.countFrom(socket.remoteAddress) < RUSHED_PER_SOURCE) env.rush?.();
     // A failed connection concerns only its client.
     socket.on("error", (error) => logger.debug({ error: String(error) }, `${endpoint} connection failed`));
+    if (this.#closed !== undefined || !this.#makeRoomFor(socket)) {
+      socket.destroy();
+      return;
+    }
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     this.#idle.add(socket);
+    start(socket);
   }
 
   /**
@@ -205,13 +217,12 @@ export class Listener {
     const source = socket.remoteAddress;
     const { endpoint, maxConnections: limit, maxIdlePerSource = IDLE_PER_SOURCE } = this.#options;
     let replaced: Socket | undefined;
-    const hasFile = this.#sockets.size + (this.#threads?.closingCount ?? 0) < limit + CLOSING_ABOVE_LIMIT;
-    if (hasFile && this.#idle.countFrom(source) >= maxIdlePerSource) {
+    if (this.#idle.countFrom(source) >= maxIdlePerSource) {
       replaced = this.#idle.takeOldest(source);
       const fields = { "remote-addr": sourceOf(socket), limit: maxIdlePerSource };
       this.#quietLog.warn(fields, `closed a ${endpoint} connection: too many of its address send no request`);
-    } else if (!hasFile || this.#sockets.size >= limit) {
-      if (hasFile) replaced = this.#idle.takeOldest();
+    } else if (this.#sockets.size >= limit) {
+      replaced = this.#idle.takeOldest();
       this.#refused++;
       this.#quietLog.warn({ limit, refused: this.#refused }, `refused a ${endpoint} connection: too many are open`);
       if (replaced === undefined) return false;
@@ -224,16 +235,13 @@ export class Listener {
   }
 }
 
-function gateOptionsOf(options: ListenerOptions): TlsGateOptions | undefined {
-  const { tls, handshakeTimeoutMs, env, logger, auditLog, endpoint } = options;
-  const onDenied: TlsGateOptions["onDenied"] = (address, error, serverName) => {
-    // The health check has no certificate, and does not ask for access.
-    if (serverName === ONLY_IF_READY && error.includes("did not return a certificate")) return;
-    auditLog?.write(
-      earlyDenial(endpoint === "peer" ? "PeerTLS" : "ClientTLS", address, error.slice(0, MAX_REASON_CHARS)),
-    );
-  };
-  return tls && { ...tls, handshakeTimeoutMs, env, logger, onDenied };
+/** Returns undefined until the first message of TLS is complete. Until then, a connection needs no memory for TLS. */
+function protocolOf(seen: Buffer): "tls" | "check" | "other" | undefined {
+  if (seen[0] !== TLS_HANDSHAKE) return "other";
+  if (seen.length < RECORD_HEAD_BYTES) return undefined;
+  const length = Math.min(RECORD_HEAD_BYTES + seen.readUInt16BE(3), LONGEST_HELLO_BYTES);
+  if (seen.length < length) return undefined;
+  return seen.includes(ONLY_IF_READY) ? "check" : "tls";
 }
 
 /** Two URLs of the same address share a socket if one of them uses TLS and the other does not, as in etcd. */

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 
-export type ThreadName = "password-thread" | "archive-thread" | "hash-thread" | "io-thread";
+export type ThreadName = "password-thread" | "archive-thread" | "hash-thread";
 
 /**
  * The build puts the programs here, so that a thread can start after an upgrade has replaced or removed the files. They are

@@ -10,7 +10,7 @@ import { TlsContext } from "./tls-context.ts";
 const { SSL_OP_NO_TICKET, SSL_OP_NO_RENEGOTIATION } = constants;
 
 type FileKind = keyof TlsFileNames;
-export type Contents = { readonly [Kind in FileKind]?: Buffer };
+type Contents = { readonly [Kind in FileKind]?: Buffer };
 
 /** Files that belong together. */
 interface Part {
@@ -31,8 +31,6 @@ export interface TlsMaterial {
   readonly expiries: readonly Expiry[];
   /** The SHA-256 fingerprints of the certificates in the CA file. */
   readonly trustedCas: readonly string[];
-  /** Another thread makes the same material from these. */
-  readonly contents: Contents;
 }
 
 /**
@@ -128,10 +126,7 @@ function isSame({ kinds }: Part, a: Contents, b: Contents): boolean {
 }
 
 /** Checks the files. OpenSSL would accept some damaged ones silently, and then refuse every connection. */
-export function materialOf(
-  { files: names, protocols, clientCertRequired }: TlsConfig,
-  contents: Contents,
-): TlsMaterial {
+function materialOf({ files: names, protocols, clientCertRequired }: TlsConfig, contents: Contents): TlsMaterial {
   const { cert, key, clientCert, clientKey, trustedCa: ca, crl } = contents;
   checkPair(names.cert, names.key, cert, key);
   checkPair(names.clientCert, names.clientKey, clientCert, clientKey);
@@ -148,7 +143,6 @@ export function materialOf(
     ),
     client: contextOf(clientOptions, ca, revoked, names.clientCert ?? names.cert),
     expiries,
-    contents,
     trustedCas: names.trustedCa && ca ? certificatesIn(names.trustedCa, ca).map((each) => each.fingerprint256) : [],
   };
 }

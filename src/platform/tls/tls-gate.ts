@@ -4,14 +4,13 @@ import type { Env } from "../env.ts";
 import type { Logger } from "../logging/log.ts";
 import { QuietLog } from "../logging/quiet-log.ts";
 import { remoteOf, sourceOf } from "../network/address.ts";
-import { setCommonName } from "./identity.ts";
 import type { ShownCertificate } from "./shown-certificate.ts";
 import { type HostLookup, sourceRefusal } from "./source-check.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
 import { judgeCertificate, NOT_JUDGED, takeCertificate } from "./verdict.ts";
 
 export interface TlsGateOptions {
-  readonly files: Pick<TlsFiles, "config" | "current">;
+  readonly files: TlsFiles;
   /** The protocols for ALPN, the preferred one first. A client that offers only others is refused. */
   readonly protocols?: readonly string[];
   readonly handshakeTimeoutMs: number;
@@ -28,6 +27,16 @@ const LOGGED_REFUSALS = { burst: 100, perSecond: 1 };
 
 /** An error of OpenSSL. `reason` is shorter than the message, which also contains the file and line in OpenSSL. */
 type TlsError = Error & { readonly code?: string; readonly reason?: string };
+
+const commonNames = new WeakMap<Socket, string>();
+
+/**
+ * The common name in the certificate that a gate has accepted, also after the socket has closed. "" if it has none: it belongs
+ * to a user without a name, whom nothing is permitted. Undefined without a verified certificate.
+ */
+export function commonNameOf(socket: Socket): string | undefined {
+  return commonNames.get(socket);
+}
 
 /**
  * Performs the TLS handshake of accepted connections. `secured` is called with the TLS socket after a successful
@@ -105,7 +114,7 @@ export class TlsGate {
   }
 
   #admit(socket: TLSSocket, certificate: ShownCertificate): void {
-    setCommonName(socket, certificate.commonName);
+    commonNames.set(socket, certificate.commonName);
     this.#secured(socket);
   }
 

@@ -22,7 +22,6 @@ import type { Logger } from "../../../src/platform/logging/log.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
 import type { TlsConfig } from "../../../src/platform/tls/tls-config.ts";
-import { forcedThreads } from "../../support/io-threads.ts";
 import type { Secured } from "../../support/secured.ts";
 import { until } from "../../support/until.ts";
 
@@ -122,8 +121,6 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     maxConnections: options.maxConnections ?? 1_000,
     handshakeTimeoutMs: options.handshakeTimeoutMs ?? 10_000,
     tls: secured?.open(logger, options.tls),
-    // A thread has its own clock.
-    threads: options.listenerEnv === undefined ? forcedThreads : undefined,
     env: options.listenerEnv ?? env,
     logger,
   });

@@ -1,5 +1,4 @@
 import { spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -9,8 +8,6 @@ import { Listener, type ListenerOptions } from "../../../src/platform/network/li
 import { peek } from "../../../src/platform/network/peek.ts";
 import { canSharePorts } from "../../../src/platform/network/shared-ports.ts";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
-import { isEncrypted } from "../../../src/platform/tls/identity.ts";
-import { forcedThreads } from "../../support/io-threads.ts";
 import { freePort } from "../../support/ports.ts";
 import { createSecured } from "../../support/secured.ts";
 import { silent as logger } from "../../support/silent-logger.ts";
@@ -29,7 +26,6 @@ const plainOptions: ListenerOptions = {
   endpoint: "client",
   maxConnections: 100,
   handshakeTimeoutMs: 1_000,
-  threads: forcedThreads,
   env: createNodeEnv(),
   logger,
 };
@@ -40,7 +36,7 @@ function create(options: ListenerOptions = { ...plainOptions, tls: { files: secu
   return listener;
 }
 
-const greet = (socket: Socket): void => void socket.end(isEncrypted(socket) ? "over TLS" : "in plain text");
+const greet = (socket: Socket): void => void socket.end("encrypted" in socket ? "over TLS" : "in plain text");
 
 /** Sends some bytes, and resolves with the answer. */
 function ask(socket: Socket): Promise<string> {
@@ -113,10 +109,7 @@ describe("a listener", () => {
     async () => {
       const listener = create({ ...plainOptions, maxIdlePerSource: 3 });
       const [address] = await listener.listen(["http://127.0.0.1:0"], (socket) => {
-        socket.on("data", () => {
-          listener.used(socket);
-          socket.write("an answer");
-        });
+        socket.on("data", () => listener.used(socket));
       });
       if (address?.kind !== "tcp") throw new Error("no TCP address");
       const closed: string[] = [];
@@ -130,7 +123,6 @@ describe("a listener", () => {
       };
       const used = await open("used");
       used.write("a request");
-      await once(used, "data");
       await open("other address", "127.0.0.2");
       for (const name of ["1", "2", "3"]) await open(name);
       expect(listener.connectionCount).toBe(5);

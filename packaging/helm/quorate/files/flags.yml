@@ -110,7 +110,6 @@
 - initial-cluster-state
 - initial-cluster-token
 - initial-election-tick-advance
-- io-threads
 - join
 - join-token-file
 - key-file

@@ -1,8 +1,9 @@
 import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import type { Intake } from "../../../api/caller.ts";
 import { Budget } from "../../../platform/budget.ts";
 import { hostOf, remoteOf } from "../../../platform/network/address.ts";
-import { commonNameOf, isEncrypted } from "../../../platform/tls/identity.ts";
+import { commonNameOf } from "../../../platform/tls/tls-gate.ts";
 import { failureFields } from "../../failure-fields.ts";
 import type { ConnectionRoom } from "../../unread-responses.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
@@ -43,7 +44,7 @@ export class ClientAccount implements Intake {
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
     this.connectedAt = server.env.now();
-    this.isEncrypted = isEncrypted(socket);
+    this.isEncrypted = socket instanceof TLSSocket;
     this.room = server.unread.open(this.peer, () => this.disconnect());
     this.certificateName = commonNameOf(socket);
     this.resets = new Budget(limits.resets);
