@@ -47,11 +47,19 @@ export class HandshakeQueue {
     const source = socket.remoteAddress ?? "";
     const own = this.#waiting.get(source) ?? [];
     const stopReading = closeWhenAbandoned(socket);
+    // While the newest go first, a connection in the middle of the queue is never reached.
+    const remove = (): void => {
+      const at = own.indexOf(waiting);
+      if (at >= 0) own.splice(at, 1);
+    };
     const begin = (): void => {
+      socket.off("close", remove);
       stopReading();
       start();
     };
-    own.push({ socket, since: this.#env.now(), start: begin });
+    const waiting = { socket, since: this.#env.now(), start: begin };
+    socket.once("close", remove);
+    own.push(waiting);
     this.#waiting.set(source, own);
     this.#hasGrown = true;
     this.#schedule();
@@ -88,7 +96,6 @@ export class HandshakeQueue {
 
   #startNext(): void {
     for (const [source, own] of this.#waiting) {
-      while (own[0]?.socket.destroyed) own.shift();
       const isStale = this.#env.now() - (own[0]?.since ?? 0) > STALE_MS;
       const next = isStale ? own.pop() : own.shift();
       // Moves the source address to the end.

@@ -64,6 +64,18 @@ test("after a long wait, the newest connection goes first, and the others follow
   expect(started).toEqual(["new", "old", "oldest"]);
 });
 
+test("connections that close behind a waiting one leave the queue at once", async () => {
+  const env = new FakeEnv();
+  const queue = new HandshakeQueue(env);
+  let started = 0;
+  const sockets = Array.from({ length: 100 }, () => new Socket());
+  for (const socket of sockets) queue.add(socket, () => started++);
+  await Promise.all(sockets.slice(1).map((socket) => once(socket.destroy(), "close")));
+  await env.turn();
+  await env.turn();
+  expect([started, await env.turn()]).toEqual([1, false]);
+});
+
 test("a client that leaves while it waits gets no handshake, and one that stays keeps its bytes", async () => {
   const env = new FakeEnv();
   const queue = new HandshakeQueue(env);
