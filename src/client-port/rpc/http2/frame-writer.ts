@@ -4,6 +4,9 @@ import { Flag, FRAME_HEAD_BYTES, FrameType, INITIAL } from "./protocol.ts";
 const BUFFER_BYTES = 64 << 10;
 /** Idle connections have no buffer. This many free buffers are kept for connections that become busy. */
 const POOLED_BUFFERS = 64;
+/** One event makes hundreds of connections busy in the same turn, but each needs only a small buffer. */
+const SMALL_BUFFER_BYTES = 4 << 10;
+const POOLED_SMALL_BUFFERS = 1_024;
 /**
  * A longer payload is passed to the socket without a copy. A shorter one costs less to copy than to write separately.
  */
@@ -12,16 +15,36 @@ const VIEW_BYTES = 4 << 10;
 const SHARED_FRAME_BYTES = 4 << 10;
 const NONE: Buffer = Buffer.alloc(0);
 
-/** The free output buffers of a server. */
-export class BufferPool {
+class FreeBuffers {
+  readonly #bytes: number;
+  readonly #most: number;
   readonly #free: Buffer[] = [];
 
+  constructor(bytes: number, most: number) {
+    this.#bytes = bytes;
+    this.#most = most;
+  }
+
   take(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES);
+    return this.#free.pop() ?? Buffer.allocUnsafeSlow(this.#bytes);
   }
 
   give(buffer: Buffer): void {
-    if (this.#free.length < POOLED_BUFFERS) this.#free.push(buffer);
+    if (this.#free.length < this.#most) this.#free.push(buffer);
+  }
+}
+
+/** The free output buffers of a server. */
+export class BufferPool {
+  readonly #small = new FreeBuffers(SMALL_BUFFER_BYTES, POOLED_SMALL_BUFFERS);
+  readonly #large = new FreeBuffers(BUFFER_BYTES, POOLED_BUFFERS);
+
+  take(isSmall = false): Buffer {
+    return (isSmall ? this.#small : this.#large).take();
+  }
+
+  give(buffer: Buffer): void {
+    (buffer.length === SMALL_BUFFER_BYTES ? this.#small : this.#large).give(buffer);
   }
 }
 
@@ -42,6 +65,8 @@ export class FrameWriter {
   /** If buffer[#start, #at) ends with a DATA frame: its stream and the size of its payload. Otherwise the stream is 0. */
   #dataStreamId = 0;
   #dataBytes = 0;
+  /** The size of the last write, which suggests that of the next. */
+  #flushedBytes = 0;
 
   /**
    * Releases the buffer if the socket was still writing when `flush` returned. After an error, the buffer is not
@@ -143,6 +168,7 @@ export class FrameWriter {
     if (!this.hasOutput || socket.destroyed || socket.writableEnded) return;
     this.#cut();
     const parts = this.#parts;
+    this.#flushedBytes = this.#partBytes;
     this.#parts = [];
     this.#partBytes = 0;
     const last = parts.pop() as Buffer;
@@ -186,7 +212,7 @@ export class FrameWriter {
     if (this.#buffer.length - this.#at >= bytes) return;
     this.#cut();
     // The old buffer is not reused, because the socket or #parts still refers to it.
-    this.#buffer = this.#pool.take();
+    this.#buffer = this.#pool.take(!this.hasOutput && Math.max(bytes, this.#flushedBytes) <= SMALL_BUFFER_BYTES);
     this.#start = 0;
     this.#at = 0;
   }
