@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
+import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "esbuild";
 import { plant } from "../simulator/mutants/bundle.ts";
 import { LAST_RELEASE, releasedCommand } from "../support/released-version.ts";
@@ -55,7 +56,8 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
   const folder = mkdtempSync(join(BUILDS, "build-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   const outfile = join(folder, "member.cjs");
-  const threads = { "password-thread": readFileSync(join(root, "dist/threads/password-thread.js"), "utf8") };
+  const passwordThread = readFileSync(join(root, "dist/threads/password-thread.js"));
+  const threads = { "password-thread": gzipSync(passwordThread).toString("base64") };
   await build({
     absWorkingDir: root,
     entryPoints: ["src/main.ts"],
