@@ -400,6 +400,7 @@ export class Connection {
   /** Makes later requests log in again or use another member, if the error calls for it. */
   #recordFailure(error: RequestError, { endpoint, credentials }: Origin): void {
     if (this.renewsLogin(error, credentials)) return;
+    if (error.code === "DeadlineExceeded") this.#login.doubt(credentials, endpoint, this.timeoutMs, this.closed);
     if (BROKEN_STREAM.has(error.code) || OF_ONE_MEMBER.has(error.reason)) this.#endpoints.avoid(endpoint);
   }
 

@@ -27,6 +27,8 @@ const ANONYMOUS = credentialsOf(undefined);
 /** The pauses after failed logins. Each check of a password is expensive, and all requests and watches of a client ask for one. */
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 1_000;
+/** Timeouts usually have other causes than the token, so they rarely cause a login. */
+const DOUBT_EVERY_MS = 10_000;
 
 interface Failure {
   readonly error: RequestError;
@@ -41,6 +43,7 @@ export class Login {
   #running: Promise<Credentials> | undefined;
   #asking: Promise<User> | undefined;
   #hasLoggedIn = false;
+  #doubtedAt = Number.NEGATIVE_INFINITY;
   /** Of the latest login, if its credentials were wrong. */
   #failure: Failure | undefined;
 
@@ -82,6 +85,16 @@ export class Login {
     if (this.#user === undefined) return false;
     if (this.#current === refused) this.#current = undefined;
     return true;
+  }
+
+  /**
+   * Logs in again in the background, after a request has timed out. A simple token contains an index of the log, and etcd waits until it
+   * has applied that index. After a restore, that may never happen. If the login fails, the token stays in use.
+   */
+  doubt(used: Credentials, endpoint: Endpoint, timeoutMs: number, closed: AbortSignal): void {
+    if (used !== this.#current || used.name === undefined || steadyNow() - this.#doubtedAt < DOUBT_EVERY_MS) return;
+    this.#doubtedAt = steadyNow();
+    this.run(endpoint, timeoutMs, closed).catch(() => undefined);
   }
 
   /** Whether the program now names another user than the one who was denied. The next request then logs in again. */
