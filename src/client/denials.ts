@@ -22,12 +22,16 @@ export function isDenial(error: unknown): error is RequestError {
   return error instanceof RequestError && (isDenied(error) || error.reason === "userEmpty" || isFailedLogin(error));
 }
 
-/** Also finds a denial that the program has wrapped in its own error. */
-export function denialIn(error: unknown): RequestError | undefined {
+/** The error and all its causes. A program may wrap the error of a request in its own. */
+export function withCauses(error: unknown): unknown[] {
   const chain = new Set([error]);
   // The loop also visits what it adds, and the set ends a cycle.
   for (const link of chain) chain.add((link as Error | undefined)?.cause);
-  return [...chain].find(isDenial);
+  return [...chain];
+}
+
+export function denialIn(error: unknown): RequestError | undefined {
+  return withCauses(error).find(isDenial);
 }
 
 /** The denials with which a task has given up. A task around it must not begin another wait. */

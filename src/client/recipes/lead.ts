@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { onAbort, pause, settledWithin } from "../abortable.ts";
 import type { Condition } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
-import { Denials, denialIn } from "../denials.ts";
+import { Denials, denialIn, withCauses } from "../denials.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import type { Pair } from "../pair.ts";
 import { writesEnded } from "../pending-writes.ts";
@@ -163,12 +163,8 @@ async function probe(isFirst: () => Promise<boolean>, isLeading: () => boolean, 
   }
 }
 
-/** The function of the program may wrap the error of a request in its own. */
 function isCausedByOutage(error: unknown): error is Error {
-  const chain = new Set([error]);
-  // The loop also visits what it adds, and the set ends a cycle.
-  for (const link of chain) chain.add((link as Error | undefined)?.cause);
-  return [...chain].some(isCurable);
+  return withCauses(error).some(isCurable);
 }
 
 /** Each library has its own error for an aborted signal, so no error may end the program here. But it may also be a bug. */
