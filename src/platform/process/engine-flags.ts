@@ -27,24 +27,19 @@ export function sizeFlags(engine: Engine): string[] {
   return [`--max-semi-space-size=${young}`, ...(limit > 0 ? [`--max-old-space-size=${limit}`] : [])];
 }
 
-/** Flags that V8 reads whenever it decides. */
+/**
+ * Flags that V8 reads whenever it decides. Do not add `--incremental-marking-...-trigger`. In Node 24, these ignore buffers, so V8
+ * reaches its limit without having begun to mark. It then stops the member for a whole collection, and discards the compiled code.
+ */
 export function tuningFlags(engine: Engine): string[] {
   if (!isTested(engine)) return [];
-  // Never allocate the objects of a request among the long-lived ones. V8 can decide that in the first seconds, if many
-  // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
-  const flags = ["--no-allocation-site-pretenuring"];
-
-  // Between two bursts, no object of a request is alive. A collection would drop their shapes, and the code compiled for them.
-  flags.push("--retain-maps-for-n-gc=1000");
-
-  // Start a collection of the whole heap when 80 % of the free room is taken, and finish it at 95 %. V8's defaults start
-  // one every few seconds in a small heap. Not below a limit of 1 GiB: there, memory outside the heap forces
-  // collections that do not run in steps.
-  const heapMib = heapMibIn(engine.options) ?? defaultHeapMib(engine);
-  if (heapMib >= 928) {
-    flags.push("--incremental-marking-soft-trigger=80", "--incremental-marking-hard-trigger=95");
-  }
-  return flags;
+  return [
+    // Never allocate the objects of a request among the long-lived ones. V8 can decide that in the first seconds, if many
+    // requests wait at that moment. Then all later ones cost up to twice the processor time and latency.
+    "--no-allocation-site-pretenuring",
+    // Between two bursts, no object of a request is alive. A collection would drop their shapes, and the code compiled for them.
+    "--retain-maps-for-n-gc=1000",
+  ];
 }
 
 /** The heap limit that these options of Node set. */

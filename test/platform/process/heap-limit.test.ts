@@ -86,7 +86,7 @@ describe("the heap limit of a member", () => {
 });
 
 describe("the flags of bin/quorate", () => {
-  const flagsFor = (version: string, options = "") => tuningFlags({ ...thisEngine(options), version });
+  const flagsFor = (version: string) => tuningFlags({ ...thisEngine(""), version });
 
   test("this version of Node accepts them without a warning", () => {
     const flags = engineFlags(join(bin, "quorate"));
@@ -98,11 +98,5 @@ describe("the flags of bin/quorate", () => {
     expect(flagsFor("v99.0.0")).toEqual([]);
     for (const major of [20, 22, 24, 26])
       expect(flagsFor(`v${major}.19.0`)).toContain("--no-allocation-site-pretenuring");
-  });
-
-  test.runIf(process.platform === "linux")("late garbage collections require a heap limit of 1 GiB", () => {
-    const late = "--incremental-marking-soft-trigger=80";
-    expect(flagsFor("v22.1.0", "--max-old-space-size=300")).not.toContain(late);
-    expect(flagsFor("v22.1.0", "--max_old_space_size=3000 --enable-source-maps")).toContain(late);
   });
 });
