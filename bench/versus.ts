@@ -108,8 +108,12 @@ async function inTurns(
   try {
     const run = async ({ servers, begin }: Side, how: MeasureOptions): Promise<Run> =>
       measure(servers, workload, { ...how, token: await begin?.() }, signal, generator);
-    for (const side of [ours, theirs]) await run(side, options);
+    for (const side of [ours, theirs]) await run(side, { ...options, warmUpSeconds: 0 });
     const turn = { ...options, warmUpSeconds: TURN_WARM_UP_SECONDS, isFilled: true };
+    // The warm-up has turns too. After some idle seconds, V8 shrinks its heap and discards compiled code.
+    for (let seconds = 0; seconds < options.warmUpSeconds; seconds += options.seconds) {
+      for (const side of [ours, theirs]) await run(side, turn);
+    }
     const pairs: { readonly our: Run; readonly their: Run }[] = [];
     for (let round = 1; round <= options.rounds; round++) {
       signal.throwIfAborted();
