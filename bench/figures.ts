@@ -17,7 +17,7 @@ import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.t
 /** Each program, and the minutes that it takes on two cores. The program of `comparison` writes its section itself. */
 const SECTIONS = {
   production: ["production.ts --picture bench/production.svg", 10],
-  fleet: ["fleet.ts", 3],
+  fleet: ["fleet.ts", 6],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   everyday: ["everyday.ts", 6],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],

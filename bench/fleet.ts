@@ -18,14 +18,14 @@ in turn. A modest client puts 20 times a second throughout. Needs Linux, Go, \`n
 Exits with 1 if Quorate loses a session, fails a put, or does not finish.
 ${STORE_USAGE}
   --agents N         the size of the fleet (3000)
-  --limit S          the time for both phases of one store (80)`;
+  --limit S          the time for both phases of one store (180)`;
 
 function readOptions() {
   const { values } = parseArgs({
     options: {
       ...STORE_OPTIONS,
       agents: { type: "string", default: "3000" },
-      limit: { type: "string", default: "80" },
+      limit: { type: "string", default: "180" },
     },
   });
   return { storeChoice: values, size: wholeNumber("agents", values.agents), limit: wholeNumber("limit", values.limit) };

@@ -222,6 +222,7 @@ export async function createNodeHost(
     answerPeers: (handler) => {
       listener.handle = handler;
     },
+    clientCounts: () => ports.clientCounts(),
     sendClientsOn: () => ports.sendClientsOn(),
     openPorts,
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),

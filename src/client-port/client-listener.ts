@@ -85,6 +85,10 @@ export class ClientListener {
     return this.#listener.connectionCount;
   }
 
+  get waitingHandshakes(): number {
+    return this.#listener.waitingHandshakes;
+  }
+
   async listen(addresses: ClientAddresses): Promise<void> {
     const position = this.#servings.push(this.#servingOf(addresses)) - 1;
     this.addresses.push(await this.#listener.listen(addresses.urls, (socket) => this.#serve(socket, position)));

@@ -1,4 +1,5 @@
 import type { Config } from "../config/config.ts";
+import type { ClientCounts } from "../member/cluster/reconnections.ts";
 import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
@@ -126,6 +127,11 @@ export class MemberPorts {
       this.#listeners?.clients.replace(absentClientServers(config, options), graceMs),
       this.#listeners?.metrics.replace(absentMetricsServers(config, options), graceMs),
     ]);
+  }
+
+  clientCounts(): ClientCounts {
+    const { connectionCount = 0, waitingHandshakes = 0 } = this.#listeners?.clients ?? {};
+    return { connections: connectionCount, waitingHandshakes };
   }
 
   /** See Host.sendClientsOn. */

@@ -11,6 +11,7 @@ import type { AccessControl } from "./auth/access-control.ts";
 import { ClientWrites } from "./client-writes.ts";
 import type { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { downgrade } from "./cluster/downgrade.ts";
+import type { Reconnections } from "./cluster/reconnections.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
@@ -35,6 +36,7 @@ export interface MemberParts {
   readonly cluster: ClusterKeeper;
   readonly rescue: Rescue;
   readonly restart: RestartCheck;
+  readonly reconnections: Reconnections;
   readonly peers: KnownPeers;
   readonly settings: SettingsCheck;
   readonly roles: RoleListeners;

@@ -32,6 +32,7 @@ import { AccessControl } from "./auth/access-control.ts";
 import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
+import { type ClientCounts, Reconnections } from "./cluster/reconnections.ts";
 import { stallsText } from "./cluster/resignation.ts";
 import { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
@@ -67,6 +68,8 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   readonly passwords: Passwords;
   readonly auditLog?: AuditOutput | undefined;
   readonly entryDeaths?: Part | undefined;
+  /** Only for a real client port. */
+  readonly clientCounts?: () => ClientCounts;
   /** The default has the settings of the configuration, without certificate authorities. */
   readonly sharedSettings?: SettingsCheck["own"];
   /** That of `config.archive`. */
@@ -102,6 +105,8 @@ export interface Member {
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
   readonly withdraw: Replicator["withdraw"];
+  /** Resolves when the other members can take over the clients of this member, or after a time limit. */
+  awaitReconnections(): Promise<void>;
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -195,6 +200,7 @@ function createParts(
     replicator,
     rescue: new Rescue(replicator, { wal: data.wal, databases: upkeep.databases, retirement: deps.retirement }),
     restart,
+    reconnections: new Reconnections(replicator, deps.clientCounts),
     peers,
     settings,
     audit,
@@ -268,6 +274,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     campaign: () => replicator.enqueue({ kind: "campaign" }),
     extendLease: (id) => leases.clock.extend(id),
     expireLeases: () => leases.clock.expire(),
+    awaitReconnections: () => parts.reconnections.wait(),
     handOver: async () => {
       upkeep.stopCompacting();
       cluster.priorities.stop();
@@ -338,7 +345,7 @@ function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { dis
 }
 
 function routesOf(
-  { replicator, access, leases, upkeep, cluster, archiver, audit, settings }: MemberParts,
+  { replicator, access, leases, upkeep, cluster, archiver, audit, settings, reconnections }: MemberParts,
   copies: Copies,
 ): PeerHttpHandler {
   const { config, env } = replicator;
@@ -346,6 +353,7 @@ function routesOf(
   const donor = new Donor(replicator, cluster.ready, () => upkeep.corruptionAlarm.isCorrupt);
   return createPeerRoutes({
     settings,
+    reconnections,
     archiver,
     donate: (to, neededIndex) => donor.donate(to, neededIndex),
     copies: (path) => copies.handle(path),

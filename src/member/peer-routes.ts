@@ -24,6 +24,7 @@ import type { Cluster } from "../state/machine.ts";
 import { VERSION } from "./cluster/cluster-version.ts";
 import { PROMOTION, promotionFailure } from "./cluster/membership.ts";
 import { STANDING, type Standing } from "./cluster/priorities/standing.ts";
+import { HANDSHAKES, type Reconnections } from "./cluster/reconnections.ts";
 import { STALLS } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
@@ -61,6 +62,7 @@ export interface PeerRouteDeps {
   /** Only a member with --archive has its routes. */
   readonly archiver?: { readonly report: Report } | undefined;
   readonly settings: Pick<SettingsCheck, "answer">;
+  readonly reconnections: Pick<Reconnections, "answer">;
   readonly versions: () => Versions;
 }
 
@@ -135,6 +137,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
     serveJson(SETTINGS, () => deps.settings.answer()),
+    serveJson(HANDSHAKES, () => deps.reconnections.answer()),
     serveJson(SERVICE, () => deps.service.answer()),
     serveJson(LINKS, () => deps.service.testLinks()),
     serve(REACH, async ({ body }) => json(JSON.stringify(await deps.service.testReach(body)))),

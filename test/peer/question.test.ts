@@ -9,6 +9,7 @@ import { SETTINGS } from "../../src/config/settings-question.ts";
 import { VERSION } from "../../src/member/cluster/cluster-version.ts";
 import { PROMOTION } from "../../src/member/cluster/membership.ts";
 import { STANDING } from "../../src/member/cluster/priorities/standing.ts";
+import { HANDSHAKES } from "../../src/member/cluster/reconnections.ts";
 import { STALLS } from "../../src/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../src/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../src/member/leases/renewal-batch.ts";
@@ -52,6 +53,12 @@ const rows: Record<string, Row> = {
     invalid: CUT_PROTOBUF,
   },
   ECHO: { question: ECHO, valid: "...", answer: Buffer.from("...") },
+  HANDSHAKES: {
+    question: HANDSHAKES,
+    valid: (member) => ({ member, waiting: 3 }),
+    answer: { waiting: 3 },
+    invalid: "{}",
+  },
   HASH: {
     question: HASH,
     valid: '{"header":{"revision":3},"hash":7,"compact_revision":-1}',

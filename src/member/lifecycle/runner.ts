@@ -143,7 +143,7 @@ export class MemberRunner {
   /** Sends the clients on, transfers the leadership if possible, and stops. Resolves when all data is on disk. Rejects if the disk hangs. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#current.incarnation.autopilot?.waitForTurn();
+    await Promise.all([this.#current.incarnation.autopilot?.waitForTurn(), this.member?.awaitReconnections()]);
     this.#setState("stopping");
     await this.#deps.sendClientsOn?.();
     await this.member?.handOver();

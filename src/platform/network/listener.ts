@@ -89,6 +89,10 @@ export class Listener {
     return this.#sockets.size;
   }
 
+  get waitingHandshakes(): number {
+    return this.#handshakes.length;
+  }
+
   /**
    * `serve` is called for each connection, after its TLS handshake if it has one. Resolves with the addresses of the
    * URLs. Instead of port 0, they have the port that the system has chosen. If it cannot listen on one of the URLs, it

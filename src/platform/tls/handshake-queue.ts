@@ -42,6 +42,12 @@ export class HandshakeQueue {
     this.#env = env;
   }
 
+  get length(): number {
+    let length = 0;
+    for (const own of this.#waiting.values()) length += own.length;
+    return length;
+  }
+
   /** The socket must be paused. `start` gets it paused, with all its bytes. */
   add(socket: Socket, start: () => void): void {
     const source = socket.remoteAddress ?? "";
