@@ -106,7 +106,7 @@ export interface Member {
   expireLeases(): Promise<void>;
   readonly withdraw: Replicator["withdraw"];
   /** Resolves when the other members can take over the clients of this member, or after a time limit. */
-  awaitReconnections(): Promise<void>;
+  readonly awaitReconnections: Reconnections["wait"];
   /**
    * First half of a stop. Transfers the leadership if possible, and ends the removal of compacted revisions together with
    * the calls that wait for it. All other calls are still served.
@@ -175,6 +175,7 @@ function createParts(
   const copies = createCopies(replicator, upkeep, deps);
   const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replicator, deps);
+  const isServing = (): boolean => !cluster.departure.isLeaving && cluster.service.refusal === undefined;
   const peers = new KnownPeers(replicator);
   const settings = new SettingsCheck(replicator, peers, deps.sharedSettings ?? (() => sharedSettings(config)));
   const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);
@@ -200,7 +201,7 @@ function createParts(
     replicator,
     rescue: new Rescue(replicator, { wal: data.wal, databases: upkeep.databases, retirement: deps.retirement }),
     restart,
-    reconnections: new Reconnections(replicator, deps.clientCounts),
+    reconnections: new Reconnections(replicator, isServing, deps.clientCounts),
     peers,
     settings,
     audit,
@@ -274,7 +275,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     campaign: () => replicator.enqueue({ kind: "campaign" }),
     extendLease: (id) => leases.clock.extend(id),
     expireLeases: () => leases.clock.expire(),
-    awaitReconnections: () => parts.reconnections.wait(),
+    awaitReconnections: (signalAt) => parts.reconnections.wait(signalAt),
     handOver: async () => {
       upkeep.stopCompacting();
       cluster.priorities.stop();

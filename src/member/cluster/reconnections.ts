@@ -1,5 +1,5 @@
 import { hexId } from "../../api/ids.ts";
-import { ask, type Question } from "../../peer/question.ts";
+import { askWithin, type UntimedQuestion } from "../../peer/question.ts";
 import { count, parseAs, shape, text } from "../../platform/json-shape.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
@@ -24,10 +24,9 @@ export interface HandshakesAnswer {
 
 const isHandshakesAnswer = shape<HandshakesAnswer>({ member: text, waiting: count });
 
-export const HANDSHAKES: Question<HandshakesAnswer> = {
+export const HANDSHAKES: UntimedQuestion<HandshakesAnswer> = {
   method: "GET",
   path: "/quorate/handshakes",
-  timeoutMs: (electionMs) => electionMs,
   limits: { maxResponseBytes: 1_024 },
   read: ({ body }) => parseAs(isHandshakesAnswer, body),
   authorOf: ({ member }) => member,
@@ -42,10 +41,16 @@ export const HANDSHAKES: Question<HandshakesAnswer> = {
  */
 export class Reconnections {
   readonly #replicator: Replicator;
+  readonly #isServing: () => boolean;
   readonly #clients: () => ClientCounts;
 
-  constructor(replicator: Replicator, clients: () => ClientCounts = () => ({ connections: 0, waitingHandshakes: 0 })) {
+  constructor(
+    replicator: Replicator,
+    isServing: () => boolean,
+    clients: () => ClientCounts = () => ({ connections: 0, waitingHandshakes: 0 }),
+  ) {
     this.#replicator = replicator;
+    this.#isServing = isServing;
     this.#clients = clients;
   }
 
@@ -53,11 +58,12 @@ export class Reconnections {
     return { member: hexId(this.#replicator.memberId), waiting: this.#clients().waitingHandshakes };
   }
 
-  /** The member serves its clients meanwhile. */
-  async wait(): Promise<void> {
-    const { env, log, scope } = this.#replicator;
-    const endAt = env.now() + LONGEST_WAIT_MS;
-    for (let round = 0; env.now() < endAt && this.#servesFleet() && (await this.#hasBusyPeer()); round++) {
+  /** `signalAt` is when the member was told to stop. A wait for its turn counts towards the time that its supervisor allows. */
+  async wait(signalAt: number): Promise<void> {
+    const { env, log, scope, config } = this.#replicator;
+    const allowedMs = Math.max(LONGEST_WAIT_MS, config.join?.stopWaitMs ?? 0);
+    const endAt = Math.min(env.now() + LONGEST_WAIT_MS, signalAt + allowedMs);
+    for (let round = 0; env.now() < endAt && this.#servesFleet() && (await this.#hasBusyPeer(endAt)); round++) {
       if (round === 0)
         log.info({ "at-most-ms": LONGEST_WAIT_MS }, "waiting until clients have reconnected to the other members");
       await scope.sleep(PAUSE_MS);
@@ -66,14 +72,21 @@ export class Reconnections {
 
   #servesFleet(): boolean {
     const { scope, withdrawn } = this.#replicator;
+    if (scope.hasEnded || withdrawn.aborted || !this.#isServing()) return false;
     const { connections, waitingHandshakes } = this.#clients();
-    return !scope.hasEnded && !withdrawn.aborted && connections - waitingHandshakes >= FLEET_CONNECTIONS;
+    return connections - waitingHandshakes >= FLEET_CONNECTIONS;
   }
 
-  async #hasBusyPeer(): Promise<boolean> {
-    const { machine, transport } = this.#replicator;
-    const connected = machine.cluster.members().filter(({ id }) => transport.activeSince(id) !== undefined);
-    const outcomes = await Promise.all(connected.map(({ id }) => ask(this.#replicator, id, HANDSHAKES)));
+  async #hasBusyPeer(endAt: number): Promise<boolean> {
+    const { env, machine, transport, electionMs, hasReplicaRole } = this.#replicator;
+    // Replicas have clients of their own.
+    const peers = machine.cluster
+      .members()
+      .filter(({ id, role }) => (role === "replica") === hasReplicaRole && transport.activeSince(id) !== undefined);
+    const timeoutMs = Math.min(electionMs, endAt - env.now());
+    const outcomes = await Promise.all(
+      peers.map(({ id }) => askWithin(this.#replicator, id, HANDSHAKES, { timeoutMs })),
+    );
     // A crowd of handshakes can also delay the answer. A peer that has failed soon loses its connection.
     return outcomes.some((outcome) =>
       outcome.kind === "answered"

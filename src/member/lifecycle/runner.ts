@@ -140,10 +140,15 @@ export class MemberRunner {
     return this.#current.incarnation.member;
   }
 
-  /** Sends the clients on, transfers the leadership if possible, and stops. Resolves when all data is on disk. Rejects if the disk hangs. */
+  /**
+   * Waits until the other members can take over, sends the clients on, transfers the leadership if possible, and stops. Resolves when
+   * all data is on disk. Rejects if the disk hangs.
+   */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all([this.#current.incarnation.autopilot?.waitForTurn(), this.member?.awaitReconnections()]);
+    const signalAt = this.#deps.env.now();
+    await this.#current.incarnation.autopilot?.waitForTurn();
+    await this.member?.awaitReconnections(signalAt);
     this.#setState("stopping");
     await this.#deps.sendClientsOn?.();
     await this.member?.handOver();

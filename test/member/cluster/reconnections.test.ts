@@ -17,6 +17,10 @@ function stopping(changes: object = {}) {
     status: 200,
     failure: undefined as PeerCallError | undefined,
     isPeerActive: true,
+    peerRole: "voter" as const,
+    isServing: true,
+    turnTookMs: 0,
+    stopWaitMs: 0,
     ...changes,
   };
   const request = async () => {
@@ -28,14 +32,21 @@ function stopping(changes: object = {}) {
     env,
     memberId: 1n,
     electionMs: 1_000,
+    hasReplicaRole: false,
+    config: { join: state },
     scope: { signal: new AbortController().signal, sleep: (ms: number) => sleep(env, ms) },
     withdrawn: new AbortController().signal,
     log: silent,
-    machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n)]) },
+    machine: { cluster: clusterOf(() => [memberOf(1n), memberOf(2n, { role: state.peerRole })]) },
     transport: { request, activeSince: (id: bigint) => (id === 2n && state.isPeerActive ? 1 : undefined) },
   };
   let isOver = false;
-  void new Reconnections(replicator as unknown as Replicator, () => state).wait().then(() => (isOver = true));
+  const reconnections = new Reconnections(
+    replicator as unknown as Replicator,
+    () => state.isServing,
+    () => state,
+  );
+  void reconnections.wait(env.now() - state.turnTookMs).then(() => (isOver = true));
   const isOverAfter = async (ms: number) => {
     await env.advance(ms);
     return isOver;
@@ -50,9 +61,14 @@ test("a member with a fleet waits until its peer has done the handshakes", async
   expect(await isOverAfter(500)).toBe(true);
 });
 
-test("the wait ends after 20 s", async () => {
-  const { isOverAfter } = stopping();
-  expect([await isOverAfter(19_500), await isOverAfter(1_000)]).toEqual([false, true]);
+test.each([
+  { turnTookMs: 0, stopWaitMs: 0, limitMs: 20_000 },
+  { turnTookMs: 15_000, stopWaitMs: 20_000, limitMs: 5_000 },
+  { turnTookMs: 300_000, stopWaitMs: 575_000, limitMs: 20_000 },
+  { turnTookMs: 572_000, stopWaitMs: 575_000, limitMs: 3_000 },
+])("after $turnTookMs ms for its turn, with --stop-wait $stopWaitMs, it waits $limitMs ms", async (row) => {
+  const { isOverAfter } = stopping(row);
+  expect([await isOverAfter(row.limitMs - 500), await isOverAfter(1_000)]).toEqual([false, true]);
 });
 
 test("a peer that does not answer in time counts as busy, until it loses its connection", async () => {
@@ -66,6 +82,8 @@ test.each([
   ["it has few clients", { connections: 499 }],
   ["its own clients still wait for their handshakes", { waitingHandshakes: 2_900 }],
   ["its peer runs etcd or an earlier release", { status: 404 }],
+  ["it refuses its clients", { isServing: false }],
+  ["the busy peer is a replica", { peerRole: "replica" }],
   ["its peer is down", { isPeerActive: false }],
 ])("a member stops at once if %s", async (_, changes) => {
   expect(await stopping(changes).isOverAfter(1)).toBe(true);
