@@ -17,7 +17,7 @@ export interface Archive {
   /** Returns the next names in a folder that are greater than `after`, in ascending order. "" is the top. */
   list(folder: string, after: string): Promise<Page>;
   /**
-   * Resolves when the store says that the object is durable. It appears as a whole or not at all. Only names that end in `.gz` or
+   * Resolves when the storage says that the object is durable. It appears as a whole or not at all. Only names that end in `.gz` or
    * `.br` are compressed and encrypted. An encrypted object gets the ending `.age`.
    */
   put(path: string, content: AsyncIterable<Uint8Array>): Promise<Stored>;

@@ -67,7 +67,7 @@ export function explained(
   const failure = (advice: string, remedy?: StoreError["remedy"]) =>
     new StoreError(`${head}${said && said !== code ? ` (${said})` : ""}: ${advice}`, code, remedy);
   if (BUSY.test(code) || (status >= 500 && status !== 501) || status === 429 || status === 408) {
-    return failure(`if this continues, check the store and ${route}`, "wait");
+    return failure(`if this continues, check the storage and ${route}`, "wait");
   }
   if (code === "NoSuchBucket") return failure(`there is no such bucket: create it, or check its name and ${route}`);
   if (code === "InvalidObjectState") return failure("the object is in cold storage");

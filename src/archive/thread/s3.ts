@@ -160,7 +160,7 @@ async function* bytesFrom(from: number, body: Readable, { start, size }: Extent,
     if (position < from || position !== (size ?? position)) throw new Error("the object has another size");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const problem = `${request} ends after ${position} bytes (${code ?? message}): check the store and the network`;
+    const problem = `${request} ends after ${position} bytes (${code ?? message}): check the storage and the network`;
     throw new StoreError(problem, "", position > (size ?? position) ? undefined : "wait");
   }
 }

@@ -19,7 +19,7 @@ const WORDS = new Map<string, Words>(
       ifIgnored:
         "A leader with this problem archives nothing. After the loss of all disks, the writes of that time are gone.",
       nextStep:
-        "Check --archive, the store, and the AWS_* variables or the mount of these members. The members retry by themselves.",
+        "Check --archive, its storage, and the AWS_* variables or the mount of these members. The members retry by themselves.",
       manual: UNUSABLE,
     },
     unshared: {
@@ -45,7 +45,7 @@ const WORDS = new Map<string, Words>(
       title: "The verification of the archive has failed",
       ifIgnored: "A restore may fail, and old objects are not pruned.",
       nextStep:
-        "Save a snapshot with `quorate backup`. The leader uploads a new base by itself. If the problem stays, check the store.",
+        "Save a snapshot with `quorate backup`. The leader uploads a new base by itself. If the problem stays, check the storage of the archive.",
       manual: UNVERIFIED,
     },
     clock: {
@@ -56,7 +56,7 @@ const WORDS = new Map<string, Words>(
     },
     retention: {
       title: "The archive is not pruned",
-      ifIgnored: "The backup goes on, but the archive grows until its store is full.",
+      ifIgnored: "The backup goes on, but the archive grows until its storage is full.",
       nextStep: "Start, upgrade or remove the member whose retention is unknown.",
       manual: "backup.md#verification-pruning-and-their-cost",
     },
