@@ -14,6 +14,7 @@ import { restoreMachine } from "../datadir/start/restored-machine.ts";
 import { isKeyValueEntry } from "../state/entry.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { UnknownCommandError } from "../state/unknown-command.ts";
+import { bumpOfSnapshot } from "./bump-revision.ts";
 import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./etcd-directory.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { fillFrom, warnIfRemoved } from "./restore.ts";
@@ -37,7 +38,8 @@ const START_IT_ONCE =
   "restore";
 
 async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made> {
-  const { source, config, etcdWalDir, bumpRevision } = args;
+  const { source, config, etcdWalDir } = args;
+  const bump = bumpOfSnapshot(args, deps);
   const { sourceDisk } = deps;
   const etcd = await findEtcd(sourceDisk, source, etcdWalDir);
   await refuseRunning(etcd);
@@ -47,7 +49,7 @@ async function importDirectory(args: Arguments, deps: SourceDeps): Promise<Made>
     if ((await fingerprintOf(etcd)) === before) return;
     throw new RestoreError(`an etcd runs on ${source} (its files changed while they were read): stop it first`);
   };
-  const made = await makeMember(config, deps, bumpRevision, async (backend) => {
+  const made = await makeMember(config, deps, bump, async (backend) => {
     try {
       const file = await sourceDisk.open(etcd.database);
       if (file === undefined) throw new RestoreError(`open ${etcd.database}: no such file or directory`);

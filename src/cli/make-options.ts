@@ -19,11 +19,15 @@ const FILE_OPTION: Option = [
   "the member's YAML file, for those of the flags above that are not given",
 ];
 const BUMP_OPTIONS: readonly Option[] = [
-  ["bump-revision", "0", "raise the latest revision by this, for clients that know revisions from after the backup"],
+  [
+    "bump-revision",
+    "0",
+    "raise the latest revision by this, for clients that know later revisions; auto works out the number",
+  ],
   [
     "mark-compacted",
     "false",
-    "compact up to the raised revision, so that those clients notice (required with --bump-revision)",
+    "compact up to the raised revision, so that those clients notice (required with a number for --bump-revision)",
   ],
 ];
 

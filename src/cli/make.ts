@@ -21,7 +21,7 @@ export interface Arguments {
   /** The configuration of the new member. */
   readonly config: Config;
   /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
-  readonly bumpRevision: number;
+  readonly bumpRevision: number | "auto";
   readonly isDrill: boolean;
   readonly skipHashCheck: boolean;
   readonly etcdWalDir: string | undefined;
@@ -157,16 +157,21 @@ function argumentsOf(
   if (value("data-dir") === "") throw new UsageError('required flag(s) "data-dir" not set');
   const [source] = sources;
   if (source === undefined || sources.length !== 1) throw new UsageError(noSource, 128);
-  const bumpRevision = wholeNumber("bump-revision", value("bump-revision"));
-  const isMarked = checkedBool("mark-compacted", value("mark-compacted"));
-  if (bumpRevision > 0 && !isMarked) throw new UsageError("--mark-compacted required if --bump-revision > 0", 128);
-  if (bumpRevision === 0 && isMarked) {
-    throw new UsageError("--mark-compacted has a meaning only with --bump-revision > 0", 128);
-  }
+  const bumpRevision = bumpRevisionOf(value("bump-revision"), checkedBool("mark-compacted", value("mark-compacted")));
   const config = configOf(Object.fromEntries(MEMBER_OPTIONS.map(([name]) => [name, value(name)])), imageEnvironment());
   checkInitialCluster(config);
   const skipHashCheck = checkedBool("skip-hash-check", value("skip-hash-check") || "false");
   return { source, config, bumpRevision, skipHashCheck, etcdWalDir: value("etcd-wal-dir") || undefined };
+}
+
+/** Throws UsageError. */
+function bumpRevisionOf(text: string, isMarked: boolean): Arguments["bumpRevision"] {
+  if (text === "auto") return text;
+  const amount = wholeNumber("bump-revision", text);
+  if (amount > 0 && !isMarked) throw new UsageError("--mark-compacted required if --bump-revision > 0", 128);
+  if (amount === 0 && isMarked)
+    throw new UsageError("--mark-compacted has a meaning only with --bump-revision > 0", 128);
+  return amount;
 }
 
 export function checkedBool(flag: string, text: string): boolean {

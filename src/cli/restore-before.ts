@@ -10,10 +10,10 @@ import { type History, readHistoryFile } from "../datadir/history/history-file.t
 import { applyWhole, finishCompaction } from "../datadir/recovery/apply-whole.ts";
 import { describeEntry } from "../datadir/recovery/entry-report.ts";
 import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
-import { raisedForRestore } from "../datadir/recovery/raised-revision.ts";
 import { restoreMachine } from "../datadir/start/restored-machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { refuseMoment } from "./archive/moment.ts";
+import { bumpOfDirectory } from "./bump-revision.ts";
 import { wholeNumber } from "./command-line.ts";
 import type { Arguments, SourceDeps } from "./make.ts";
 import { openStopped } from "./stopped-member.ts";
@@ -39,7 +39,7 @@ export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<
     progress.say("note: restore all members with the same release of Quorate, or they may get different cluster ids");
   }
   // The source is checked again before the new directory becomes usable.
-  return await makeMember(config, deps, bumpOf(args), (backend) =>
+  return await makeMember(config, deps, bumpOfDirectory(args), (backend) =>
     openStopped(place, { ...deps, disk }, async (stored, { entries }) => {
       const applied = storedPoint(stored).index;
       const last = entries.at(-1)?.index ?? applied;
@@ -68,20 +68,6 @@ export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<
       return history && descentOf(history, before - 1);
     }),
   );
-}
-
-/** Clients may have seen the revisions of entries that the restored state lacks. `shown` returns the highest revision in the source. */
-export function bumpOf(
-  { config, bumpRevision, given }: Arguments,
-  shown = () => 0,
-): number | ((latest: number) => number) {
-  const isGiven = given.has("bump-revision");
-  if (isGiven && bumpRevision === 0) return 0;
-  return (latest) => {
-    const known = Math.max(latest, shown());
-    if (isGiven) return known - latest + bumpRevision;
-    return raisedForRestore(known, config.initialCluster.length, Date.now()) - latest;
-  };
 }
 
 /** In an archive, the new history replaces the former one, unless that has entries after `index`. */

@@ -21,10 +21,11 @@ import { salvage } from "../datadir/salvage/salvage.ts";
 import { plainBcrypt } from "../member/auth/bcrypt.ts";
 import { ROOT } from "../state/auth/auth-state.ts";
 import { refuseMoment } from "./archive/moment.ts";
+import { bumpOfDirectory } from "./bump-revision.ts";
 import { UsageError } from "./command-line.ts";
 import { Input } from "./etcdctl/input.ts";
 import { type Arguments, checkedBool, type SourceDeps } from "./make.ts";
-import { bumpOf, descentOf } from "./restore-before.ts";
+import { descentOf } from "./restore-before.ts";
 import { refuseRunningMember } from "./stopped-member.ts";
 
 const KEY_LIST = "damaged-keys.txt";
@@ -64,7 +65,7 @@ export async function restoreDirectory(args: Arguments, deps: SourceDeps): Promi
   await refuseEtcd(place, disk);
   const { history } = await readOwnHistory(disk, place);
   let knownRevision = history?.split?.raisedTo ?? 0;
-  const bump = bumpOf(args, () => knownRevision);
+  const bump = bumpOfDirectory(args, () => knownRevision);
   return await makeMember(config, deps, bump, async (backend) => {
     // A member that was started meanwhile has changed the files, which also looks like damage.
     const outcome = await copyState(place, backend, args, deps).finally(() => refuseRunningMember(place, disk));

@@ -12,6 +12,7 @@ import { type Made, makeMember, RestoreError } from "../datadir/recovery/new-mem
 import { advisedBump } from "../datadir/recovery/raised-revision.ts";
 import { withArchive } from "./archive/access.ts";
 import { momentOf, refuseMoment } from "./archive/moment.ts";
+import { bumpOfSnapshot, givenAmount } from "./bump-revision.ts";
 import { UsageError } from "./command-line.ts";
 import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
 import { RESTORE_OPTIONS } from "./make-options.ts";
@@ -26,8 +27,8 @@ export const restore = makerCommand({
     "  Creates the data directory of a member of a new cluster from a file of `etcdctl snapshot save`. For a cluster of",
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
     "  start all of them. Without --data-dir and --config-file, `snapshot restore` creates the directory NAME.etcd.",
-    "  If clients of the old cluster still run, their watches need --bump-revision and --mark-compacted. A restore",
-    "  without these flags prints a number that is large enough.",
+    "  If clients of the old cluster still run, their watches need --bump-revision=auto. Of several members, only the",
+    "  one whose name sorts first takes that value. It prints the flags for the others.",
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
@@ -64,33 +65,33 @@ export const restore = makerCommand({
 
 const reusedRevisionsNote = (revision: number): string =>
   `note: the new cluster continues after revision ${revision}. If clients have seen later revisions, their open watches can ` +
-  "miss writes, and fencing tokens repeat. To prevent both, restore all members with one and the same number, such as " +
+  "miss writes, and fencing tokens repeat. To prevent both, use --bump-revision=auto, or " +
+  "restore all members with one and the same number, such as " +
   `--bump-revision=${advisedBump(revision, Date.now())} --mark-compacted`;
 
-async function restoreUrl({ source, config, skipHashCheck, bumpRevision, given }: Arguments, deps: SourceDeps) {
+async function restoreUrl(args: Arguments, deps: SourceDeps) {
+  const { source, config, skipHashCheck, given } = args;
   const flag = (name: string): string => given.get(name) ?? "";
   if (config.initialCluster.length > 1 && / ago\s*$/.test(flag("to-time"))) {
     const { moment } = momentOf(flag, Date.now());
     const time = moment.kind === "time" ? timeText(moment.time) : "";
     throw new UsageError(`each member would get another moment: give all of them --to-time ${time}`);
   }
-  const request = {
-    ...momentOf(flag, Date.now()),
-    bumpRevision: given.has("bump-revision") ? bumpRevision : undefined,
-  };
+  const request = { ...momentOf(flag, Date.now()), bumpRevision: givenAmount(args) };
   return await withArchive(source, flag, deps.signal, (archive) =>
     restoreArchive(request, { ...deps, archive, config, skipHashCheck, wallClock: Date.now }),
   );
 }
 
 async function restoreFile(args: Arguments, deps: SourceDeps): Promise<Made> {
-  const { source, config, skipHashCheck, bumpRevision } = args;
+  const { source, config, skipHashCheck } = args;
+  const bump = bumpOfSnapshot(args, deps);
   const { sourceDisk, progress, signal } = deps;
   refuseMoment(source, (name) => args.given.get(name) ?? "");
   const check = skipHashCheck ? "ignored" : "required";
   const file = await openSnapshotFile(source, check, { disk: sourceDisk, progress, signal });
   try {
-    return await makeMember(config, deps, bumpRevision, async (backend) => {
+    return await makeMember(config, deps, bump, async (backend) => {
       await file.read((database) => fillFrom(database, backend, deps));
       const walDir = walDirBeside(source);
       if (walDir !== undefined) await warnIfRemoved(backend, walDir, deps);

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { ENTRY_NORMAL } from "../../raft/types.ts";
+import { raisedByClock } from "../../src/datadir/recovery/raised-revision.ts";
 import { release } from "../../src/datadir/start/member-data.ts";
 import type { Backend } from "../../storage/backend.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -78,6 +79,22 @@ describe("quorate restore", () => {
       /revision 501\..*open watches.*=\d{13,} --mark-compacted\n$/,
     );
     expect((await typed(restore(join(root, "b"), file, "--bump-revision=0"))).err).toBe("");
+  });
+
+  test("--bump-revision=auto follows the clock, and prints the flags with which the others form the same cluster", async () => {
+    const asB = ["--name=b", "--initial-advertise-peer-urls=http://127.0.0.1:2"];
+    const revisionIn = (out: string) => Number(/revision (\d+)/.exec(out)?.[1]);
+    const clusterIn = (out: string) => / in cluster ([0-9a-f]+)/.exec(out)?.[1];
+    const earlierRecovery = raisedByClock(501, Date.now());
+    const first = await typed(restore(join(root, "a"), file, "--bump-revision=auto"));
+    expect(revisionIn(first.out), first.err).toBeGreaterThan(earlierRecovery + 1e9);
+
+    const refused = await typed(restore(join(root, "b"), file, ...asB, "--bump-revision=auto"));
+    expect([refused.code, refused.err, await left()]).toEqual([1, expect.stringContaining("auto only for a,"), ["a"]]);
+
+    const flags = /for the other members, use (.*)/.exec(first.err)?.[1]?.split(" ") ?? [];
+    const second = await typed(restore(join(root, "b"), file, ...asB, ...flags));
+    expect([revisionIn(second.out), clusterIn(second.out)]).toEqual([revisionIn(first.out), clusterIn(first.out)]);
   });
 
   test("--before-entry raises the revision, so it does not warn of open watches", async () => {

@@ -89,7 +89,7 @@ async function refuseMemberData(config: Config, disk: Disk): Promise<void> {
 type Fill = (backend: Backend) => Promise<string | undefined> | Promise<void>;
 
 /** The amount by which the latest revision is raised, or a function of that revision. 0 leaves it unchanged. */
-type Bump = number | ((latest: number) => number);
+export type Bump = number | ((latest: number) => number);
 
 /** If a step fails, everything that was created is removed. */
 export async function makeMember(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill): Promise<Made> {

@@ -167,8 +167,7 @@ function reportRaise({ say }: Recovery, name: string, { revision = 0 }: View, kn
   // Another command may have been first, or the member may have restarted with an earlier release.
   if (revision < knownRevision + LEAST_RAISE) {
     throw new ConfigError(
-      `${name} has not raised the revision, so fencing tokens may repeat: take a snapshot, and restore it with --bump-revision ` +
-        "and --mark-compacted",
+      `${name} has not raised the revision, so fencing tokens may repeat: take a snapshot, and restore it with --bump-revision=auto`,
     );
   }
   say(`The revision is now ${revision}, and all former ones are compacted. Watchers must read their keys again.`);
