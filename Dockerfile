@@ -15,7 +15,7 @@ RUN export QUORATE_COMMIT="${QUORATE_COMMIT:-$(sh scripts/build/head-commit.sh)}
 WORKDIR /image
 RUN for name in etcd etcdctl etcdutl; do ln usr/local/bin/quorate "usr/local/bin/$name" || exit 1; done && \
     mkdir -p quorate/bin && ln -s /usr/local/bin/quorate quorate/bin/ && cp /quorate/bin/container.sh quorate/bin/ && \
-    cp /quorate/README.md /quorate/LICENSE quorate/ && mv usr/local/bin/LICENSES.txt usr/local/bin/*.cdx.json quorate/ && \
+    cp /quorate/LICENSE quorate/ && mv usr/local/bin/LICENSES.txt usr/local/bin/*.cdx.json quorate/ && \
     chmod -R a+rX,go-w . && chmod a+x quorate/bin/container.sh
 
 # The base without Node. It has a shell and the usual tools for scripts, and exactly the libraries that the executable needs.

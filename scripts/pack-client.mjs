@@ -13,6 +13,7 @@ ensure();
 // These need esbuild and tsx, which a fresh clone has only now.
 const { bundleAsCommonJs } = await import("./build/bundler.mjs");
 const { writePackageSbom } = await load("scripts/build/package-sbom.ts");
+const { checkLinks } = await load("scripts/manual/links.ts");
 
 const DEPENDENCIES = ["@grpc/grpc-js", "@types/node", "msgpackr"];
 const modules = { client: library.client, "message-pack": library["message-pack"] };
@@ -49,6 +50,7 @@ copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
 writeFileSync(join(folder, "README.md"), readme());
 mkdirSync(join(folder, "docs"));
 for (const name of ["library.md", "api.md"]) writeFileSync(join(folder, "docs", name), page(name));
+checkLinks(folder, ["README.md", "docs/library.md", "docs/api.md"]);
 mkdirSync(destination, { recursive: true });
 run("npm", ["pack", "--silent", "--pack-destination", destination], { cwd: folder });
 

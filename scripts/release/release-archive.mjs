@@ -9,10 +9,9 @@ export async function writeArchive({ program, version, work }) {
   const name = `quorate-${version}-linux-${process.arch}`;
   const folder = join(work, name);
   putProgram(program, folder);
-  putManual(folder);
+  await putManual(folder, ["LICENSE"]);
   put(join(folder, "quorate.service"), source("systemd/quorate.service"));
   put(join(folder, "quorate.yaml"), source("packaging/quorate.yaml"));
-  put(join(folder, "LICENSE"), source("LICENSE"));
   for (const file of ["LICENSES.txt", "quorate.cdx.json"]) put(join(folder, file), readFileSync(join(program, file)));
 
   const archive = `${name}.tar.gz`;

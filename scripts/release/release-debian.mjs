@@ -25,6 +25,7 @@ export async function writeDebianPackage({ program, version, work }) {
   const tree = join(work, "debian");
   const fields = { VERSION: debianVersion(version, root), ARCHITECTURE: ARCHITECTURES[process.arch], MAINTAINER };
   putFiles(program, tree, fields.VERSION);
+  await putManual(join(tree, "usr/share/doc/quorate"));
 
   const files = readdirSync(tree, { recursive: true }).filter((file) => lstatSync(join(tree, file)).isFile());
   const sums = files.filter((file) => !file.startsWith("etc/")).map((file) => `${md5Of(join(tree, file))}  ${file}\n`);
@@ -47,7 +48,6 @@ export async function writeDebianPackage({ program, version, work }) {
 /** The names etcd, etcdctl and etcdutl stay out of /usr/bin, where etcd's own packages have them. */
 function putFiles(program, tree, version) {
   putProgram(program, join(tree, "usr/lib/quorate"));
-  putManual(join(tree, "usr/share/doc/quorate"));
   mkdirSync(join(tree, "usr/bin"));
   symlinkSync("../lib/quorate/quorate", join(tree, "usr/bin/quorate"));
   const unit = source("systemd/quorate.service").replace("=/usr/local/bin/quorate ", "=/usr/bin/quorate ");

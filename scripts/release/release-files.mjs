@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { root } from "../ensure.mjs";
+import { load, root } from "../ensure.mjs";
 
 /** Higher levels take several times as long, and save little. */
 export const GZIP_LEVEL = 3;
@@ -27,13 +27,13 @@ export function putProgram(program, folder) {
   for (const name of ["etcd", "etcdctl", "etcdutl"]) symlinkSync("quorate", join(folder, name));
 }
 
-/** The doctor and the alerts name pages of the manual. Its links to the source do not work in this copy. */
-export function putManual(folder) {
-  for (const top of ["docs", "monitoring"]) {
-    const files = readdirSync(join(root, top), { recursive: true }).filter((file) => /\.\w+$/.test(file));
-    for (const file of files) put(join(folder, top, file), readFileSync(join(root, top, file)));
-  }
-  for (const file of ["README.md", "CHANGELOG.md", "SECURITY.md"]) put(join(folder, file), source(file));
+/** The doctor and the alerts name pages of the manual. `others` are further files to copy, which pages may link to. */
+export async function putManual(folder, others = []) {
+  const { copyManual } = await load("scripts/manual/copy.ts");
+  const inFolders = ["docs", "monitoring"]
+    .flatMap((top) => readdirSync(join(root, top), { recursive: true }).map((file) => `${top}/${file}`))
+    .filter((file) => /\.\w+$/.test(file));
+  copyManual(root, ["README.md", "CHANGELOG.md", "SECURITY.md", "bench/results.md", ...inFolders, ...others], folder);
 }
 
 /** Returns the output of a command. The error of a failed command contains its stderr. */

@@ -48,7 +48,7 @@ describe("the image", { concurrent: true }, () => {
 
   test("has a shell and an ordinary user, but neither Node nor npm, and is about as large as its base", async () => {
     expect(await shell("id -u; pwd; stat -c %a /tmp; ls /quorate")).toBe(
-      ["1000", "/data", "1777", "LICENSE", "LICENSES.txt", "README.md", "bin", "quorate.cdx.json"].join("\n"),
+      ["1000", "/data", "1777", "LICENSE", "LICENSES.txt", "bin", "quorate.cdx.json"].join("\n"),
     );
     const names = "-name node -type f -o -name npm -o -name node_modules -o -name 'yarn*'";
     expect(await shell(`find /usr /opt /quorate ${names}`)).toBe("");

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext } from "vitest";
+import { anchorsOf } from "../../scripts/manual/links.ts";
 import type { Diagnosis, Problem } from "../../src/doctor/diagnosis.ts";
-import { anchorsOf } from "../support/anchors.ts";
 import { type Cluster, type MemberProcess, memberAt, quorate, root, startAll } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 

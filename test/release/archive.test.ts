@@ -21,7 +21,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
     .split("\n")
     .map((line) => line.replace(/ +\d+ \S+ \S+ /, " "));
   expect(entries).toContain(`-rw-r--r-- root/root ${name}/docs/run.md`);
-  const inFolder = /^(-rw-r--r--|drwxr-xr-x) root\/root [^/]+\/(native|docs|monitoring)\/./;
+  const inFolder = /^(-rw-r--r--|drwxr-xr-x) root\/root [^/]+\/(native|bench|docs|monitoring)\/./;
   expect(entries.filter((entry) => !inFolder.test(entry))).toEqual([
     `drwxr-xr-x root/root ${name}/`,
     `-rw-r--r-- root/root ${name}/CHANGELOG.md`,
@@ -29,6 +29,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
     `-rw-r--r-- root/root ${name}/LICENSES.txt`,
     `-rw-r--r-- root/root ${name}/README.md`,
     `-rw-r--r-- root/root ${name}/SECURITY.md`,
+    `drwxr-xr-x root/root ${name}/bench/`,
     `drwxr-xr-x root/root ${name}/docs/`,
     `lrwxrwxrwx root/root ${name}/etcd -> quorate`,
     `lrwxrwxrwx root/root ${name}/etcdctl -> quorate`,

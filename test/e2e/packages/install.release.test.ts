@@ -5,8 +5,8 @@ import { pathToFileURL } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { sbomOf } from "../../../scripts/build/sbom.ts";
+import { brokenLinks } from "../../../scripts/manual/links.ts";
 import { testCluster } from "../../../src/embed/test-cluster.ts";
-import { brokenLinks } from "../../support/anchors.ts";
 import { freePlaces, MemberProcess, memberAt, type Place, root } from "../../support/cluster.ts";
 import { etcdctl, run } from "../../support/etcdctl.ts";
 import { until } from "../../support/until.ts";
@@ -122,8 +122,12 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     expect(own).toEqual(expect.arrayContaining(["dist/program/LICENSES.txt", "dist/library/LICENSES.txt"]));
   });
 
-  test("has the library's manual and reference, whose links work there", () => {
-    expect(brokenLinks(join(folder, "node_modules/quorate"), MANUAL)).toEqual([]);
+  test("has the README, the library's manual and its reference, whose links work there", () => {
+    expect(brokenLinks(join(folder, "node_modules/quorate"), ["README.md", ...MANUAL])).toEqual([]);
+  });
+
+  test("leaves the files of the clone as they were", async () => {
+    expect((await succeed(clone, "git", "status", "--porcelain")).stdout).toBe("");
   });
 
   test("has an SBOM that lists the packages in each of its folders", async () => {
