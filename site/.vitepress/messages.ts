@@ -1,0 +1,38 @@
+/** Lets the search find the row of an error message. By itself, VitePress finds only the heading above a long table. */
+import type { MarkdownRenderer } from "vitepress";
+import { anchorOf } from "../../scripts/manual/links.ts";
+
+/** The title of the first column in a table of messages. */
+const FIRST_COLUMN = /^(Message|Reason)$/;
+
+/** Gives an anchor to each row of a table of messages, in the pages for users. */
+export function anchorMessages(md: MarkdownRenderer): void {
+  md.core.ruler.push("messages", ({ tokens, env }) => {
+    if (!env.relativePath?.startsWith("docs/")) return;
+    const anchors = new Set<string>();
+    let hasMessages = false;
+    for (const [index, token] of tokens.entries()) {
+      if (token.type !== "tr_open") continue;
+      const [cell, content] = tokens.slice(index + 1, index + 3);
+      const text = content?.content ?? "";
+      if (cell?.type === "th_open") {
+        hasMessages = FIRST_COLUMN.test(text);
+      } else if (hasMessages) {
+        const first = `message-${anchorOf(text).split("-").filter(Boolean).slice(0, 8).join("-")}`;
+        const anchor = anchors.has(first) ? `${first}-${anchors.size}` : first;
+        anchors.add(anchor);
+        token.attrSet("id", anchor);
+      }
+    }
+  });
+}
+
+/** Prepares a page for the index of the search: each message becomes a heading, one level below that of its table. */
+export function withMessagesAsSections(html: string): string {
+  let level = 1;
+  return html.replaceAll(/<h(\d) |<tr id="(.+?)">\s*<td>(.*?)<\/td>/g, (found, heading, anchor, message) => {
+    if (heading === undefined) return `<h${level + 1}>${message}<a href="#${anchor}"></a></h${level + 1}>`;
+    level = Number(heading);
+    return found;
+  });
+}
