@@ -54,6 +54,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
   archive: { tier: "ci", files: ["archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
   browser: { tier: "ci", files: ["console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
   shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
