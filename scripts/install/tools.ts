@@ -12,6 +12,8 @@ export const SHIPPED_NODE_VERSION = "24.24.0";
 const BUN_VERSION = "1.4.5";
 const DENO_VERSION = "2.9.10";
 const KUBERNETES_VERSION = "1.34";
+/** Later versions do not run on Node 20. */
+const VERDACCIO_VERSION = "6.8.0";
 
 const canRun = (program: string): boolean => spawnSync(program, ["--version"], { stdio: "ignore" }).error === undefined;
 
@@ -96,6 +98,7 @@ const TOOLS = {
   chromium,
   curl: fromPackage("curl", "curl"),
   deno: (): void => install("runtime", "deno", DENO_VERSION),
+  "docker-registry": fromPackage("docker-registry", "docker-registry"),
   helm: fromConda("helm", ["kubernetes-helm=4"]),
   ip: fromPackage("iproute2", "ip", "tc"),
   jq: fromPackage("jq", "jq"),
@@ -125,6 +128,7 @@ const TOOLS = {
     install("node", SHIPPED_NODE_VERSION);
   },
   vault: fromConda("vault", ["vault=2.0"]),
+  verdaccio: (): void => install("npm", "verdaccio", VERDACCIO_VERSION),
 };
 
 export type Tool = keyof typeof TOOLS;

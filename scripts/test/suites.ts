@@ -92,6 +92,14 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
   },
   installs: { tier: "release", files: ["e2e/packages/install.release"], tools: CLUSTER, cores: 2 },
+  "publish-npm": { tier: "release", files: ["publish/npm.release"], tools: ["verdaccio"], cores: 2 },
+  "publish-containers": {
+    tier: "release",
+    files: ["publish/containers.release"],
+    command: IN_DOCKER,
+    tools: ["docker-registry", "helm"],
+    cores: ALL_CORES,
+  },
   migrations: {
     tier: "release",
     files: ["replace/*.release"],

@@ -17,7 +17,7 @@ if (missing === undefined) {
   process.env.BASE_IMAGE = baseImage();
   runToItsEnd(join(root, "node_modules", ".bin", "vitest"), [
     "run",
-    ...(words.some((word) => word.includes("test/docker")) ? [] : ["test/docker/"]),
+    ...(words.some((word) => /test\/(docker|publish)/.test(word)) ? [] : ["test/docker/"]),
     ...words,
     "--no-file-parallelism",
     "--disable-console-intercept=true",

@@ -9,6 +9,7 @@ test.each([
   ["install-etcd.sh", [], "cannot build etcd"],
   ["install-chromium.sh", [], "cannot download chromium"],
   ["install-node.sh", ["24.0.0"], "cannot download node-"],
+  ["install-npm.sh", ["verdaccio", "6.0.0"], "cannot download verdaccio"],
   ["install-programs.sh", ["jq", "jq"], "cannot download jq"],
 ])("%s fails if its download fails, also the second time", async (script, words, message) => {
   const copy = mkdtempSync(join(tmpdir(), "quorate-tools-"));

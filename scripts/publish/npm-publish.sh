@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Publishes the files of npm-pack.sh to the registry PUBLISH_NPM. Without NPM_TOKEN, npm logs in with the identity of the workflow.
+# usage: scripts/publish/npm-publish.sh DIRECTORY
+set -euo pipefail
+packed=$(realpath -m "${1:?usage: $0 DIRECTORY}")
+# shellcheck source=scripts/publish/common.sh
+. "$(dirname "$0")/common.sh"
+. scripts/publish/targets.sh
+need_npm_target
+
+names=(quorate quorate-client)
+registry=${PUBLISH_NPM%/}/
+for name in "${names[@]}"; do
+  [ -f "$packed/$name-$version.tgz" ] || fail "$packed/$name-$version.tgz is missing. Run scripts/publish/npm-pack.sh first."
+done
+
+# npm reads no settings or logins of the project, the user or the machine. It replaces the name of the token by its value.
+cd "$work"
+touch user.npmrc global.npmrc
+[ -z "${NPM_TOKEN-}" ] || echo "//${registry#*://}:_authToken=\${NPM_TOKEN}" >user.npmrc
+settings=(--registry "$registry" --prefix "$work" --userconfig user.npmrc --globalconfig global.npmrc --cache cache
+  --no-update-notifier)
+
+options=(--access public "--provenance=${NPM_PROVENANCE:-true}" --loglevel=warn)
+# `npm install` must not choose a prerelease.
+[[ $version != *-* ]] || options+=(--tag next)
+
+# Both packages are checked first, so that a conflict leaves no half of a release.
+missing=()
+for name in "${names[@]}"; do
+  if found=$(npm view "${settings[@]}" "$name@$version" gitHead 2>error); then
+    expect_this_commit "$name@$version" "$found"
+    say "$name@$version is already published"
+  elif grep -q 'code E404' error; then
+    missing+=("$name")
+  else
+    cat error >&2
+    fail "cannot find out whether $registry has $name@$version. Check PUBLISH_NPM and NPM_TOKEN, and run this step again."
+  fi
+done
+
+for name in "${missing[@]}"; do
+  npm publish "${settings[@]}" "${options[@]}" "$packed/$name-$version.tgz" ||
+    fail "cannot publish $name@$version. NPM_TOKEN or a trusted publisher must allow it, and provenance needs the workflow of" \
+      "a public repository. Correct the cause, and run this step again."
+done
