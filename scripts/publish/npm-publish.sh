@@ -14,7 +14,7 @@ for name in "${names[@]}"; do
   [ -f "$packed/$name-$version.tgz" ] || fail "$packed/$name-$version.tgz is missing. Run scripts/publish/npm-pack.sh first."
 done
 
-# npm reads no settings or logins of the project, the user or the machine. It replaces the name of the token by its value.
+# npm reads no .npmrc of the project, the user or the machine. It replaces the name of the token by its value.
 cd "$work"
 touch user.npmrc global.npmrc
 [ -z "${NPM_TOKEN-}" ] || echo "//${registry#*://}:_authToken=\${NPM_TOKEN}" >user.npmrc

@@ -1,6 +1,6 @@
 /** The tests run in order: each continues with the registry that the one before has left. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { emptyFolder, install, succeed } from "../e2e/packages/packed.ts";
 import { freePort } from "../support/ports.ts";
@@ -53,6 +53,12 @@ test("asks for provenance by default, which npm refuses outside a workflow", asy
   expect(await published()).toEqual([]);
 });
 
+test("does not take a registry that is down for an empty one", async () => {
+  const down = { ...settings, PUBLISH_NPM: `http://127.0.0.1:${await freePort()}` };
+  const result = await rehearsal.step("npm-publish.sh", down, { npm_config_fetch_retries: "0" });
+  expect(result).toMatchObject(failure("cannot find out whether"));
+});
+
 test("completes a release that has failed between the two packages", async () => {
   expect(await publish({ NPM_TOKEN: partialToken })).toMatchObject(failure(`cannot publish quorate-client@${version}`));
   expect(await published()).toEqual(["quorate"]);
@@ -98,4 +104,24 @@ test("the packages of the registry name the repository, and work together", asyn
   `;
   const file = rehearsal.write("project/program.mjs", program);
   expect((await succeed(folder, process.execPath, file)).stdout).toBe("hello\n");
+});
+
+test("a prerelease does not become the latest version", async () => {
+  onTestFinished(() => rehearsal.reset());
+  const next = "99.0.0-rc.1";
+  for (const file of ["package.json", "src/platform/version.ts", "packaging/helm/quorate/Chart.yaml", "Dockerfile"]) {
+    const path = join(rehearsal.clone, file);
+    writeFileSync(path, readFileSync(path, "utf8").replaceAll(version, next));
+  }
+  rehearsal.retag();
+  rehearsal.git("tag", `v${next}`);
+  // Packages without code save a second build.
+  for (const name of NAMES) {
+    const folder = dirname(rehearsal.write("empty/package/package.json", JSON.stringify({ name, version: next })));
+    const file = join(rehearsal.directory, `runner/npm/${name}-${next}.tgz`);
+    await rehearsal.output("tar", "-czf", file, "-C", dirname(folder), "package");
+  }
+  succeeded(await rehearsal.step("npm-publish.sh", settings, { GITHUB_REF_NAME: `v${next}` }));
+  const tags = await fetch(`http://${registry.host}/-/package/quorate/dist-tags`);
+  expect(await tags.json()).toEqual({ latest: version, next });
 });

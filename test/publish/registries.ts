@@ -8,6 +8,7 @@ import { stringify } from "yaml";
 import { createAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/ports.ts";
 import { until } from "../support/until.ts";
+import { startFront } from "./front.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 
 export const USERNAME = "owner";
@@ -90,21 +91,25 @@ export async function npmToken({ host }: Registry, name: string): Promise<string
 
 /** Starts a registry for images and charts. It has TLS, so the scripts need no option for a rehearsal. */
 export async function startOciRegistry(rehearsal: Rehearsal): Promise<Registry> {
-  const port = await freePort();
-  const authority = createAuthority();
-  const { cert, key } = authority.issue("registry", "serverAuth");
-  // Helm and the client of Docker read this variable. The engine accepts any certificate on loopback.
-  rehearsal.environment.SSL_CERT_FILE = rehearsal.write("registry/ca.crt", authority.cert);
+  const [port, serverPort] = [await freePort(), await freePort()];
   const users = rehearsal.write("registry/users", `${USERNAME}:${hashSync(PASSWORD, 4)}\n`);
   const settings = {
     version: "0.1",
     storage: { filesystem: { rootdirectory: join(rehearsal.directory, "registry/storage") } },
     auth: { htpasswd: { realm: "rehearsal", path: users } },
-    http: {
-      addr: `127.0.0.1:${port}`,
-      tls: { certificate: rehearsal.write("registry/tls.crt", cert), key: rehearsal.write("registry/tls.key", key) },
-    },
+    http: { addr: `127.0.0.1:${serverPort}`, relativeurls: true },
   };
   const file = rehearsal.write("registry/config.yaml", stringify(settings));
-  return await serve(rehearsal, port, "docker-registry", "serve", file);
+  const authority = createAuthority();
+  // Helm and the client of Docker read this variable. The engine accepts any certificate on loopback.
+  rehearsal.environment.SSL_CERT_FILE = rehearsal.write("registry/ca.crt", authority.cert);
+  const closeFront = await startFront(port, serverPort, authority.issue("registry", "serverAuth"));
+  const server = await serve(rehearsal, serverPort, "docker-registry", "serve", file);
+  return {
+    host: `127.0.0.1:${port}`,
+    stop: () => {
+      closeFront();
+      return server.stop();
+    },
+  };
 }
