@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Every script of this folder sources this file first. It checks the tag, and sets `version`, `commit`, and `work`, which is a
 # temporary folder. The current folder is then the root of the clone.
 

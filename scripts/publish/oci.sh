@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Access to the registries of images and charts. Source this file after common.sh.
 # shellcheck disable=SC2154 # common.sh sets `work`.
 

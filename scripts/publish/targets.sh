@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Checks of the variables that name where to publish. None has a default. Source this file after common.sh.
 
 # Docker sends a name without a host to its default registry. Only a first part with a dot or a port is a host.
