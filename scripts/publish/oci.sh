@@ -24,7 +24,7 @@ fetch() {
   "$@" 2>"$work/error" && return 0
   grep -qiE '(manifest|name) unknown|not found|repository does not exist' "$work/error" && return 1
   cat "$work/error" >&2
-  fail "cannot find out whether the registry has $name. Run this step again when the registry answers."
+  fail "cannot find out whether the registry has $name. Check that its repository exists and that the login may read it, and run this step again."
 }
 
 # has_image NAME [OPTION...]: pulls the image. Returns 1 if the registry does not have it, and fails if it is from another commit.

@@ -45,7 +45,7 @@ describe("/version", () => {
     expect(status).toBe(200);
     expect(headers["content-type"]).toBe("application/json");
     expect(body).toMatch(
-      /^\{"etcdserver":"3.6.14","etcdcluster":"3.6.0","storage":"3.6.0","quorate":"\d+\.\d+\.\d+"\}$/,
+      /^\{"etcdserver":"3.6.14","etcdcluster":"3.6.0","storage":"3.6.0","quorate":"\d+\.\d+\.\d+(-[\w.-]+)?"\}$/,
     );
   });
 
