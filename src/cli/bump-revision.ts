@@ -1,22 +1,25 @@
 /** Turns --bump-revision into the raise of a new cluster's revision. */
 import type { Bump } from "../datadir/recovery/new-member.ts";
-import { advisedBump, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
+import { raisedByClock, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
 import { UsageError } from "./command-line.ts";
 import type { Arguments, SourceDeps } from "./make.ts";
 
 /** For a snapshot or etcd's data, which keep their revision by default. Throws UsageError. */
 export function bumpOfSnapshot({ config, bumpRevision }: Arguments, { progress }: SourceDeps): Bump {
   if (bumpRevision !== "auto") return bumpRevision;
-  const names = config.initialCluster.map(({ name }) => name).sort();
+  // The members may list each other in different orders, and --join has no names.
+  const [first, ...others] = config.initialCluster.toSorted((a, b) =>
+    String(a.urls).localeCompare(String(b.urls), "en", { numeric: true }),
+  );
   // The number depends on the clock, and members with different revisions do not form a cluster.
-  if (config.name !== names[0]) {
+  if (config.name !== first?.name) {
     throw new UsageError(
-      `all members need the same number: use --bump-revision=auto only for ${names[0]}, which prints the flags for the others`,
+      `all members need the same number: use --bump-revision=auto only for ${first?.name}, which prints the flags for the others`,
     );
   }
   return (latest) => {
-    const amount = advisedBump(latest, Date.now());
-    if (names.length > 1) progress.say(`for the other members, use --bump-revision=${amount} --mark-compacted`);
+    const amount = raisedByClock(latest, Date.now()) - latest;
+    if (others.length > 0) progress.say(`for the other members, use --bump-revision=${amount} --mark-compacted`);
     return amount;
   };
 }
@@ -35,6 +38,11 @@ export function bumpOfDirectory(args: Arguments, shown = () => 0): Bump {
   };
 }
 
-export function givenAmount({ bumpRevision, given }: Arguments): number | undefined {
-  return given.has("bump-revision") && bumpRevision !== "auto" ? bumpRevision : undefined;
+/** For the sources that raise the revision by default. Returns undefined for that default. Throws UsageError. */
+export function givenAmount({ config, bumpRevision, given }: Arguments): number | undefined {
+  if (bumpRevision !== "auto") return given.has("bump-revision") ? bumpRevision : undefined;
+  if (config.initialCluster.length === 1) return undefined;
+  throw new UsageError(
+    "with this source, --bump-revision=auto needs a single member: restore one and add the others, or leave the flag out",
+  );
 }

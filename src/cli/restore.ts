@@ -28,7 +28,7 @@ export const restore = makerCommand({
     "  several members, restore the same file for each, with the same --initial-cluster and the flags of that member. Then",
     "  start all of them. Without --data-dir and --config-file, `snapshot restore` creates the directory NAME.etcd.",
     "  If clients of the old cluster still run, their watches need --bump-revision=auto. Of several members, only the",
-    "  one whose name sorts first takes that value. It prints the flags for the others.",
+    "  one with the lowest peer URL takes that value. It prints the flags for the others.",
     "",
     "  The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier moment. The",
     "  revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",

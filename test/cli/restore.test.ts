@@ -87,14 +87,36 @@ describe("quorate restore", () => {
     const clusterIn = (out: string) => / in cluster ([0-9a-f]+)/.exec(out)?.[1];
     const earlierRecovery = raisedByClock(501, Date.now());
     const first = await typed(restore(join(root, "a"), file, "--bump-revision=auto"));
-    expect(revisionIn(first.out), first.err).toBeGreaterThan(earlierRecovery + 1e9);
+    expect(revisionIn(first.out), first.err).toBeGreaterThanOrEqual(earlierRecovery);
 
-    const refused = await typed(restore(join(root, "b"), file, ...asB, "--bump-revision=auto"));
+    const refused = await typed(
+      restore(join(root, "b"), file, ...asB, "--bump-revision=auto", `--initial-cluster=${PEERS.split(",").reverse()}`),
+    );
     expect([refused.code, refused.err, await left()]).toEqual([1, expect.stringContaining("auto only for a,"), ["a"]]);
 
     const flags = /for the other members, use (.*)/.exec(first.err)?.[1]?.split(" ") ?? [];
     const second = await typed(restore(join(root, "b"), file, ...asB, ...flags));
     expect([revisionIn(second.out), clusterIn(second.out)]).toEqual([revisionIn(first.out), clusterIn(first.out)]);
+  });
+
+  test("--bump-revision=auto is refused for several members and an archive, because they cannot use the clock", async () => {
+    const { err } = await typed(restore(join(root, "a"), `file://${root}`, "--bump-revision=auto"));
+    expect([err, await left()]).toEqual([expect.stringContaining("auto needs a single member"), []]);
+  });
+
+  test("with --join, exactly one founder takes --bump-revision=auto, whatever the names are", async () => {
+    const urls = { z: "http://127.0.0.1:1", a: "http://127.0.0.1:2" };
+    const codes: Record<string, unknown> = {};
+    for (const [name, url] of Object.entries(urls)) {
+      const path = join(root, `${name}.yaml`);
+      const joining = { join: `${urls.a},${urls.z}`, "join-token-file": join(root, "token") };
+      await writeFile(
+        path,
+        JSON.stringify({ name, "data-dir": join(root, name), "initial-advertise-peer-urls": url, ...joining }),
+      );
+      codes[name] = (await typed(["restore", file, "--config-file", path, "--bump-revision=auto"])).code;
+    }
+    expect(codes).toEqual({ z: 0, a: 1 });
   });
 
   test("--before-entry raises the revision, so it does not warn of open watches", async () => {

@@ -61,7 +61,7 @@ export function raisedForRestore(known: number, members: number, wallClockMs: nu
   return LEAST_RAISE * (2 + Math.floor(known / LEAST_RAISE));
 }
 
-/** The raise for a snapshot at this revision. It also covers recoveries since the snapshot, which may have run ahead of the clock. */
+/** The --bump-revision for a snapshot at this revision. It also covers a recovery since the snapshot, which may have run ahead of the clock. */
 export function advisedBump(revision: number, wallClockMs: number): number {
-  return raisedByClock(revision, wallClockMs) - revision + 3 * LEAST_RAISE;
+  return LEAST_RAISE * (2 + Math.ceil((raisedByClock(revision, wallClockMs) - revision) / LEAST_RAISE));
 }

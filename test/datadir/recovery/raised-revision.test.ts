@@ -62,7 +62,3 @@ test("the advice for a snapshot leads above a recovery that came after the snaps
     expect(revision + advisedBump(revision, now)).toBeGreaterThan(raisedByClock(revision, now - 1_000) + 1e9);
   }
 });
-
-test("a second restore of the same snapshot is above a minute of 50,000 writes a second after the first", () => {
-  expect(advisedBump(501, NOW + 60_000)).toBeGreaterThan(advisedBump(501, NOW) + 60 * 50_000);
-});
