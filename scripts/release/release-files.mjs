@@ -1,4 +1,4 @@
-/** What the archive and the Debian package have in common. */
+/** What the tarball and the Debian package have in common. */
 import { execFile } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

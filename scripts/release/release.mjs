@@ -1,11 +1,11 @@
-/** `npm run release`: writes the executable, the archive and the Debian package for this machine's platform to release/. */
+/** `npm run release`: writes the executable, the tarball and the Debian package for this machine's platform to release/. */
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ensure, root, say } from "../ensure.mjs";
-import { writeArchive } from "./release-archive.mjs";
 import { canMakeDebianPackage, writeDebianPackage } from "./release-debian.mjs";
 import { outputOf } from "./release-files.mjs";
+import { writeTarball } from "./release-tarball.mjs";
 
 const folder = join(root, "release");
 const work = join(folder, ".work");
@@ -49,8 +49,8 @@ async function release() {
     await outputOf(node.path, ["scripts/build/executable.mjs", program], root);
 
     const isDebian = canMakeDebianPackage();
-    say(isDebian ? "packing the archive and the Debian package" : "packing the archive");
-    const packers = isDebian ? [writeArchive, writeDebianPackage] : [writeArchive];
+    say(isDebian ? "packing the tarball and the Debian package" : "packing the tarball");
+    const packers = isDebian ? [writeTarball, writeDebianPackage] : [writeTarball];
     // Both must have ended before their folder is removed.
     const results = await Promise.allSettled(packers.map((pack) => pack({ program, version, work })));
     const packed = results.flatMap((result) => {
