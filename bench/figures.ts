@@ -21,6 +21,7 @@ const SECTIONS = {
   peers: ["peers.ts --picture bench/peers.svg", 7],
   everyday: ["everyday.ts", 6],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
+  "many-keys": ["large-store.ts --keys 1000000 start", 3],
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
   leases: ["leases.ts", 10],
