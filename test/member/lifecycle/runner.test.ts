@@ -25,6 +25,7 @@ vi.mock("../../../src/member/member.ts", () => ({
     return {
       server: { status: () => ({}), versions: () => ({}) },
       ready: isReplaced ? new Promise(() => undefined) : Promise.resolve(),
+      awaitReconnections: async () => undefined,
       handOver: async () => undefined,
       stop: () => release(data),
     };
