@@ -14,7 +14,7 @@ afterAll(async () => {
   machine.remove();
 });
 
-test("the archive has one folder, whose files belong to root and can be read by all", () => {
+test("the tarball has one folder, whose files belong to root and can be read by all", () => {
   const listing = execFileSync("tar", ["-tvf", join(release, `${name}.tar.gz`)], { encoding: "utf8" });
   const entries = listing
     .trim()
@@ -43,7 +43,7 @@ test("the archive has one folder, whose files belong to root and can be read by 
   ]);
 });
 
-test("the manual installs the archive; its sample starts; the file can be replaced while the member runs", async () => {
+test("the manual installs the tarball; its sample starts; the file can be replaced while the member runs", async () => {
   execFileSync("cp", ["--archive", release, machine.path("/mnt/release")]);
   const systemd = new Systemd(machine);
   expect(await machine.type(block("sha256sum --check"))).toContain(`${name}.tar.gz: OK`);
