@@ -3,7 +3,7 @@ import { defineConfig } from "vitepress";
 import { navigationOf } from "../../scripts/manual/contents.ts";
 import { anchorOf } from "../../scripts/manual/links.ts";
 import { likeGitHub } from "./markdown.ts";
-import { anchorMessages, withMessagesAsSections } from "./messages.ts";
+import { anchorMessages, weightOf, withMessagesAsSections } from "./messages.ts";
 
 const sidebar = navigationOf(join(import.meta.dirname, "../..")).map(({ task, pages }) => ({
   text: task,
@@ -32,8 +32,7 @@ export default defineConfig({
       provider: "local",
       options: {
         disableDetailedView: true,
-        // The pages for users come before the changelog and the pages for contributors.
-        miniSearch: { searchOptions: { boostDocument: (url: string) => (/\/docs\/[^/]+$/.test(url) ? 1 : 0.3) } },
+        miniSearch: { searchOptions: { boostDocument: weightOf } },
         _render: (markdown, env, md) => withMessagesAsSections(md.render(markdown, env)),
       },
     },

@@ -36,3 +36,18 @@ export function withMessagesAsSections(html: string): string {
     return found;
   });
 }
+
+/**
+ * The factor for a section in the results of a search. A message that is part of the query comes first, because the other words of a
+ * pasted line would favour long pages. The pages for users come before the changelog and the pages for contributors.
+ *
+ * VitePress sends the text of this function to the browser, so it cannot use other names of this file.
+ */
+export function weightOf(url: string, _term: string, section?: Record<string, unknown>): number {
+  if (url.includes("#message-")) {
+    const query = document.querySelector<HTMLInputElement>("#localsearch-input")?.value ?? "";
+    const messages = String(section?.["title"]).split(", ");
+    if (messages.some((message) => query.includes(message))) return 1000;
+  }
+  return /\/docs\/[^/]+$/.test(url) ? 1 : 0.3;
+}

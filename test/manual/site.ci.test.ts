@@ -100,6 +100,33 @@ test("a search for an error message leads to its row in the troubleshooting page
   await page.getByRole("heading", { name: "Disk quota" }).waitFor();
 });
 
+test.each([
+  ["Error: no member can be reached: http://127.0.0.1:2379: connect ECONNREFUSED 127.0.0.1:2379", "ECONNREFUSED"],
+  ["listen EADDRINUSE: address already in use 127.0.0.1:2379", "EADDRINUSE"],
+  [
+    "Error: no member can be reached: https://10.0.0.1:2379: the member does not use TLS (wrong version number): use http://",
+    "the member does not use TLS",
+  ],
+  [errors.leaseNotFound.message, "requested lease not found"],
+  [errors.futureRevision.message, "future revision"],
+])("the first results for the pasted line '%s' have its row", async (line, row) => {
+  const page = await open("README.md");
+  await page.getByRole("button", { name: "Search" }).click();
+  await page.getByRole("searchbox").click();
+  await page.keyboard.insertText(line);
+  const firstResults = async () => (await page.getByRole("option").allTextContents()).slice(0, 2);
+  await expect.poll(firstResults).toContainEqual(expect.stringContaining(row));
+});
+
+test("a link to a section below diagrams shows that section", async () => {
+  const page = await open("README.md");
+  await page.locator('main a[href$="architecture.html#dependencies"]').click();
+  const heading = page.locator("#dependencies");
+  await heading.waitFor();
+  await expect.poll(() => page.locator(".diagram:empty").count()).toBe(0);
+  await expect.poll(async () => Math.abs((await heading.boundingBox())?.y ?? Number.NaN)).toBeLessThan(200);
+});
+
 test("the navigation has the tasks of the README, and each of its links leads to a page", async () => {
   const page = await open("README.md");
   const sidebar = page.locator(".VPSidebar");

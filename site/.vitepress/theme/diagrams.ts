@@ -1,5 +1,6 @@
 /** Draws the Mermaid diagrams of a page. Mermaid is part of the site, and only a page with a diagram loads it. */
 import mermaidUrl from "@mermaid-js/tiny/dist/mermaid.tiny.js?url";
+import { getScrollOffset } from "vitepress";
 
 interface Mermaid {
   initialize(settings: object): void;
@@ -23,6 +24,14 @@ async function loadMermaid(): Promise<void> {
   mermaid.initialize({ startOnLoad: false, theme: "neutral", fontFamily: "system-ui, sans-serif" });
 }
 
+/** VitePress scrolls to the anchor of the address while the diagrams above it are still empty. */
+function returnToAnchor(): void {
+  const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+  if (target === null) return;
+  const padding = Number.parseInt(getComputedStyle(target).paddingTop, 10);
+  scrollBy(0, target.getBoundingClientRect().top + padding - getScrollOffset());
+}
+
 export async function drawDiagrams(): Promise<void> {
   const places = document.querySelectorAll<HTMLElement>(".diagram:empty");
   if (places.length === 0) return;
@@ -34,4 +43,5 @@ export async function drawDiagrams(): Promise<void> {
     const picture = place.firstElementChild as SVGSVGElement;
     picture.style.minWidth = `${Math.min(picture.viewBox.baseVal.width * SMALLEST_SCALE, SMALLEST_WIDTH)}px`;
   }
+  requestAnimationFrame(returnToAnchor);
 }

@@ -11,6 +11,8 @@ export default {
     // A search may lead to another row of the same page, by a click or by the Enter key.
     addEventListener("hashchange", markFoundRow);
     router.onAfterRouteChange = markFoundRow;
+    // The search box takes only 64 characters, and the cause of an error is often at its end.
+    addEventListener("focusin", () => document.getElementById("localsearch-input")?.removeAttribute("maxlength"));
   },
   setup() {
     onContentUpdated(drawDiagrams);
