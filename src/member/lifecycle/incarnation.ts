@@ -21,7 +21,7 @@ import type { AttachedPorts, LoopDeps } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
-import { configuredUrls } from "./survey.ts";
+import { urlsAtAllSites } from "./survey.ts";
 
 const SLOW_SYNC_MS = 1_000;
 /** A disk that hangs must not keep a damaged member running, nor one that stops. All acknowledged writes are synced already. */
@@ -163,7 +163,7 @@ export class Incarnation {
         "if no leader appears, run `quorate doctor`. After you have chosen this history, restart this member";
       log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
     }
-    if (this.heals && data.machine.cluster.members().length > 1 && configuredUrls(config).length === 0) {
+    if (this.heals && data.machine.cluster.members().length > 1 && urlsAtAllSites(config).length === 0) {
       log.warn(
         { advice: `list all members there${config.join ? "" : ", and set --initial-cluster-state=existing"}` },
         config.join

@@ -12,7 +12,7 @@ import { readOwnHistory } from "../../datadir/history/own-history.ts";
 import { askMembers } from "../../datadir/start/join.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import type { Host } from "./host.ts";
-import { ASK_MS, configuredUrls } from "./survey.ts";
+import { ASK_MS, urlsAtAllSites } from "./survey.ts";
 
 const ARCHIVE_MS = 5_000;
 const IN_CONTAINER =
@@ -85,7 +85,7 @@ async function unusedName({ dataDir, walDir }: Config, { disk }: Host): Promise<
 }
 
 async function peerAdvice(config: Config, host: Host): Promise<string[]> {
-  const urls = configuredUrls(config);
+  const urls = urlsAtAllSites(config);
   if (urls.length === 0) return [];
   const answers = await Promise.all(urls.map((url) => askMembers(url, ASK_MS.other, host)));
   const running = urls.filter((_, at) => answers[at] !== undefined && !("error" in answers[at]));

@@ -64,6 +64,12 @@ export function configuredUrls({ initialCluster, join, name, advertisePeerUrls }
   return founders ?? initialCluster.filter((peer) => peer.name !== name).flatMap(({ urls }) => urls);
 }
 
+/** The same with the members of --standby, which joining/endpoint.ts asks. */
+export function urlsAtAllSites(config: Config): string[] {
+  const standby = config.join?.standby.filter((url) => !config.advertisePeerUrls.includes(url)) ?? [];
+  return [...configuredUrls(config), ...standby];
+}
+
 /** The peer URLs of the other members in the data. */
 export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Identity): string[] {
   const others = members.filter(({ id, name }) => (ids === undefined ? name !== ownName : id !== ids.nodeID));

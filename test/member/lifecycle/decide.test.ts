@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { decide } from "../../../src/member/lifecycle/decide.ts";
 import type { Finding } from "../../../src/member/lifecycle/inspect.ts";
 import { NoReply } from "../../../src/member/lifecycle/joining/messages.ts";
+import { configWith } from "../../datadir/machine.ts";
 import {
   disksOf,
   id,
@@ -86,6 +87,13 @@ describe("m1 with --join and without usable data", () => {
     const cluster = running(2, { founders, members: founders.map(record) });
     expect(m1([cluster], { own: { name, founders: own.map(url) } }).kind).toBe(kind);
   });
+});
+
+test("an only founder whose first transfer was interrupted gives up only if it has no --standby", () => {
+  const own = ["--name=m1", `--initial-advertise-peer-urls=${url(1)}`];
+  const alone = [...own, `--join=${url(1)}`, "--join-token-file=/token", "--cluster-size=1"];
+  expect(m1([], {}, disks.unreadable, configWith(...alone)).kind).toBe("refuse");
+  expect(m1([], {}, disks.unreadable, configWith(...alone, `--standby=${url(2)}`)).kind).toBe("wait");
 });
 
 describe("the only voter of its data", () => {

@@ -2,7 +2,7 @@
 
 import { LostDataError } from "../../../datadir/repair/damaged-data.ts";
 import type { Damaged } from "../inspect.ts";
-import { conflictWith, knowsNoPeer } from "../survey.ts";
+import { conflictWith, knowsNoPeer, urlsAtAllSites } from "../survey.ts";
 import type { Action, Situation } from "./actions.ts";
 import { withJoin } from "./which-cluster-to-join.ts";
 import { fromPeers } from "./which-peer-heals.ts";
@@ -24,7 +24,8 @@ export function withDamage(situation: Situation, { cause, ids, formerCopies, isT
   const action = fromPeers(situation);
   if (action.kind === "fetch" && (action.witnesses.length > 0 || !isTried)) return action;
   const isAlone = knowsNoPeer(survey);
-  if (isAlone && (join === undefined || config.join?.size === 1)) {
+  const isOnlyMember = config.join?.size === 1 && urlsAtAllSites(config).length === 0;
+  if (isAlone && (join === undefined || isOnlyMember)) {
     return refuse(
       `this member cannot heal, because ${config.join ? "--join" : "--initial-cluster"} names no other member: add their peer ` +
         `URLs, or restore a backup if there is none; nothing was changed. The reason to heal: ${cause}`,
