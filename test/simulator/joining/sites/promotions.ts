@@ -79,6 +79,18 @@ async function retire(
   expectCopies();
 }
 
+/**
+ * An empty founder joins only a cluster that knows the present addresses of the founders. After a promotion, they are only in the
+ * --join of the replicas. Returns whether a replica restarts for that.
+ */
+function updateJoinOfReplicas({ fleet }: Stage): boolean {
+  const outdated = fleet.standby.filter(
+    ({ process }) => process && !fleet.founders().every(({ url }) => process.config.join?.founders.includes(url)),
+  );
+  for (const { process } of outdated) process?.end("kill");
+  return outdated.length > 0;
+}
+
 /** The way back: the old voters join as replicas with empty disks, and become the voters again. */
 async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   const { fleet, faults } = stage;
@@ -87,10 +99,7 @@ async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   // The members in --join keep their original settings.
   const further = fleet.wanted.filter((pod) => !fleet.founders().includes(pod));
   for (const pod of further) pod.asReplica = true;
-  // Their --join names only the first site, so the new cluster must call them. It needs their present addresses for that.
-  for (const { process } of fleet.standby) {
-    if (!fleet.founders().every(({ url }) => process?.config.join?.founders.includes(url))) process?.end("kill");
-  }
+  updateJoinOfReplicas(stage);
   faults.begin();
   await converge(stage, "the return of the old site", voters);
   await moveVoters(stage, fleet.wanted);
@@ -188,6 +197,7 @@ async function promoteInTurn(stage: Stage): Promise<void> {
 /** Only the calls of the replicas keep the voters from founding an empty cluster, so no fault may drop them. */
 export async function emptyAllVoters(stage: Stage): Promise<void> {
   const { fleet, ledger, random, sleep } = stage;
+  if (updateJoinOfReplicas(stage)) await converge(stage, "the restart of the replicas");
   const former = ledger.history;
   for (const pod of fleet.pods) fleet.loseDisk(pod);
   ledger.keepOnly(serversOf(fleet.standby));
