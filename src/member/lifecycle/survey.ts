@@ -64,7 +64,7 @@ export function configuredUrls({ initialCluster, join, name, advertisePeerUrls }
   return founders ?? initialCluster.filter((peer) => peer.name !== name).flatMap(({ urls }) => urls);
 }
 
-/** The same with the members of --standby, which joining/endpoint.ts asks. */
+/** The peer URLs of the other members in the settings, including those of --standby. */
 export function urlsAtAllSites(config: Config): string[] {
   const standby = config.join?.standby.filter((url) => !config.advertisePeerUrls.includes(url)) ?? [];
   return [...configuredUrls(config), ...standby];

@@ -80,8 +80,8 @@ async function retire(
 }
 
 /**
- * An empty founder joins only a cluster that knows the present addresses of the founders. After a promotion, they are only in the
- * --join of the replicas. Returns whether a replica restarts for that.
+ * An empty founder joins only a cluster that knows the present addresses of the founders. A promoted cluster has these addresses
+ * only in its --join. So this restarts each replica whose --join is outdated, and returns whether there was one.
  */
 function updateJoinOfReplicas({ fleet }: Stage): boolean {
   const outdated = fleet.standby.filter(
