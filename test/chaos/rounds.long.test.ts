@@ -5,12 +5,21 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, beforeEach, expect, test } from "vitest";
 import { until } from "../support/until.ts";
 import { root } from "./programs.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "quorate-chaos-"));
-afterAll(() => rmSync(scratch, { recursive: true }));
+let hasFailed = false;
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(() => {
+    hasFailed = true;
+  }),
+);
+afterAll(() => {
+  if (hasFailed) console.error(`The histories and logs of the rounds are in ${scratch}.`);
+  else rmSync(scratch, { recursive: true });
+});
 
 function chaos(directory: string, ...flags: string[]) {
   const words = ["scripts/test/chaos.mjs", `--directory=${directory}`, "--members=3", "--seed=1", ...flags];
