@@ -24,7 +24,6 @@ const SECTIONS = {
   "many-keys": ["large-store.ts --keys 1000000 start", 3],
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
-  leases: ["leases.ts", 10],
   outages: ["outages.ts --rounds 3 killed stopped paused", 1],
   "lasting-faults": ["lasting-faults.ts --save --systems quorate,etcd", 10],
   restarts: ["restarts.ts --restarts 3", 1],
