@@ -134,9 +134,8 @@ function moveMessage(world: World): void {
   // A repeated MsgProp would be a second proposal, so no transport repeats one.
   const fate = Math.max(random(100), message.type === "MsgProp" ? 4 : 0);
   const overflow = network.length > MAX_UNDERWAY;
-  if (fate >= 8 || overflow) network.splice(at, 1);
+  if (fate >= 4 || overflow) network.splice(at, 1);
   const isLost = fate >= 4 && fate < 8;
-  if (isLost) network.splice(at, 1);
   if (!isLost && !(overflow && fate < 50)) arrive(world, message);
   else if (message.type === "MsgSnap") report(world, message, false);
 }
