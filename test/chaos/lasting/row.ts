@@ -71,7 +71,7 @@ async function startUsers(trio: Trio): Promise<User[]> {
   };
   const headers = await Promise.all(trio.members.map((member) => trio.headerAt(member)));
   const seats = COLUMNS.flatMap((column) => trio.members.map((member, home) => ({ ...column, member, home })));
-  const starting = seats.map(async ({ name, client, route, member, home }, index) => {
+  const opening = seats.map(async ({ name, client, route, member, home }) => {
     const user = new User(name, member.name);
     const given: ClientSettings = {
       ...(route === "balancer"
@@ -83,11 +83,15 @@ async function startUsers(trio: Trio): Promise<User[]> {
       ttlSeconds: isPatient ? PATIENT_TTL_SECONDS : TTL_SECONDS,
       detectsSilence: fault.isSilent === true,
     };
-    await sleep((index * CALL_MS) / seats.length);
-    user.start(await open[client](given, user), index);
-    return user;
+    return { user, client: await open[client](given, user) };
   });
-  const users = await Promise.all(starting);
+  // The users of a column share a key, so none may write before all of them watch it.
+  const opened = await Promise.all(opening);
+  for (const [index, { user, client }] of opened.entries()) {
+    user.start(client, index);
+    await sleep(CALL_MS / seats.length);
+  }
+  const users = opened.map(({ user }) => user);
   const isGood = ({ outcome, from, until }: Call): boolean =>
     outcome.kind === "ok" && (isPatient || until - from < STALL_MS);
   const isServed = ({ calls, changes }: User): boolean =>
