@@ -5,20 +5,21 @@ import { pipeline } from "node:stream";
 import type { MemberProcess } from "../member-process.ts";
 import type { Trio } from "./trio.ts";
 
-/** The interval of the probes, and their timeout. */
-const PROBE_MS = 1_000;
+const PROBE_INTERVAL_MS = 1_000;
 
 export class Balancer {
   readonly #trio: Trio;
+  readonly #probeTimeoutMs: number;
   readonly #unready = new Set<MemberProcess>();
   #turn = 0;
   #isBalancing = false;
 
-  constructor(trio: Trio) {
+  constructor(trio: Trio, probeTimeoutMs: number) {
     this.#trio = trio;
+    this.#probeTimeoutMs = probeTimeoutMs;
     setInterval(() => {
       for (const member of trio.members) void this.#probe(member);
-    }, PROBE_MS);
+    }, PROBE_INTERVAL_MS);
   }
 
   /** Returns a URL that leads to `home` until `balance` is called, so that every member has clients. */
@@ -41,7 +42,7 @@ export class Balancer {
 
   async #probe(member: MemberProcess): Promise<void> {
     try {
-      await this.#trio.gatewayOf(member).page("/readyz", PROBE_MS);
+      await this.#trio.gatewayOf(member).page("/readyz", this.#probeTimeoutMs);
       if (this.#unready.delete(member)) this.#trio.note(`the balancer uses ${member.name} again`);
     } catch (error) {
       if (!this.#unready.has(member)) this.#trio.note(`the balancer avoids ${member.name}: ${error}`);

@@ -41,6 +41,8 @@ const CALLS_BEFORE = 8;
 const STALL_MS = 750;
 /** A time-to-live is a limit on time too, so a patient row has a longer one. */
 const PATIENT_TTL_SECONDS = 30;
+/** On a busy machine, the short timeout fails the probes of sound members, and the balancer then uses the faulty one too. */
+const PROBE_TIMEOUT_MS = { timed: 1_000, patient: 5_000 };
 /** Each user makes every kind of call in this time, and a large write. */
 const PATIENT_SPAN_MS = 3_000;
 
@@ -63,7 +65,7 @@ async function startMembers(): Promise<Trio> {
 
 /** Each column has one user at each member, so that no column escapes the fault by luck. */
 async function startUsers(trio: Trio): Promise<User[]> {
-  const balancer = new Balancer(trio);
+  const balancer = new Balancer(trio, isPatient ? PROBE_TIMEOUT_MS.patient : PROBE_TIMEOUT_MS.timed);
   const open = {
     Go: (given: ClientSettings, user: User) => goClient(helpers.driven, given, user),
     library: libraryClient,
