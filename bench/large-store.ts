@@ -32,6 +32,7 @@ import { CALL_KEYS, VALUE_BYTES } from "./workloads.ts";
 
 const FLAGS = ["--quota-backend-bytes=17179869184", "--snapshot-count=5000"];
 const SLOW_MS = 180_000;
+const PUT_PAUSE_MS = 250;
 /** A transaction has up to this many puts and bytes. With fewer entries than --snapshot-count, etcd would read them all at its start. */
 const [TXN_PUTS, TXN_BYTES] = [100, 100_000];
 /** The members are filled in turns of alternating order, because the speed of a machine changes within a minute. */
@@ -133,6 +134,12 @@ const hashKv = ({ member }: Subject): Promise<unknown> => etcdctl(member, "endpo
 const backupOf = ({ directory }: Subject): string => join(directory, "backup.db");
 const backUp = (subject: Subject): Promise<unknown> => etcdctl(subject.member, "snapshot", "save", backupOf(subject));
 
+/** After a snapshot, etcd 3.7 refuses its own first request until another entry arrives, so the cluster must not be idle. */
+async function readyBesidePuts(learner: MemberProcess, client: ApiClient): Promise<void> {
+  const ready = learner.ready(SLOW_MS).then(() => true);
+  while (!(await Promise.race([ready, sleep(PUT_PAUSE_MS, false)]))) await client.put("tick", "", {}, SLOW_MS);
+}
+
 /** Resolves when a new learner has all keys. */
 async function addMember(
   { member, directory, keys }: Subject,
@@ -144,7 +151,7 @@ async function addMember(
   try {
     await around(async () => {
       learner.start();
-      await learner.ready(SLOW_MS);
+      await readyBesidePuts(learner, client);
     });
     if ((await itsClient.get(keyOf(keys - 1), { serializable: true })) === undefined)
       throw new Error("the learner lacks a key");
