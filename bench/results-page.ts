@@ -27,5 +27,5 @@ export function originOf(page: string): string {
   const commits = [...new Set(page.match(/(?<=^`node .*` at )[\w-]+/gm))];
   const gaps = page.includes(NOT_MEASURED) ? ["**Some sections have not been measured.**\n"] : [];
   if (commits.length > 1) return `${gaps}**This page mixes figures of the commits ${commits.join(", ")}.**\n`;
-  return [...gaps, ...commits.map((commit) => `All figures are of the commit ${commit}.\n`)].join("");
+  return [...gaps, ...commits.map((commit) => `All tables are of the commit ${commit}.\n`)].join("");
 }

@@ -17,7 +17,7 @@ test("a page without marks is refused, because its text would be lost", () => {
 test("a page says if it mixes commits or lacks a section", () => {
   const whole =
     "`node a.ts` at 1234abcd with Node 24.1.0:\n\n`node b.ts --at leader` at 1234abcd with Node 24.1.0, exit code 1:\n";
-  expect(originOf(whole)).toBe("All figures are of the commit 1234abcd.\n");
+  expect(originOf(whole)).toBe("All tables are of the commit 1234abcd.\n");
   expect(originOf(`${whole}\`node c.ts\` at 1234abcd-dirty:\n`)).toContain(
     "mixes figures of the commits 1234abcd, 1234abcd-dirty",
   );
