@@ -4,6 +4,9 @@ import { reconnecting } from "../../support/agreement.ts";
 import type { Cluster, MemberProcess } from "../../support/cluster.ts";
 import { until } from "../../support/until.ts";
 
+/** More than the 256 KiB of the newest entries that a member can keep in memory, even with `SHORT_LOG`. */
+const MIN_FILLERS = 100;
+
 export async function segmentsOf(member: MemberProcess): Promise<string[]> {
   return (await readdir(join(member.dataDir, "member", "wal"))).filter((name) => name.endsWith(".wal")).sort();
 }
@@ -21,8 +24,11 @@ export async function cutAnew(members: readonly MemberProcess[]): Promise<void> 
 /** Like `cutAnew`, but fills the logs itself. A few large puts cost much less than the small puts of a load. */
 export async function fillUntilCut(cluster: Cluster, members = cluster.members): Promise<void> {
   let isOver = false;
+  const put = () => reconnecting(() => cluster.client(members[0]).put("filler", "x".repeat(3_000)));
   const fill = async (): Promise<void> => {
-    while (!isOver) await reconnecting(() => cluster.client(members[0]).put("filler", "x".repeat(3_000)));
+    for (let puts = 0; puts < MIN_FILLERS || !isOver; puts++) await put();
   };
+  // The cut must remove an entry that a stopped member lacks.
+  await put();
   await Promise.all([cutAnew(members).finally(() => (isOver = true)), fill()]);
 }
