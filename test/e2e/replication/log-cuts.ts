@@ -4,7 +4,7 @@ import { reconnecting } from "../../support/agreement.ts";
 import type { Cluster, MemberProcess } from "../../support/cluster.ts";
 import { until } from "../../support/until.ts";
 
-/** More than the 256 KiB of the newest entries that a member can keep in memory, even with `SHORT_LOG`. */
+/** Even with `SHORT_LOG`, a member keeps up to 256 KiB of entries in memory. This many fillers displace them. */
 const MIN_FILLERS = 100;
 
 export async function segmentsOf(member: MemberProcess): Promise<string[]> {
