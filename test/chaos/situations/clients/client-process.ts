@@ -1,11 +1,14 @@
 /** Runs the driver of one kind of client, and speaks its protocol. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, ClientKind, ClientSettings, Listener } from "./client.ts";
 import type { ClientPrograms } from "./programs.ts";
 import type { Order, Outcome, Report } from "./protocol.ts";
 
 const LOG_CHARACTERS = 8_000;
+/** Some clients wait for a cluster without any limit. */
+const OPENING_MS = 120_000;
 
 export class ClientProcess {
   readonly #kind: ClientKind;
@@ -50,7 +53,11 @@ export class ClientProcess {
   async open(settings: ClientSettings, listener: Listener): Promise<Client> {
     const user = ++this.#lastId;
     this.#listeners.set(user, listener);
-    const { lease } = await this.#ask({ kind: "open", id: user, settings }, "ready").catch((error: Error) => {
+    const opened = this.#ask({ kind: "open", id: user, settings }, "ready");
+    const late = sleep(OPENING_MS, undefined, { ref: false }).then(() => {
+      throw new Error(`it was not ready within ${OPENING_MS} ms`);
+    });
+    const { lease } = await Promise.race([opened, late]).catch((error: Error) => {
       throw new Error(`the ${this.#kind} client did not start: ${error.message}\n${this.#log}`);
     });
     return {

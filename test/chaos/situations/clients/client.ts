@@ -37,7 +37,7 @@ export interface ClientSettings {
   readonly homeId: string;
   /** Undefined without TLS. */
   readonly authorityFile: string | undefined;
-  /** The busy key, which the calls write and read. Patroni derives its scope from it. */
+  /** The busy key, which the calls write and read. */
   readonly key: string;
   /** The client only watches this key. */
   readonly quietKey: string;

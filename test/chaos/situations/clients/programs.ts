@@ -18,9 +18,9 @@ import { buildGoProgram } from "../../../../bench/go-program.ts";
 import { unpack } from "../../../../scripts/install/tools.ts";
 import { type ClientKind, KINDS } from "./client.ts";
 
-const JETCD_VERSION = "0.8.6";
+const JETCD_VERSION = "0.8.7";
 /** The generated code of etcd3 does not load with protobuf 4 or later. */
-const ETCD3_PACKAGES = ["etcd3", "0.12.0", "protobuf==3.20.3", "grpcio==1.86.1"];
+const ETCD3_PACKAGES = ["etcd3", "0.12.0", "--no-binary=etcd3", "protobuf==3.20.3", "grpcio==1.86.1"];
 const ETCD3GW_PACKAGES = ["etcd3gw", "2.8.0"];
 /** These options make the JVM start with little CPU time. */
 const JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx128m", "-XX:-UsePerfData"];
