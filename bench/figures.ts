@@ -25,7 +25,7 @@ const SECTIONS = {
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
   greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
   outages: ["outages.ts --rounds 3 killed stopped paused", 1],
-  "lasting-faults": ["lasting-faults.ts --save --systems quorate,etcd", 10],
+  situations: ["situations.ts --count 60 --save", 30],
   restarts: ["restarts.ts --restarts 3", 1],
   sites: ["sites.ts", 4],
   "large-requests": ["large-requests.ts delete", 1.5],
@@ -36,8 +36,8 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds Quorate, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 60 minutes.
-Needs Linux, Go, Java, Maven, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
+Builds Quorate, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 80 minutes.
+Needs Linux, Go, Java, Maven, Python, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
 The sections are: ${NAMES.join(", ")}.
 Further words in the same argument go to the section's program, as in "everyday idle light".`;
 

@@ -66,7 +66,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: CLUSTER,
     cores: 2,
   },
-  "lasting-faults": { tier: "all", files: ["chaos/lasting.long"], tools: NETWORK, cores: 2 },
+  situations: { tier: "all", files: ["chaos/situations.long"], tools: [...NETWORK, "newest etcd"], cores: ALL_CORES },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
@@ -136,7 +136,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
     share: 0.1,
   },
-  "long-shapes": { tier: "soak", command: "npm run shapes -- --minutes MINUTES", cores: 2, share: 0.4 },
+  "long-shapes": { tier: "soak", command: "npm run shapes -- --minutes MINUTES", cores: 2, share: 0.2 },
+  "fresh-situations": {
+    tier: "soak",
+    command: "node --import tsx bench/situations.ts --minutes MINUTES",
+    cores: ALL_CORES,
+    share: 0.2,
+  },
   mutants: { tier: "soak", command: "npm run simulate -- --mutants", cores: ALL_CORES },
   "raft-mutants": { tier: "soak", command: "npm run explore -- --mutants --jobs CORES", cores: 2 },
   thorough: {

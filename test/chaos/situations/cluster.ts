@@ -1,4 +1,4 @@
-/** The three members of a row. They have TLS and default settings, and only flags that etcd has too. */
+/** The members of a run. They have TLS and default settings, and only flags that etcd has too. */
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
@@ -8,9 +8,11 @@ import { MemberProcess } from "../member-process.ts";
 import type { Place } from "../network.ts";
 import { Gateway } from "./gateway.ts";
 
-export const PATIENCE_MS = 90_000;
+export const PATIENCE_MS = 45_000;
+/** No member advertises this address. */
+export const BALANCER_HOST = "10.79.0.1";
 /** A member that keeps exiting must not take the CPU from the others. */
-const RESTART_MS = 5_000;
+const RESTART_MS = 2_000;
 
 /** Repeats a step of the harness until it succeeds. */
 export async function insist<Result>(attempt: () => Promise<Result>): Promise<Result> {
@@ -23,7 +25,7 @@ export async function insist<Result>(attempt: () => Promise<Result>): Promise<Re
   throw last?.reason;
 }
 
-export class Trio {
+export class Cluster {
   readonly directory: string;
   readonly members: readonly MemberProcess[];
   readonly authorityFile: string;
@@ -41,7 +43,7 @@ export class Trio {
     this.trust = createSecureContext({ ca: authority.cert });
     for (const member of this.members) {
       mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
-      const addresses = [member.place.host, "127.0.0.1"];
+      const addresses = [member.place.host, BALANCER_HOST];
       const { cert, key } = authority.issue(member.name, "both", 30, { names: [], addresses });
       const pem = `${member.dataDir}.pem`;
       writeFileSync(pem, cert + key, { mode: 0o600 });
@@ -72,19 +74,18 @@ export class Trio {
     throw new Error("no member leads");
   }
 
-  async watchersAt(member: MemberProcess): Promise<number> {
-    const metrics = await this.gatewayOf(member).page("/metrics");
-    return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)?.[1]);
+  async ready(member: MemberProcess): Promise<void> {
+    await insist(() => this.gatewayOf(member).page("/readyz"));
   }
 
   logOf({ name }: MemberProcess): string {
     return readFileSync(join(this.directory, `${name}.log`), "utf8");
   }
 
-  /** Adds a line to row.log, with the time of the members' logs and the time since the fault. */
+  /** Adds a line to run.log, with the time of the members' logs and the time since the fault. */
   note(text: string): void {
     const since = this.faultAt === Infinity ? "before" : `${((now() - this.faultAt) / 1_000).toFixed(1)} s`;
     const line = `${new Date().toISOString()} ${since}: ${text.replaceAll("\n", " ")}\n`;
-    appendFileSync(join(this.directory, "row.log"), line);
+    appendFileSync(join(this.directory, "run.log"), line);
   }
 }

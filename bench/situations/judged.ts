@@ -1,0 +1,50 @@
+/** The verdicts in an output folder, and their summary in Markdown. */
+import { join } from "node:path";
+import { readLines } from "../../test/chaos/events.ts";
+import type { ClientKind } from "../../test/chaos/situations/clients/client.ts";
+import { hasPassed, type Judgement, lineOf } from "../../test/chaos/situations/judge.ts";
+import { nameOf } from "../../test/chaos/situations/situation.ts";
+import { UsageError } from "../../test/support/harness.ts";
+
+export const JUDGEMENTS = "judgements.jsonl";
+export const VERDICTS = ["better", "equal", "worse", "wrong", "invalid"] as const;
+
+/** A line of judgements.jsonl and of bench/situations.jsonl. */
+export interface Judged extends Judgement {
+  /** The versions and the machine. */
+  readonly origin: string;
+  readonly kinds: readonly ClientKind[];
+}
+
+/** Returns the last verdict of each situation. */
+export function judgedIn(folder: string): Judged[] {
+  const all = readLines<Judged>(join(folder, JUDGEMENTS));
+  if (all.length === 0) throw new UsageError(`${folder} has no verdicts`);
+  return [...new Map(all.map((judged) => [nameOf(judged.situation), judged])).values()];
+}
+
+export const countOf = (all: readonly Judged[], verdict: Judged["verdict"]): number =>
+  all.filter((judged) => judged.verdict === verdict).length;
+
+/** The verdicts that the summary and the picture name. "wrong" and "invalid" are named only if they occur. */
+export const verdictsOf = (all: readonly Judged[]): Judged["verdict"][] =>
+  VERDICTS.filter((verdict, index) => index < 3 || countOf(all, verdict) > 0);
+
+export function scoreOf(all: readonly Judged[]): string {
+  const counts = verdictsOf(all).map((verdict) => `${countOf(all, verdict)} ${verdict}`);
+  return `Quorate beside etcd in ${all.length} situations: ${counts.join(", ")}.`;
+}
+
+export function summaryOf(all: readonly Judged[]): string {
+  const isChecked = all.every(({ verdict }) => verdict !== "wrong" && verdict !== "invalid");
+  return [
+    "![The verdict of each situation, by fault](situations.svg)",
+    "",
+    scoreOf(all),
+    ...(isChecked ? ["Every fault took effect, and every history of Quorate is linearizable."] : []),
+    "[situations.jsonl](situations.jsonl) has the seed of each situation, and the harms that differ.",
+    "",
+    ...new Set(all.map(({ origin, kinds }) => `- ${origin}. Clients: ${kinds.join(", ")}.`)),
+    ...all.filter((judged) => !hasPassed(judged)).map((judged) => `- \`${lineOf(judged).replace(/\s+/g, " ")}\``),
+  ].join("\n");
+}

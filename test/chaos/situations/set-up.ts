@@ -1,0 +1,155 @@
+/** Starts the members and the users of a run, and brings them to the state in which the fault strikes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../support/until.ts";
+import { now } from "../events.ts";
+import type { MemberProcess } from "../member-process.ts";
+import { namespacePlaces, output, type Place } from "../network.ts";
+import { Balancer } from "./balancer.ts";
+import { type ClientKind, KINDS, ROUTES } from "./clients/client.ts";
+import { ClientProcess } from "./clients/client-process.ts";
+import { BALANCER_HOST, Cluster, insist, PATIENCE_MS } from "./cluster.ts";
+import { countConnections } from "./connections.ts";
+import { FAULTS } from "./faults.ts";
+import { Gateway } from "./gateway.ts";
+import { goodCallsOf } from "./harms.ts";
+import { addPeerLinks } from "./peer-links.ts";
+import type { RunSettings } from "./runs.ts";
+import { homeRoleOf, victimRolesOf } from "./situation.ts";
+import { CALL_MS, User } from "./user.ts";
+import { Witness } from "./witness.ts";
+
+/** The checkers need this many calls to prove anything, even if no call succeeds later. */
+const CALLS_BEFORE = { ofEach: 4, ofAll: 130 };
+
+async function startMembers(settings: RunSettings, places: readonly Place[]): Promise<Cluster> {
+  const { directory, helpers, program, situation } = settings;
+  const { needs } = FAULTS[situation.fault];
+  const wrapper = needs === "intercepted syncs" ? [helpers.slowdisk, directory] : [];
+  const cluster = new Cluster(directory, [...wrapper, program], places);
+  if (needs === "peer links") await addPeerLinks(cluster.members);
+  for (const member of cluster.members) {
+    if (needs === "small disks")
+      await output("mount", "-t", "tmpfs", "-o", "size=256m,mode=700", "disk", member.dataDir);
+    member.release();
+  }
+  for (const member of cluster.members) await cluster.ready(member);
+  return cluster;
+}
+
+/** The newcomer stands for programs that start during the fault. Each of its reads opens a connection to the balancer. */
+function startNewcomer(cluster: Cluster, url: string): User {
+  const newcomer = new User("newcomer/balancer", "the balancer", false);
+  const call = async () => {
+    const gateway = new Gateway(url, cluster.trust);
+    const { header } = await gateway.call("kv/range", { key: btoa(newcomer.key) });
+    return { revision: Number(header.revision) };
+  };
+  newcomer.start({ lease: "", call }, 0);
+  return newcomer;
+}
+
+/** `roles` has the leader first. */
+async function openUsers(
+  { situation }: RunSettings,
+  cluster: Cluster,
+  roles: readonly MemberProcess[],
+  balancer: Balancer,
+  processes: ReadonlyMap<ClientKind, ClientProcess>,
+) {
+  const headers = await Promise.all(roles.map((member) => cluster.headerAt(member)));
+  const opening = [...processes].flatMap(([kind, clients]) =>
+    ROUTES[kind].map(async (route) => {
+      const name = `${kind}/${route}`;
+      const role = homeRoleOf(situation, name);
+      const home = roles[role] as MemberProcess;
+      const user = new User(name, home.name, KINDS[kind].hasHistory);
+      const address = route === "balancer" ? await balancer.open(home) : home.clientUrl;
+      const settings = {
+        endpoints: route === "all" ? roles.map(({ clientUrl }) => clientUrl) : [address],
+        home: route === "all" ? role : 0,
+        homeId: headers[role]?.member_id ?? "",
+        authorityFile: cluster.authorityFile,
+        key: user.key,
+        quietKey: user.quietKey,
+        ttlSeconds: situation.ttl,
+        timeoutMs: situation.timeout * 1_000,
+      };
+      return { user, client: await clients.open(settings, user) };
+    }),
+  );
+  return await Promise.all(opening);
+}
+
+/** The compaction is above the last event of each quiet watch, and below the last event of each busy watch. */
+async function warmUp(witness: Witness, users: readonly User[]): Promise<void> {
+  const watchers = users.filter(({ hasHistory }) => hasHistory);
+  const untilAll = (what: string, some: readonly User[], test: (user: User) => boolean): Promise<void> => {
+    const late = (): string[] => some.filter((user) => !test(user)).map(({ name }) => name);
+    return until(
+      () => `${what}: ${late().join(", ")}`,
+      () => late().length === 0,
+      PATIENCE_MS / 2,
+    );
+  };
+  await witness.writeQuietKeys("first");
+  await untilAll("the first event of the quiet watch", watchers, ({ quietValue }) => quietValue === "first");
+  witness.start();
+  await untilAll("the first event of the busy watch", watchers, ({ changes }) => changes.length > 0);
+  const compacted = await witness.compact();
+  const isPast = ({ changes }: User): boolean => (changes.at(-1)?.kv.modRevision ?? 0) > compacted;
+  await untilAll("an event after the compaction", watchers, isPast);
+  await untilAll("successful calls", users, ({ calls }) => goodCallsOf(calls, 0).length >= CALLS_BEFORE.ofEach);
+  await until("enough calls", () => watchers.flatMap(({ calls }) => calls).length >= CALLS_BEFORE.ofAll);
+}
+
+export async function setUp(settings: RunSettings) {
+  const { situation, kinds, helpers } = settings;
+  const startedAt = now();
+  const places = await namespacePlaces(situation.members + kinds.length);
+  const clientPlaces = places.splice(situation.members);
+  await output("ip", "address", "add", `${BALANCER_HOST}/32`, "dev", "lo");
+  const processes = new Map(
+    kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, (clientPlaces[index] as Place).enter)]),
+  );
+  const cluster = await startMembers(settings, places);
+  const leader = await insist(() => cluster.leader());
+  const roles = [leader, ...cluster.members.filter((member) => member !== leader)];
+  const victims = roles.filter((_, role) => victimRolesOf(situation).includes(role));
+  const others = roles.filter((member) => !victims.includes(member));
+  const witnessMember = (others.at(-1) ?? roles.at(-1)) as MemberProcess;
+  const balancer = new Balancer(cluster, roles);
+  cluster.note(`the members are ready after ${Math.round(now() - startedAt)} ms`);
+
+  const opened = await openUsers(settings, cluster, roles, balancer, processes);
+  cluster.note(
+    `the clients are open. Their homes: ${opened.map(({ user }) => `${user.name} ${user.home}`).join(", ")}`,
+  );
+  for (const [index, { user, client }] of opened.entries()) {
+    user.start(client, index);
+    await sleep(CALL_MS / opened.length);
+  }
+  const users = [...opened.map(({ user }) => user), startNewcomer(cluster, await balancer.open(leader))];
+  const watchers = users.filter(({ hasHistory }) => hasHistory);
+  const witness = new Witness(cluster, witnessMember, watchers);
+  await warmUp(witness, users);
+
+  balancer.balance();
+  const connections = await countConnections(clientPlaces.map(({ host }) => host));
+  if ((await cluster.leader()) !== leader) throw new Error("the leader has changed before the fault");
+  for (const { name, losses } of users) {
+    for (const [what, { reason }] of losses)
+      throw new Error(`${name} has lost its ${what} before the fault: ${reason}`);
+  }
+  await witness.grantDeadLease();
+  cluster.note(`the leader is ${leader.name}, and the victims are ${victims.map(({ name }) => name).join(", ")}`);
+  return {
+    cluster,
+    users,
+    watchers,
+    witness,
+    connections,
+    scene: { cluster, victims, others, witness: witnessMember },
+  };
+}
+
+export type Stage = Awaited<ReturnType<typeof setUp>>;
