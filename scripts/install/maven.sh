@@ -1,4 +1,5 @@
 # For scripts that fetch jars with Maven. Source this file. `fail` must be defined.
+# shellcheck shell=bash
 
 # usage: maven_fetch DIR GROUP:ARTIFACT:VERSION...
 # Puts the jars and their dependencies into DIR, unless DIR exists.
