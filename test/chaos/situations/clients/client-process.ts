@@ -39,7 +39,9 @@ export class ClientProcess {
       this.#child.on("close", (code, signal) => {
         resolve();
         if (this.#isClosed && code === 0) return;
-        throw new Error(`the driver of ${kind} has ended with ${signal ?? code}:\n${this.#log}`);
+        const reason = `the driver of ${kind} has ended with ${signal ?? code}`;
+        this.#refuseOrders(reason);
+        throw new Error(`${reason}:\n${this.#log}`);
       });
     });
   }
@@ -68,10 +70,14 @@ export class ClientProcess {
 
   /** Ends all users without revoking their leases. Calls in flight fail, and the listeners hear nothing more. */
   async close(): Promise<void> {
-    this.#isClosed = true;
-    for (const [id, waiter] of this.#waiters) waiter({ kind: "failure", id, reason: "the driver was closed" });
+    this.#refuseOrders("the driver was closed");
     this.#child.stdin.end();
     await this.#ended;
+  }
+
+  #refuseOrders(reason: string): void {
+    this.#isClosed = true;
+    for (const [id, waiter] of this.#waiters) waiter({ kind: "failure", id, reason });
   }
 
   async #ask<Kind extends Outcome["kind"]>(order: Order, expected: Kind): Promise<Outcome & { kind: Kind }> {

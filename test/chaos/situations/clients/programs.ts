@@ -76,7 +76,14 @@ async function go(): Promise<ClientProgram> {
 
 async function library(): Promise<ClientProgram> {
   const entryPoints = [join(import.meta.dirname, "library-driver.ts")];
-  const { outputFiles } = await build({ entryPoints, bundle: true, platform: "node", write: false, logLevel: "error" });
+  const { outputFiles } = await build({
+    entryPoints,
+    bundle: true,
+    platform: "node",
+    target: "node20",
+    write: false,
+    logLevel: "error",
+  });
   const bundle = outputFiles.map(({ text }) => text).join("");
   const directory = await built("library", [bundle], (draft) => writeFileSync(join(draft, "driver.cjs"), bundle));
   return { command: [process.execPath, join(directory, "driver.cjs")], env: {} };
