@@ -14,7 +14,7 @@ import {
 } from "./election.ts";
 import { handlePoll, handlePollResponse, handleReadResponse } from "./follower-reads.ts";
 import { lastIndex } from "./log.ts";
-import { propose } from "./proposals.ts";
+import { acceptSerial, canPropose, propose } from "./proposals.ts";
 import { confirmReads, enqueueRead } from "./read-index.ts";
 import { handleAppend, handleAppendResponse, handleHeartbeat, handleHeartbeatResponse } from "./replication.ts";
 import { handleSnapshot } from "./snapshot.ts";
@@ -59,6 +59,7 @@ function stepForwarded(raft: Raft, message: Forwarded): void {
     case "MsgProp":
       // Its proposer may have proposed it again.
       if (message.term !== 0 && message.term !== raft.term) return;
+      if (!canPropose(raft) || !acceptSerial(pr, message.serial)) return;
       propose(raft, message.entries);
       pr.awaited = lastIndex(raft.log);
       return;

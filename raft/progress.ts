@@ -41,6 +41,10 @@ export interface Progress {
   sentCommit: number;
   /** The member waits until this index is committed, because it forwarded a proposal or a read. */
   awaited: number;
+  /** The serial numbers of the member's accepted proposals. See `acceptSerial` in proposals.ts. */
+  readonly serials: Map<number, number>;
+  /** Above all of these numbers. */
+  nextSerial: number;
   /** The last round of reads that the member has confirmed, or 0. */
   confirmedReadRound: number;
   /** The request in Ready.logReads that is not answered yet. */
@@ -64,6 +68,8 @@ export function newProgress(id: NodeId, learner: boolean, next: number): Progres
     recentActive: false,
     sentCommit: 0,
     awaited: 0,
+    serials: new Map(),
+    nextSerial: 1,
     confirmedReadRound: 0,
     reading: undefined,
     inflight: [],

@@ -1,6 +1,7 @@
 /** How proposals are appended to the log. */
 
 import { append, lastIndex } from "./log.ts";
+import type { Progress } from "./progress.ts";
 import type { Leadership, Raft } from "./state.ts";
 import { isMember } from "./state.ts";
 import type { Proposal } from "./types.ts";
@@ -22,16 +23,37 @@ export function bindsProposals({ leadership, leader, term, binder, binderTerm }:
   return leadership !== undefined || (leader === binder && term === binderTerm);
 }
 
+/** Whether this member follows a leader that appends at most one copy of a bound proposal with a serial number. */
+export function dropsCopies(raft: Raft): boolean {
+  return raft.nextSerial > 0 && bindsProposals(raft);
+}
+
+/** A lost MsgProp can be sent again until the leader has accepted this many later ones from the same member. */
+export const SERIAL_SLOTS = 4_096;
+
+/**
+ * Returns true at most once for each number. A slot holds the highest accepted number with its remainder, so it never forgets a
+ * number, and messages can still arrive in any order.
+ */
+export function acceptSerial(pr: Progress, serial: number | undefined): boolean {
+  if (serial === undefined) return true;
+  const slot = serial % SERIAL_SLOTS;
+  if (serial <= (pr.serials.get(slot) ?? 0)) return false;
+  pr.serials.set(slot, serial);
+  pr.nextSerial = Math.max(pr.nextSerial, serial + 1);
+  return true;
+}
+
 /**
  * Drops the proposals if none may be made. The driver has to call `canPropose` first, and forwarded proposals may be
  * lost anyway.
  */
-export function propose(raft: Raft, proposals: readonly Proposal[]): void {
+export function propose(raft: Raft, proposals: readonly Proposal[], serial?: number): void {
   if (!canPropose(raft)) return;
   if (raft.leadership !== undefined) appendProposals(raft, raft.leadership, proposals);
   else {
     const term = bindsProposals(raft) ? raft.term : 0;
-    raft.outbox.push({ type: "MsgProp", from: raft.id, to: raft.leader, term, entries: proposals });
+    raft.outbox.push({ type: "MsgProp", from: raft.id, to: raft.leader, term, entries: proposals, serial });
   }
 }
 

@@ -4,7 +4,7 @@
  *
  * The driver must do the following:
  * - Send Ready.messages at any time, but Persist.thenSend only when that write and all writes before it are on disk.
- *   Messages may be lost, repeated and reordered. Only a MsgProp must not be repeated: it would be a second proposal.
+ *   Messages may be lost, repeated and reordered. Only a MsgProp must not be repeated, unless `dropsCopies` allows it.
  * - Do the writes in order, and within a write: snapshot, entries, hard state. Report each with `persisted`. A report
  *   also covers all earlier writes.
  * - Apply Ready.committed in order. For a membership change, step `confChange` before `applied`.
@@ -29,7 +29,7 @@ import type { ConfState, Entry, EntryList, HardState, Input, NodeId, Ready, Soft
 import { NONE } from "./types.ts";
 
 export { confirmsLog, disputedIndex } from "./branches.ts";
-export { bindsProposals, canPropose } from "./proposals.ts";
+export { bindsProposals, canPropose, dropsCopies } from "./proposals.ts";
 export { isConfirmedBy } from "./read-index.ts";
 export { isCommitUntold } from "./replication.ts";
 export { createRaft, type Raft } from "./state.ts";
@@ -43,7 +43,7 @@ export function step(raft: Raft, input: Input): void {
       stepMessage(raft, input.message);
       return;
     case "propose":
-      propose(raft, input.proposals);
+      propose(raft, input.proposals, input.serial);
       return;
     case "readIndex":
       requestRead(raft, input.id);

@@ -79,6 +79,7 @@ export function sendHeartbeat(raft: Raft, pr: Progress, context = NO_CONTEXT): v
     digest: digestAt(raft.log, commit),
     context,
     binds: true,
+    nextSerial: pr.nextSerial,
   });
 }
 
@@ -359,6 +360,7 @@ export function handleHeartbeat(raft: Raft, message: Message & { readonly type: 
     raft.lostThrough = message.commit;
     raft.lostInTerm = message.term;
   } else commitTo(raft.log, message.commit);
+  raft.nextSerial = Math.max(raft.nextSerial, message.nextSerial ?? 0);
   raft.outbox.push({
     type: "MsgHeartbeatResp",
     from: raft.id,

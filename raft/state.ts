@@ -49,6 +49,8 @@ export interface Raft {
   /** The last leader or candidate that has offered to accept bound proposals, and the term of that offer. */
   binder: NodeId;
   binderTerm: number;
+  /** The highest `nextSerial` in the heartbeats of this term, or 0. */
+  nextSerial: number;
   /** Whether this pre-candidate asks again at each tick, because the others may notice the loss of the leader later. */
   repeatsPrevote: boolean;
   /** The value of the last input `fitness`. */
@@ -165,6 +167,7 @@ export function createRaft(config: RaftConfig, restored: Restored): Raft {
     stoodBackFor: 0,
     binder: NONE,
     binderTerm: 0,
+    nextSerial: 0,
     repeatsPrevote: false,
     isFit: true,
     votes: new Map(),
@@ -231,6 +234,7 @@ function enterTerm(raft: Raft, term: number): void {
   raft.vote = NONE;
   raft.afterPersist.length = 0;
   raft.polls = [];
+  raft.nextSerial = 0;
   // The log of the next leader may end before their index (see ReadPoint).
   raft.readPoints = [];
 }

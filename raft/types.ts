@@ -122,6 +122,11 @@ export type Message = Envelope &
         readonly commit: number;
         readonly context: Uint8Array;
         readonly binds?: BindingOffer;
+        /**
+         * Above each serial number that the leader has accepted from the receiver in this term. etcd and releases before 0.7.0 send
+         * none, and append every copy of a MsgProp.
+         */
+        readonly nextSerial?: number | undefined;
       }
     | { readonly type: "MsgHeartbeatResp"; readonly context: Uint8Array }
     | {
@@ -142,7 +147,12 @@ export type Message = Envelope &
         readonly commit: number;
         readonly logTerm: number;
       }
-    | { readonly type: "MsgProp"; readonly entries: readonly Proposal[] }
+    | {
+        readonly type: "MsgProp";
+        readonly entries: readonly Proposal[];
+        /** Only in a bound MsgProp. The leader appends at most one message of the sender with this number. */
+        readonly serial?: number | undefined;
+      }
     | {
         readonly type: "MsgReadIndex";
         readonly id: Uint8Array;
@@ -180,9 +190,9 @@ export type Input =
   | { readonly kind: "message"; readonly message: Message }
   /**
    * Allowed only while `canPropose` is true. A follower forwards the proposals to its leader once, and they may be
-   * lost.
+   * lost. While `dropsCopies` is true, bound proposals of the current term may be proposed again with their first `serial`.
    */
-  | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
+  | { readonly kind: "propose"; readonly proposals: readonly Proposal[]; readonly serial?: number | undefined }
   /** Requests a linearizable read. The result is in Ready.reads. If there is none, request again with a new id. */
   | { readonly kind: "readIndex"; readonly id: Uint8Array }
   /** The Ready.persist with this seq and all before it are on disk. */

@@ -50,8 +50,11 @@ export function toWire(m: Message): raftpb.Message {
         m.reject ? m.rejectHint : 0,
         EMPTY,
       );
-    case "MsgHeartbeat":
-      return wire(m, raftpb.MessageType.MsgHeartbeat, 0, 0, NO_ENTRIES, m.commit, false, hintOf(m.binds), m.context);
+    case "MsgHeartbeat": {
+      // Serial numbers travel as `index`, which etcd and earlier releases ignore in a heartbeat and in a proposal.
+      const { nextSerial = 0, commit, binds, context } = m;
+      return wire(m, raftpb.MessageType.MsgHeartbeat, nextSerial, 0, NO_ENTRIES, commit, false, hintOf(binds), context);
+    }
     case "MsgHeartbeatResp":
       return wire(m, raftpb.MessageType.MsgHeartbeatResp, 0, 0, NO_ENTRIES, 0, false, 0, m.context);
     case "MsgPreVote":
@@ -64,7 +67,7 @@ export function toWire(m: Message): raftpb.Message {
       return wire(m, raftpb.MessageType[m.type], 0, m.logTerm, NO_ENTRIES, m.commit, m.reject, 0, EMPTY);
     case "MsgProp": {
       const type = m.term === 0 ? raftpb.MessageType.MsgProp : BOUND_PROPOSAL;
-      return wire(m, type, 0, 0, m.entries.map(proposed), 0, false, 0, EMPTY);
+      return wire(m, type, m.serial ?? 0, 0, m.entries.map(proposed), 0, false, 0, EMPTY);
     }
     case "MsgReadIndex":
       // The term travels as `logTerm`, because etcd panics if it has to forward a request with a term.
@@ -205,6 +208,7 @@ export function fromWire(m: raftpb.Message): Message {
         digest,
         context: shortContext(m, m.context),
         binds: flagOf(m),
+        nextSerial: serialOf(m),
       };
     case raftpb.MessageType.MsgHeartbeatResp:
       checkTerm(m);
@@ -228,7 +232,7 @@ export function fromWire(m: raftpb.Message): Message {
       return { type: "MsgProp", from, to, term: 0, entries: proposalsOf(m) };
     case BOUND_PROPOSAL:
       checkTerm(m);
-      return { type: "MsgProp", from, to, term, entries: proposalsOf(m) };
+      return { type: "MsgProp", from, to, term, entries: proposalsOf(m), serial: serialOf(m) };
     case raftpb.MessageType.MsgReadIndex:
       return { type: "MsgReadIndex", from, to, term: m.logTerm, id: requestId(m), polls: flagOf(m) };
     case raftpb.MessageType.MsgReadIndexResp:
@@ -292,6 +296,11 @@ function hintOf(flag: true | undefined): number {
 
 function flagOf(m: raftpb.Message): true | undefined {
   return m.rejectHint === FLAG || undefined;
+}
+
+function serialOf(m: raftpb.Message): number | undefined {
+  if (m.index > MAX_TERM_OR_INDEX) throw invalid(m, `with the serial number ${m.index}`);
+  return m.index || undefined;
 }
 
 /** etcd 3.5 puts an empty snapshot into every message. */

@@ -1,5 +1,5 @@
 import { assert } from "../../raft/assert.ts";
-import { bindsProposals, canPropose, isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
+import { isCommitUntold, step, takeReady, windowStart } from "../../raft/raft.ts";
 import type {
   Digest,
   Input,
@@ -23,9 +23,9 @@ import { Applier, type ApplierDeps } from "./applier.ts";
 import { CommitNews } from "./commit-news.ts";
 import { Flusher } from "./flusher.ts";
 import type { Part } from "./part.ts";
-import type { Proposals } from "./proposals.ts";
 import { ReplicaBatches } from "./replica-batches.ts";
 import { SpareFollowers } from "./spare-followers.ts";
+import { Submitter, type SubmitterDeps } from "./submitter.ts";
 
 /**
  * A member gets entries only if it has the state from which they continue. So a member with an empty log always gets a
@@ -48,7 +48,7 @@ type NodeConfig = Pick<Config, "heartbeatMs" | "backendFlushMs" | "windowEntries
 export interface NodeDeps extends ApplierDeps {
   readonly wal: Wal;
   readonly observer: Pick<Observer, "flushes" | "steps">;
-  readonly proposals: ApplierDeps["proposals"] & Pick<Proposals, "heldCount" | "takeHeld">;
+  readonly proposals: ApplierDeps["proposals"] & SubmitterDeps["proposals"];
   readonly send: (messages: readonly Message[]) => void;
   /** Asked directly before Raft gets the message. */
   readonly refuses?: (message: Message) => boolean;
@@ -95,6 +95,7 @@ export class Node {
   readonly #flusher: Flusher;
   readonly #commitNews: CommitNews;
   readonly #applier: Applier;
+  readonly #submitter: Submitter;
   readonly #spare: SpareFollowers;
   readonly #replicaBatches: ReplicaBatches;
   #inputs: Input[] = [];
@@ -145,6 +146,7 @@ export class Node {
       // The store may have been closed meanwhile.
       failed: (error) => this.#hasTurns && this.#fail(error),
     });
+    this.#submitter = new Submitter(deps, options.limits.raftMessageBytes);
     this.#spare = new SpareFollowers(env, deps.raft, deps.send);
     this.#replicaBatches = new ReplicaBatches(env, deps.raft, deps.send);
     this.#commitNews = new CommitNews({
@@ -280,6 +282,7 @@ export class Node {
     const isLagging = this.#soft.role === "leader" && this.#applier.isLagging;
     let waitingBytes = 0;
     for (const input of inputs) {
+      if (input.kind === "unreachable") this.#submitter.unreachable(input.node);
       if (isLagging && input.kind === "message" && input.message.type === "MsgProp") {
         // Raft would drop further proposals anyway, when it gets all of them at once.
         if (waitingBytes >= this.#limits.raftUncommittedBytes) continue;
@@ -310,18 +313,9 @@ export class Node {
     for (const resolve of turned) resolve(this.#isInstalling);
   }
 
-  /** Passes held proposals to Raft while a leader is known and the limit for unapplied entries is not reached. */
   #submitProposals(): void {
-    const { raft, proposals } = this.#deps;
-    if (proposals.heldCount > 0 && this.#isGathering()) return;
-    let proposed = false;
-    while (proposals.heldCount > 0 && canPropose(raft)) {
-      const batch = proposals.takeHeld(this.#limits.raftMessageBytes, this.#soft, bindsProposals(raft));
-      if (batch.length === 0) break;
-      step(raft, { kind: "propose", proposals: batch });
-      proposed = true;
-    }
-    if (!proposed) return;
+    if (this.#submitter.resendLost()) this.#drainReady();
+    if (this.#deps.proposals.heldCount === 0 || this.#isGathering() || !this.#submitter.submitHeld(this.#soft)) return;
     this.#applier.proposed();
     this.#drainReady();
   }

@@ -36,6 +36,8 @@ interface Pending extends QueuedWrite<Pending> {
   term: number;
   /** Only the leader of `term` can append it, and only in that term. */
   isBound: boolean;
+  /** The serial number of the batch in which it was passed to Raft. */
+  serial: number;
   /** The caller was notified. */
   isOver: boolean;
 }
@@ -54,9 +56,8 @@ const SWEEP_MS = 100;
  * Commands that are not applied yet, each with the caller that waits for it.
  *
  * The command of a client first waits for its turn (write-queue.ts). A command is held until a leader is known, and then passed to
- * Raft. It is held again only if that proposal can never be
- * committed, so it is applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails,
- * its outcome is unknown.
+ * Raft. It is held again only if that proposal can never be committed, and it is sent again only to a leader that drops copies.
+ * So it is applied at most once (G-7). If a held command fails, it was not applied. If a submitted command fails, its outcome is unknown.
  */
 export class Proposals {
   readonly #env: Env;
@@ -197,6 +198,7 @@ export class Proposals {
       isOfClient: writer !== undefined,
       term: 0,
       isBound: false,
+      serial: 0,
       isOver: false,
       cost: size + Math.min(copiedBytes, this.#options.maxRequestBytes) + (writer?.work ?? 0) * BYTES_PER_WORK,
       position: 0,
@@ -237,7 +239,7 @@ export class Proposals {
    * too many submitted bytes are not applied: otherwise a burst would overflow the queue to the leader and be dropped.
    * `isBound` is the result of Raft's `bindsProposals`.
    */
-  takeHeld(maxBytes: number, soft: SoftState, isBound = false): readonly Proposal[] {
+  takeHeld(maxBytes: number, soft: SoftState, isBound = false, serial = 0): readonly Proposal[] {
     // Those of an earlier term may be proposed again, and must keep their place.
     if (this.#submittedBytes > 0 && this.#submittedTerm !== soft.term) return [];
     this.#submittedTerm = soft.term;
@@ -258,6 +260,7 @@ export class Proposals {
       }
       pending.term = soft.term;
       pending.isBound = isBound;
+      pending.serial = serial;
       bytes += size;
       this.#submittedBytes += size;
       this.#wastedBytes = Math.max(0, this.#wastedBytes - size);
@@ -265,6 +268,18 @@ export class Proposals {
     }
     this.#held = taken === this.#held.length ? [] : this.#held.slice(taken);
     return batch;
+  }
+
+  /** The proposals that are bound to `term` and still have a caller, by the serial number of their batch and in their order. */
+  boundTo(term: number): ReadonlyMap<number, readonly Proposal[]> {
+    const bound = [...this.#pending.values()].filter((pending) => pending.isBound && pending.term === term);
+    const batches = new Map<number, Proposal[]>();
+    for (const { serial, proposal } of bound.sort((a, b) => a.serial - b.serial || (a.id < b.id ? -1 : 1))) {
+      const batch = batches.get(serial);
+      if (batch === undefined) batches.set(serial, [proposal]);
+      else batch.push(proposal);
+    }
+    return batches;
   }
 
   /** A request does not time out while the apply of its own entry makes progress. */

@@ -254,6 +254,14 @@ export const configurations: readonly Configuration[] = [
     inFlight: 2,
     isQuick: true,
   },
+  {
+    name: "copied-proposal",
+    setup: `cluster 2 check=all; elect n1`,
+    events: { "submit n2 a": 1, "submit n2 b": 1, "transfer n1 n2": 1 },
+    inFlight: 2,
+    repeats: 1,
+    isQuick: true,
+  },
 
   // Followers that are far behind.
   {

@@ -157,6 +157,7 @@ export const FOUND_BY: Readonly<Record<string, readonly string[]>> = {
   "snapshot-with-change": ["old-change-applied-over-a-snapshot"],
   "rival-changes": ["half-is-a-majority"],
   "repeated-proposal": ["bound-proposal-accepted-in-a-later-term"],
+  "copied-proposal": ["copy-of-a-proposal-is-appended"],
   "log-on-disk": ["snapshot-commits-a-conflicting-log"],
   "lost-entries": ["votes-as-if-nothing-were-lost"],
   branches: ["index-and-term-prove-a-log"],

@@ -75,9 +75,9 @@ export class StateSpace {
     for (let at = this.#network; at < state.length && state[at] !== 0; at++) {
       const action = this.moves.action(state[at] as number);
       this.#step(state, action, counts, at);
-      // A repeated MsgProp would be a second proposal, so no transport repeats one.
-      if ((counts & MAX_COUNT) < this.#repeats && action.message?.type !== "MsgProp")
-        this.#step(state, action, counts + 1, -1);
+      // Without a serial number, a repeated MsgProp would be a second proposal, so no member repeats one.
+      const mayRepeat = action.message?.type !== "MsgProp" || action.message.serial !== undefined;
+      if ((counts & MAX_COUNT) < this.#repeats && mayRepeat) this.#step(state, action, counts + 1, -1);
     }
     let shift = 0;
     for (const occurrences of this.#events) {

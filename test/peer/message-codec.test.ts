@@ -33,6 +33,8 @@ const EVERY: readonly Message[] = [
   { type: "MsgVoteResp", from, to, term: 4, reject: true, commit: 9, logTerm: 3 },
   { type: "MsgProp", from, to, term: 0, entries: [{ type: 0, data }] },
   { type: "MsgProp", from, to, term: 4, entries: [{ type: 0, data }] },
+  { type: "MsgProp", from, to, term: 4, entries: [{ type: 0, data }], serial: 2 ** 50 },
+  { type: "MsgHeartbeat", from, to, term: 3, commit: 5, context: data, binds: true, nextSerial: 2 ** 50 },
   { type: "MsgHeartbeat", from, to, term: 3, commit: 5, context: data, binds: true },
   { type: "MsgVote", from, to, term: 4, index: 9, logTerm: 3, transfer: false, binds: true },
   { type: "MsgReadIndex", from, to, term: 0, id: Buffer.from("12345678") },

@@ -242,7 +242,9 @@ export function submit(cluster: Cluster, member: Member, command: string): void 
   if (raft === undefined || !canPropose(raft)) return;
   bound.delete(command);
   if (bindsProposals(raft)) bound.set(command, raft.term);
-  give(cluster, member, { kind: "propose", proposals: [{ type: 0, data: encodeText(command) }] });
+  // Commands are single letters. A command keeps its number, as it may after a restart.
+  const serial = bindsProposals(raft) ? command.charCodeAt(0) : undefined;
+  give(cluster, member, { kind: "propose", proposals: [{ type: 0, data: encodeText(command) }], serial });
 }
 
 /** Repeats the proposals that are bound to a term before that of the last applied entry. */

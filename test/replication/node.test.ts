@@ -100,6 +100,7 @@ async function begin(restored: Partial<Restored>, limits = DEFAULT_LIMITS): Prom
         waitingCount: 0,
         isWaiting: () => false,
         takeHeld: () => held.splice(0).map((data) => ({ type: 0, data })),
+        boundTo: () => new Map(),
         appliedInPart: () => undefined,
         leaderEntryApplied: () => undefined,
         takeCaller: () => undefined,

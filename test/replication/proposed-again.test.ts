@@ -1,8 +1,9 @@
 /** Three real drivers with the real Raft and codec. Each test decides when a forwarded proposal arrives. */
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { decode, encode } from "../../proto/codec.ts";
 import { InternalRaftRequest, PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
+import { SERIAL_SLOTS } from "../../raft/proposals.ts";
 import type { Entry, Message } from "../../raft/types.ts";
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { errors } from "../../src/api/errors.ts";
@@ -30,11 +31,11 @@ class Voter {
   readonly node: Node;
   readonly appliedKeys: string[] = [];
   readonly outcomes: unknown[] = [];
-  /** Like etcd and earlier releases, it does not offer to bind proposals. */
-  isOlder = false;
+  /** The offers that it leaves out, like etcd and earlier releases. */
+  lacks: { binds?: undefined; nextSerial?: undefined } = {};
   readonly #proposals: Proposals;
 
-  constructor(id: bigint) {
+  constructor(id: bigint, clockOffsetMs = 0) {
     this.id = id;
     const observer = new Observer();
     const options = { memberId: id, maxRequestBytes: 1_000, requestTimeoutMs: 7_000, limits, observer };
@@ -51,7 +52,7 @@ class Voter {
         wal: { append: async () => undefined } as unknown as Wal,
         machine: { appliedIndex: 0, apply } as unknown as StateMachine,
         backend: createMemoryBackend(),
-        env,
+        env: withWallClock(env.wallClock() + clockOffsetMs),
         observer,
         proposals: this.#proposals,
         send: (messages) => {
@@ -74,7 +75,7 @@ class Voter {
 
   #send(message: Message): void {
     if (isDelayed(message)) delayed.push(message);
-    else deliver(this.isOlder && "binds" in message ? { ...message, binds: undefined } : message);
+    else deliver({ ...message, ...this.lacks });
   }
 
   async put(key: string): Promise<void> {
@@ -83,10 +84,24 @@ class Voter {
     await env.advance(10);
   }
 
+  /** Reports a broken connection, as the transport does. */
+  async losesConnectionTo({ id }: Voter): Promise<void> {
+    this.node.enqueue({ kind: "unreachable", node: id });
+    await env.advance(600);
+  }
+
   async handOverTo({ id }: Voter): Promise<void> {
     this.node.enqueue({ kind: "transferLeader", to: id });
     await env.advance(10);
   }
+}
+
+function withWallClock(ms: number): FakeEnv {
+  const get = (target: FakeEnv, name: keyof FakeEnv): unknown => {
+    const value = name === "wallClock" ? () => ms : target[name];
+    return typeof value === "function" ? value.bind(target) : value;
+  };
+  return new Proxy(env, { get });
 }
 
 function deliver(sent: Message): void {
@@ -125,7 +140,7 @@ test("a proposal that reaches its leader in a later term is not applied a second
 });
 
 test("a proposal for etcd or an earlier release is not repeated, because it can reach the next leader", async () => {
-  b.isOlder = true;
+  b.lacks = { binds: undefined, nextSerial: undefined };
   await a.handOverTo(b);
   await c.put("k");
   await b.handOverTo(a);
@@ -167,4 +182,98 @@ test("a leader that was cut off proposes its overwritten entries again", async (
   await deliverDelayed();
   expectApplied("k");
   expect(a.outcomes).toEqual(["ok"]);
+});
+
+describe("after a broken connection to the leader", () => {
+  const isProposal = ({ type }: Message): boolean => type === "MsgProp";
+  const isAppendForC = ({ type, to }: Message): boolean => type === "MsgApp" && to === c.id;
+
+  test("a proposal succeeds, and its first copy is dropped if that arrives late", async () => {
+    await c.put("k");
+    await c.losesConnectionTo(a);
+    expect(c.outcomes).toEqual(["ok"]);
+    await deliverDelayed();
+    expectApplied("k");
+  });
+
+  test("a proposal that the leader has appended is not appended again", async () => {
+    isDelayed = isAppendForC;
+    await c.put("k");
+    await c.losesConnectionTo(a);
+    await deliverDelayed();
+    expectApplied("k");
+    expect(c.outcomes).toEqual(["ok"]);
+  });
+
+  test("a proposal succeeds although later ones have overtaken it", async () => {
+    for (const key of "123") await c.put(key);
+    await c.losesConnectionTo(a);
+    await deliverDelayed();
+    expectApplied(..."231");
+  });
+
+  test("the proposals of a partition succeed when it ends, in their order", async () => {
+    isDelayed = ({ from, to }) => from === c.id || to === c.id;
+    for (const key of "12") await c.put(key);
+    await env.advance(4_000);
+    await c.put("3");
+    await c.losesConnectionTo(a);
+    isDelayed = () => false;
+    await env.advance(200);
+    expect(c.outcomes).toEqual(["ok", "ok", "ok"]);
+    await deliverDelayed();
+    expectApplied(..."123");
+  });
+
+  test("a proposal is not sent to the next leader, which may have it in its log", async () => {
+    isDelayed = isAppendForC;
+    await c.put("k");
+    await a.handOverTo(b);
+    await env.advance(200);
+    await c.losesConnectionTo(b);
+    await deliverDelayed();
+    expectApplied("k");
+  });
+
+  test("a proposal is not sent again to a leader of an earlier release", async () => {
+    b.lacks = { nextSerial: undefined };
+    await env.advance(200);
+    await a.handOverTo(b);
+    isDelayed = isProposal;
+    await c.put("k");
+    await c.losesConnectionTo(b);
+    expect(delayed).toHaveLength(1);
+  });
+
+  test("a connection that keeps failing causes few copies, and none after the timeout", async () => {
+    isDelayed = isProposal;
+    await c.put("k");
+    for (let ms = 0; ms < 10_000; ms += 10) {
+      c.node.enqueue({ kind: "unreachable", node: a.id });
+      await env.advance(10);
+    }
+    expect(c.outcomes).toEqual([errors.timeout]);
+    expect(delayed.length).toBeGreaterThan(2);
+    expect(delayed.length).toBeLessThan(17);
+  });
+
+  test("a copy is dropped however many proposals have followed it", async () => {
+    await c.put("k");
+    await c.losesConnectionTo(a);
+    for (let i = 0; i < SERIAL_SLOTS + 1; i++) await c.put("later");
+    await deliverDelayed();
+    expect(a.appliedKeys.filter((key) => key === "k")).toEqual(["k"]);
+    expect(a.appliedKeys).toHaveLength(SERIAL_SLOTS + 2);
+  });
+
+  test.each([0, -3_600_000])("a follower restarts with its clock off by %d ms", async (offsetMs) => {
+    await c.put("old");
+    await c.losesConnectionTo(a);
+    await c.node.stop();
+    c = new Voter(3n, offsetMs);
+    await env.advance(200);
+    await c.put("new");
+    await deliverDelayed();
+    expect(a.appliedKeys).toEqual(["old", "new"]);
+  });
 });

@@ -2,6 +2,8 @@ import { OPERATION_KINDS, type Plan } from "../swarm.ts";
 import type { Mutant } from "./mutant.ts";
 import { compacting, lateReads, only, slowSyncs, successions } from "./plans.ts";
 
+const lossyPuts = only(["drop", "transfer"], { faultEveryMs: 300, mix: { put: 100 } });
+
 /** The code between clients and consensus: proposals, reads, lease expiry, first starts. */
 export const serverMutants: readonly Mutant[] = [
   {
@@ -46,6 +48,26 @@ export const serverMutants: readonly Mutant[] = [
       mix: { put: 100 },
       workload: { clients: 16, thinkMs: 120, maxValueBytes: 8 },
     }),
+  },
+  {
+    name: "copy-of-a-proposal-is-appended",
+    file: "raft/proposals.ts",
+    from: `if (serial <= (pr.serials.get(slot) ?? 0)) return false;`,
+    to: "",
+    why: "A follower sends a proposal again after a broken connection. The leader has it already, so it is executed twice.",
+    seenBy: ["linearizability", "revisions", "watch"],
+    scenario: ["replication/proposed-again", "a proposal that the leader has appended is not appended again"],
+    direct: lossyPuts,
+  },
+  {
+    name: "copy-of-a-proposal-sent-to-the-next-leader",
+    file: "src/replication/proposals.ts",
+    from: `pending.isBound && pending.term === term`,
+    to: "pending.isBound",
+    why: "The next leader does not know the serial numbers of an earlier term, and appends a command that its log has already.",
+    seenBy: ["linearizability", "revisions", "watch"],
+    scenario: ["replication/proposed-again", "a proposal is not sent to the next leader, which may have it in its log"],
+    direct: lossyPuts,
   },
   {
     name: "read-joins-a-round-under-way",
