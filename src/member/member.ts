@@ -274,7 +274,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     propose: (command) => replicator.propose(command),
     campaign: () => replicator.enqueue({ kind: "campaign" }),
     extendLease: (id) => leases.clock.extend(id),
-    expireLeases: () => leases.clock.expire(),
+    expireLeases: () => leases.expire(),
     awaitReconnections: (signalAt) => parts.reconnections.wait(signalAt),
     handOver: async () => {
       upkeep.stopCompacting();

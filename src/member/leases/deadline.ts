@@ -7,7 +7,7 @@ export interface Deadline extends Queued {
   readonly ttlMs: number;
   /** env.now() milliseconds. */
   expiresAt: number;
-  /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (env.now()). */
+  /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (expiryNow()). */
   retryAt: number;
   /** Renewals that have arrived in time and wait for this member. Meanwhile the lease does not expire. */
   renewals: number;

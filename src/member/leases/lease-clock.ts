@@ -16,6 +16,8 @@ import { ExpirySpread } from "./expiry-spread.ts";
 
 export interface LeaseClockDeps {
   readonly env: Pick<Env, "now" | "scheduler">;
+  /** The time with which deadlines are compared. It is behind `env.now()` while renewals are delayed (working-time.ts). */
+  readonly expiryNow: () => number;
   readonly scope: Scope;
   readonly leases: Leases;
   readonly electionMs: number;
@@ -213,11 +215,11 @@ export class LeaseClock {
    * again, because the revoke of the lease or the removal of its checkpoint comes first.
    */
   answerNow(id: bigint): number | undefined {
-    const { env, leases, observer } = this.#deps;
+    const { expiryNow, leases, observer } = this.#deps;
     const deadline = this.#deadlineOf(id);
     const lease = leases.get(id);
     if (lease === undefined || deadline === undefined) return 0;
-    if (hasExpired(deadline, env.now())) {
+    if (hasExpired(deadline, expiryNow())) {
       this.#awaited.add(deadline);
       return undefined;
     }
@@ -242,7 +244,7 @@ export class LeaseClock {
   /** Returns undefined if the lease can no longer be renewed here. */
   #hold(id: bigint): Deadline | undefined {
     const deadline = this.#deadlineOf(id);
-    if (deadline === undefined || hasExpired(deadline, this.#deps.env.now())) return undefined;
+    if (deadline === undefined || hasExpired(deadline, this.#deps.expiryNow())) return undefined;
     deadline.renewals++;
     return deadline;
   }
@@ -256,11 +258,9 @@ export class LeaseClock {
 
   /** Counts the time-to-live anew. Returns false if this member does not lead, or the lease is unknown or has expired. */
   extend(id: bigint): boolean {
-    const now = this.#deps.env.now();
-    const deadline = this.#deadlineOf(id);
-    if (deadline === undefined || hasExpired(deadline, now)) return false;
-    restart(deadline, now);
-    return true;
+    const held = this.#hold(id);
+    this.#release(held);
+    return held !== undefined;
   }
 
   /** Subscribes only once to the promise that many renewals share. */
@@ -397,7 +397,7 @@ export class LeaseClock {
 
   /** Revokes expired leases now instead of at the next scan. Resolves when each is revoked, or its revoke has failed. */
   async expire(): Promise<void> {
-    const isDue = (): boolean => (this.#queue.first?.at ?? Number.POSITIVE_INFINITY) <= this.#deps.env.now();
+    const isDue = (): boolean => (this.#queue.first?.at ?? Number.POSITIVE_INFINITY) <= this.#deps.expiryNow();
     // A scan that waits for its confirmation has already moved its leases back in the queue.
     while (this.#scanning || this.#revoking > 0 || isDue()) {
       await this.#scan();
@@ -422,7 +422,7 @@ export class LeaseClock {
     try {
       const seen = this.#deadlines;
       const due: bigint[] = [];
-      const now = this.#deps.env.now();
+      const now = this.#deps.expiryNow();
       const job = new Job(this.#deps.env.scheduler.lanes.leases);
       while (!this.#findDue(now, due, job)) await job.nextSlice();
       if (due.length === 0 || seen === undefined) return;
@@ -469,7 +469,7 @@ export class LeaseClock {
   /** Does nothing if the deadline belongs to an earlier lease or term, or if a revoke is already in flight. */
   async #revoke(deadline: Deadline): Promise<void> {
     const { id } = deadline;
-    const now = this.#deps.env.now();
+    const now = this.#deps.expiryNow();
     if (this.#deadlines?.get(id) !== deadline || !hasExpired(deadline, now) || now < deadline.retryAt) return;
     deadline.retryAt = now + this.#deps.limits.leaseRevokeRetryMs;
     this.#revoking++;

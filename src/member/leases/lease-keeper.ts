@@ -19,7 +19,7 @@ import { UnappliedChanges } from "./unapplied-changes.ts";
 import { WorkingTime } from "./working-time.ts";
 
 /**
- * The clock of leases stops when a tick is this many election timeouts late. It must stop early: if the event loop is blocked again
+ * The leader is stalled when a tick is this many election timeouts late. The limit must be low: if the event loop is blocked again
  * and again, a renewal that its client sends after an earlier response needs several blocks to reach the leader.
  */
 const LATE_ELECTIONS = 0.1;
@@ -46,6 +46,7 @@ export class LeaseKeeper implements Part {
     });
     this.clock = new LeaseClock({
       env: this.#workingTime,
+      expiryNow: () => this.#workingTime.expiryNow(),
       scope: scope.child(clock),
       leases: machine.leases,
       electionMs: config.electionMs,
@@ -99,13 +100,19 @@ export class LeaseKeeper implements Part {
 
   /**
    * A renewal may have to wait until an entry is applied. Later responses on its stream wait too, and some clients
-   * renew a lease only after its last response. So the clock stands still while the apply does.
+   * renew a lease only after its last response. So the leader is stalled while the apply is.
    */
   ticked(): void {
     const { machine, raft } = this.#replicator;
     if (machine.appliedIndex < this.#awaitedIndex) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();
+  }
+
+  /** Revokes the leases whose time is over, without the delay for recent stalls. Tests call it after they have moved the clock. */
+  expire(): Promise<void> {
+    this.#workingTime.endDelay();
+    return this.clock.expire();
   }
 
   lead(term: Scope): void {

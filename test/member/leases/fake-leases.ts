@@ -37,6 +37,7 @@ export function leaseClock(deps: { env: Env } & Pick<LeaseClockDeps, "leases"> &
   const unexpected = (): Promise<void> => Promise.reject(new Error("the test does not expect this call"));
   return new LeaseClock({
     scope: new Scope(deps.env),
+    expiryNow: () => deps.env.now(),
     electionMs: 1_000,
     minTtlSeconds: 2,
     confirmLeadership: unexpected,

@@ -224,8 +224,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "due-lease-renewed",
     file: "src/member/leases/lease-clock.ts",
-    from: `    if (hasExpired(deadline, env.now())) {`,
-    to: `    if (hasExpired(deadline, env.now()) && deadline.retryAt === 0) {`,
+    from: `    if (hasExpired(deadline, expiryNow())) {`,
+    to: `    if (hasExpired(deadline, expiryNow()) && deadline.retryAt === 0) {`,
     why: "A renewal is acknowledged while the revoke of the lease is in the log.",
     seenBy: ["leases"],
     scenario: ["member/leases/lease-clock", "an expired lease is not renewed"],

@@ -97,8 +97,8 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "lease-clock-runs-during-a-pause",
     file: "src/member/leases/lease-keeper.ts",
-    from: "env: this.#workingTime,",
-    to: "env: clock,",
+    from: "env: this.#workingTime,\n      expiryNow: () => this.#workingTime.expiryNow(),",
+    to: "env: clock,\n      expiryNow: () => clock.now(),",
     why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
     seenBy: ["slow leader"],
     scenario: ["simulator/schedules/leases", "one long pause"],

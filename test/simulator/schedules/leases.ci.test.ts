@@ -1,4 +1,4 @@
-/** Schedules in which a mistake would end a lease early, and so delete its keys. */
+/** Schedules in which a mistake would end a lease early, and so delete its keys, or keep a dead lease too long. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
@@ -7,11 +7,19 @@ import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch
 import { joining, startAll, tryPut } from "./steps.ts";
 
 const LEASE = { ID: 7n, TTL: 60 };
+const SHORT_LEASE = { ID: 8n, TTL: 10 };
 
 const grant = ({ server }: Host) => server.propose({ leaseGrant: LEASE }, PATIENT);
 
 async function secondsLeft({ server }: Host): Promise<number> {
   return must(await server.leaseTimeToLive(LEASE.ID, false, PATIENT), "the lease").remainingSeconds;
+}
+
+/** Repeats `step` until the lease has ended, for at most a minute. Returns the milliseconds. */
+async function lifeOfShortLease(host: Host, world: { now: number }, step: () => Promise<void>): Promise<number> {
+  const start = world.now;
+  while (host.server.state.leases.get(SHORT_LEASE.ID) !== undefined && world.now < start + 60_000) await step();
+  return world.now - start;
 }
 
 test("a renewal at a follower extends the lease at the leader", () =>
@@ -23,19 +31,47 @@ test("a renewal at a follower extends the lease at the leader", () =>
     expect(await secondsLeft(leader)).toBeGreaterThan(58);
   }));
 
-test.each([
-  ["one long pause", 1, 12_000],
-  ["many short blocks", 20, 600],
-])("a lease ages by less than half of the time of %s", (_, count, milliseconds) =>
+test("a lease does not age during one long pause", () =>
   play(joining(1), async ([host], { world, sleep }) => {
     host.start();
     await host.serves();
     await grant(host);
-    for (let block = 0; block < count; block++) {
-      world.hold(must(host.pod.process, "a process"), milliseconds);
-      await sleep(milliseconds + 1);
-    }
-    expect(await secondsLeft(host)).toBeGreaterThan(54);
+    world.hold(must(host.pod.process, "a process"), 12_000);
+    await sleep(12_001);
+    expect(await secondsLeft(host)).toBeGreaterThan(58);
+  }));
+
+test("during many short blocks, a dead lease ends a few blocks late, and no later", () =>
+  play(joining(1), async ([host], { world, sleep }) => {
+    host.start();
+    await host.serves();
+    const block = async (): Promise<void> => {
+      world.hold(must(host.pod.process, "a process"), 600);
+      await sleep(610);
+    };
+    await host.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    const livedMs = await lifeOfShortLease(host, world, block);
+    expect(livedMs).toBeGreaterThan(11_000);
+    expect(livedMs).toBeLessThan(12_500);
+  }));
+
+test.each([
+  ["the leader", 1],
+  ["all members", 3],
+])("a dead lease ends in time while the disks of %s are slow", (_, count) =>
+  play([FOUNDERS], async (hosts, { world, sleep }) => {
+    const members = await startAll(hosts);
+    const [leader, follower] = members;
+    for (const { pod } of members.slice(0, count)) pod.diskState.slowFactor = 300 / pod.diskState.syncMs;
+    const write = async (): Promise<void> => {
+      void tryPut(follower, "key");
+      await sleep(50);
+    };
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    const livedMs = await lifeOfShortLease(leader, world, write);
+    expect(leader.isLeader).toBe(true);
+    expect(livedMs).toBeGreaterThan(10_000);
+    expect(livedMs).toBeLessThan(13_500);
   }),
 );
 
