@@ -56,6 +56,12 @@ export class Http1Exchange extends Http1Head implements Exchange {
   }
 
   async write(text: string): Promise<void> {
+    // Node 24 joins the writes of one tick into one chunk, unless the socket is corked already. Clients expect one response in a chunk.
+    const { socket } = this.#response;
+    if (socket?.writableCorked === 0) {
+      socket.cork();
+      process.nextTick(() => socket.uncork());
+    }
     if (this.#response.write(text) || this.signal.aborted) return;
     await once(this.#response, "drain", { signal: this.signal }).catch(() => {
       throw errors.canceled;
