@@ -2,6 +2,7 @@ import {
   type RangeRequest,
   RangeRequestSortOrder,
   RangeRequestSortTarget,
+  type RangeResponse,
   type RangeStreamResponse,
 } from "../../proto/generated/etcdserverpb.ts";
 import { errors } from "../api/errors.ts";
@@ -23,6 +24,9 @@ export const COMPACTION_WAITS_MS = 60_000;
 /**
  * Serves one KV.RangeStream call (R-12): the pairs of a range at one revision, in the order of their keys, in responses of
  * limited size. The member holds only a few of them at a time.
+ *
+ * A sort target without an order sorts in ascending order, as in Range. That needs all pairs at once, so they are read within the
+ * memory budget, and sent in one response.
  */
 export function sendRange(
   server: Server,
@@ -32,13 +36,11 @@ export function sendRange(
 ): RequestReceiver<RangeRequest> {
   const { context, responses } = call;
   const { env } = options;
-  return servePaced(call, options, async (asked, pace) => {
-    validateRange(asked);
-    const { sortOrder, sortTarget } = asked;
+  return servePaced(call, options, async (request, pace) => {
+    validateRange(request);
+    const { sortOrder, sortTarget } = request;
     const isByKey = sortOrder === RangeRequestSortOrder.ASCEND && sortTarget === RangeRequestSortTarget.KEY;
     if (sortOrder !== RangeRequestSortOrder.NONE && !isByKey) throw errors.rangeStreamSorted;
-    // Without an order, the target has no meaning.
-    const request = { ...asked, sortTarget: RangeRequestSortTarget.KEY };
     if (hasFilter(request)) throw errors.rangeStreamFiltered;
     if (!request.serializable) await server.readBarrier(context);
     const access = rangeAccess(request);
@@ -49,15 +51,22 @@ export function sendRange(
     const { revision } = selection;
     const startedAt = env.now();
     const header = server.header(mvcc.currentRevision);
-    await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
-      await pace.ready();
-      await claimRoom(context, bytesOf(rangeResponse.kvs));
+    const send = (rangeResponse: RangeResponse): void => {
       pace.signal.throwIfAborted();
       if (revision < mvcc.compactRevision && env.now() > startedAt + COMPACTION_WAITS_MS) throw errors.compacted;
       // Permissions may have changed while the values were read.
       server.access.check(context, access);
       responses.send({ rangeResponse });
       pace.sent(bytesOf(rangeResponse.kvs));
+    };
+    if (sortTarget !== RangeRequestSortTarget.KEY) {
+      for (const sorted of await reader.read([selection], revision, context)) send({ ...sorted, header });
+      return;
+    }
+    await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
+      await pace.ready();
+      await claimRoom(context, bytesOf(rangeResponse.kvs));
+      send(rangeResponse);
     });
   });
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { RangeResponse, RangeStreamResponse } from "../../proto/generated/etcdserverpb.ts";
 import { RangeRequest, RangeRequestSortOrder, RangeRequestSortTarget } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { errors } from "../../src/api/errors.ts";
+import { Code, errors } from "../../src/api/errors.ts";
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
 import { createNodeEnv } from "../../src/platform/node-env.ts";
@@ -89,9 +89,21 @@ describe("R-12: RangeStream", () => {
     expect(parts.length).toBe(Math.max(0, Math.ceil(whole.kvs.length / ("keysOnly" in request ? 14 : 7)) - 1));
   });
 
-  test("without an order, the target has no meaning", async () => {
-    const parts = await answers({ ...all, sortTarget: RangeRequestSortTarget.VALUE });
-    expect(parts.flatMap(({ kvs }) => kvs)).toEqual((await invoke(kv, rpcs.KVRange, all)).kvs);
+  test.each([
+    { sortTarget: RangeRequestSortTarget.VALUE },
+    { sortTarget: RangeRequestSortTarget.VALUE, keysOnly: true, limit: 5 },
+    { sortTarget: RangeRequestSortTarget.MOD },
+    { sortTarget: RangeRequestSortTarget.VERSION, limit: 5 },
+    { sortTarget: RangeRequestSortTarget.CREATE, countOnly: true },
+  ])("a target without an order sorts as in Range, in one response: %j", async (request) => {
+    fake.session.put("k01", "z");
+    expect(await answers({ ...all, ...request })).toEqual([await invoke(kv, rpcs.KVRange, { ...all, ...request })]);
+  });
+
+  test("refuses to sort more than fits into the memory", async () => {
+    for (let i = 0; i < 200; i++) fake.session.put(`large ${i}`, "v".repeat(5_000));
+    const sorted = answers({ ...all, sortTarget: RangeRequestSortTarget.VALUE });
+    await expect(sorted).rejects.toMatchObject({ code: Code.ResourceExhausted });
   });
 
   test.each([
