@@ -1,5 +1,5 @@
 /** The version in package.json. A test compares them. */
-export const QUORATE_VERSION = "0.6.0";
+export const QUORATE_VERSION = "0.7.0";
 
 /** The commit of this build, such as "1a2b3c4" or "1a2b3c4-dirty". scripts/build/stamp.mjs writes it into the compiled file. */
 export const QUORATE_COMMIT: string = "none";

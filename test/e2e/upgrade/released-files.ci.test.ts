@@ -1,9 +1,12 @@
 /** The kinds of files that releases have written since 0.3.0. See test/fixtures/released. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { readPulse } from "../../../src/archive/pulse.ts";
+import { ThreadedArchive } from "../../../src/archive/thread/threaded-archive.ts";
+import { parseArchiveUrl } from "../../../src/config/archive.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -26,6 +29,7 @@ const FIXTURES = [
   { release: "b888c1cc", hash: 3_956_022_739, history: "38da421c46af5836", appliedIndex: 94, lease: 0xc982edab3fc8dn },
   { release: "132d54b1", hash: 3_449_737_042, history: "2449a1c494c5c75a", appliedIndex: 93, lease: 0x9a6a7aba66b1dn },
   { release: "f93a2427", hash: 3_738_754_379, history: "c67c615f0f16c700", appliedIndex: 93, lease: 0xe078ec2e6a2a3n },
+  { release: "34bf4af3", hash: 1_776_862_221, history: "9526d29bafec4523", appliedIndex: 91, lease: 7n },
 ] as const;
 const REVISIONS = { hashRevision: 77, compactRevision: 56 };
 
@@ -121,6 +125,7 @@ test("the seals of 132d54b1 show that the last object is missing", SLOW, async (
 test.for([
   { release: "132d54b1", id: "id-ae123280b1694100" },
   { release: "f93a2427", id: "id-59e98ec690e692b2" },
+  { release: "34bf4af3", id: "id-81c6de8d676002d9" },
 ] as const)(
   "an archive of $release keeps its id and register when it is continued, and that release reads it",
   SLOW,
@@ -146,3 +151,43 @@ test.for([
     }
   },
 );
+
+test(
+  "a drill of 34bf4af3 stays away from the archive, and a dump of that release brings its keys back",
+  SLOW,
+  async () => {
+    const released = releasedCommand("34bf4af3");
+    const cluster = await createForTest(
+      1,
+      (_place, _all, directory) => [`--archive=file://${directory}/archive`],
+      released,
+    );
+    const [directory, former] = [extracted("34bf4af3", cluster.directory), cluster.member(0)];
+    const objects = () => readdirSync(`${directory}/archive`, { recursive: true }).sort();
+    const before = objects();
+    await succeed(released, "restore", `file://${directory}/archive`, "--drill", `--data-dir=${former.dataDir}`);
+    await cluster.start();
+    const endpoints = `--endpoints=${former.endpoint}`;
+    const { stdout: dump } = await succeed(released, "dump", "/app/", endpoints);
+    await cluster.client().unary(rpcs.KVDeleteRange, { key: "/app/", rangeEnd: "/app0" });
+    await former.kill("SIGTERM");
+
+    const member = cluster.replace(former, former.variant([], quorate));
+    await cluster.start();
+    expect(member.log).toContain("this member has the data of a drill");
+    writeFileSync(`${directory}/dump.json`, dump);
+    expect(await printed("apply", "/app/", `${directory}/dump.json`, "--yes", endpoints)).toContain("Changed 43 keys");
+    expect(await cluster.client().text("/app/21")).toBe("changed 21");
+    await member.kill("SIGTERM");
+    expect(objects()).toEqual(before);
+  },
+);
+
+test("the archive's heartbeat of 34bf4af3 says how long a cluster may be quiet", SLOW, async () => {
+  const released = await import(join(builtRelease("34bf4af3"), "src", "archive", "pulse.ts"));
+  const place = parseArchiveUrl(`file://${directoryForTest()}`);
+  const archive = new ThreadedArchive({ place, recipients: [], identities: [] });
+  onTestFinished(() => archive.close());
+  await released.writePulse(archive, { random: () => 1 }, 13_000);
+  expect(await readPulse(archive)).toMatchObject({ quietMs: 13_000 });
+});
