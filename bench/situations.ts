@@ -6,7 +6,7 @@ import { provide, SHIPPED_NODE_VERSION } from "../scripts/install/tools.ts";
 import { appendLine } from "../test/chaos/events.ts";
 import { output } from "../test/chaos/network.ts";
 import { root } from "../test/chaos/programs.ts";
-import { type ClientKind, ROUTES } from "../test/chaos/situations/clients/client.ts";
+import { type ClientKind, KINDS } from "../test/chaos/situations/clients/client.ts";
 import { FAULT_NAMES } from "../test/chaos/situations/faults.ts";
 import { hasPassed, Judge, lineOf } from "../test/chaos/situations/judge.ts";
 import { buildHelpers } from "../test/chaos/situations/runs.ts";
@@ -17,7 +17,7 @@ import { chosenParts } from "./peers/parts.ts";
 import { JUDGEMENTS, type Judged, judgedIn, scoreOf, summaryOf } from "./situations/judged.ts";
 import { save } from "./situations/save.ts";
 
-const KINDS = Object.keys(ROUTES) as ClientKind[];
+const KIND_NAMES = Object.keys(KINDS) as ClientKind[];
 
 const USAGE = `usage: node --import tsx bench/situations.ts [FLAG...]
 
@@ -31,7 +31,7 @@ Needs a build, Go, Java, Maven, Python and Linux 5.19. Exits with 1 if a situati
                        members=1|3|5,fault=NAME,victims=leader|follower|two|two-followers|all,
                        lasts=2|4|10|good|flapping,ttl=SECONDS,timeout=SECONDS
   --quorate FILE     run this instead of bin/quorate
-  --kinds LIST       the kinds of client (default: ${KINDS})
+  --kinds LIST       the kinds of client (default: ${KIND_NAMES})
   --jobs N           runs at a time (default: 4)
   --out FOLDER       where the logs and the verdicts go (default: a new folder in chaos-runs/)
   --reuse FOLDER     use the results of etcd in this earlier output folder; alone, it repeats the situations of that folder
@@ -50,7 +50,7 @@ const readFlags = () =>
       minutes: { type: "string" },
       situation: { type: "string", multiple: true },
       quorate: { type: "string" },
-      kinds: { type: "string", default: `${KINDS}` },
+      kinds: { type: "string", default: `${KIND_NAMES}` },
       jobs: { type: "string", default: "4" },
       out: { type: "string" },
       reuse: { type: "string" },
@@ -82,7 +82,9 @@ function newFolder(): string {
 }
 
 async function judgeAll(waiting: Situation[], flags: Flags, interrupted: AbortSignal): Promise<string> {
-  const kinds = [...chosenParts(flags.kinds.split(","), KINDS)];
+  const kinds = [...chosenParts(flags.kinds.split(","), KIND_NAMES)];
+  if (!kinds.some((kind) => KINDS[kind].hasHistory))
+    throw new UsageError("--kinds needs a kind whose history can be checked");
   const jobs = wholeNumber("jobs", flags.jobs);
   const minutes = flags.minutes === undefined ? Infinity : wholeNumber("minutes", flags.minutes);
   provide(["ip", "nft", "namespaces", "newest etcd", "shipped node"]);

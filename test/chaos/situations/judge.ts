@@ -43,8 +43,10 @@ export function lineOf({ situation, verdict, above, below, unconfirmed, problems
   const details = [
     ...above.map(differenceText),
     ...(verdict === "better" ? [`harms below etcd's: ${below.length}`] : []),
-    ...(verdict === "worse" ? [] : unconfirmed.map((difference) => `only once: ${differenceText(difference)}`)),
-    ...problems,
+    ...(verdict !== "worse" && unconfirmed.length > 0
+      ? [`only once: ${unconfirmed.map(differenceText).join("; ")}`]
+      : []),
+    ...problems.map((problem) => problem.replace(/\n.*/s, "")),
   ];
   const seed = situation.seed === undefined ? "" : `seed ${situation.seed} `;
   return `${verdict.padEnd(6)} ${seed}${textOf(situation)}${details.length > 0 ? ": " : ""}${details.join("; ")}`;

@@ -127,11 +127,19 @@ async function measure(stage: Stage): Promise<RunResult> {
   return { kind: "measured", harms, problems };
 }
 
+function finish(result: RunResult): never {
+  writeFileSync(join(directory, "result.json"), JSON.stringify(result));
+  process.exit(0);
+}
+
+let isSetUp = false;
 process.stdin.resume().on("end", () => process.exit(1));
-const result = await setUp(settings).then(
-  (stage) =>
-    measure(stage).catch((error): RunResult => ({ kind: "broken", reason: `after the fault: ${error.stack}` })),
-  (error): RunResult => ({ kind: "invalid", reason: `the set-up has failed: ${error}` }),
-);
-writeFileSync(join(directory, "result.json"), JSON.stringify(result));
-process.exit(0);
+// This also gets the errors of the steps below, and the death of a client's driver.
+process.on("uncaughtException", (error) => {
+  console.error(error);
+  if (isSetUp) finish({ kind: "broken", reason: `the run broke off after the fault had begun: ${error}` });
+  finish({ kind: "invalid", reason: `the set-up has failed: ${error}` });
+});
+const stage = await setUp(settings);
+isSetUp = true;
+finish(await measure(stage));

@@ -1,5 +1,6 @@
 /** Starts the members and the users of a run, and brings them to the state in which the fault strikes. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { becomes } from "../../stress/clock.ts";
 import { until } from "../../support/until.ts";
 import { now } from "../events.ts";
 import type { MemberProcess } from "../member-process.ts";
@@ -32,7 +33,12 @@ async function startMembers(settings: RunSettings, places: readonly Place[]): Pr
       await output("mount", "-t", "tmpfs", "-o", "size=256m,mode=700", "disk", member.dataDir);
     member.release();
   }
-  for (const member of cluster.members) await cluster.ready(member);
+  for (const member of cluster.members) {
+    await cluster.ready(member);
+    // A new cluster first reports the version 3.0. If Patroni sees that, it keeps using paths that no longer exist.
+    const hasVersion = async () => /"etcdcluster":"3\.[1-9]/.test(await cluster.gatewayOf(member).page("/version"));
+    if (!(await becomes(hasVersion, PATIENCE_MS))) throw new Error(`${member.name} reports no version of the cluster`);
+  }
   return cluster;
 }
 

@@ -38,7 +38,6 @@ export class Witness {
 
   /** Writes all busy keys once a second, so that a watch has events even if the writes of its own user fail. */
   start(): void {
-    if (this.#users.length === 0) return;
     this.#writer = setInterval(() => this.#begun.push(this.#writeBusyKeys(this.#begun.length)), WRITE_MS);
   }
 
