@@ -12,6 +12,8 @@ export interface CallLimits {
   /** How long the writes of the call have waited for their turn. The member adds to it if it is defined. */
   delayMs?: number;
   proposalListener?: ProposalListener | undefined;
+  /** Whether the client repeats the call if the member refuses it, at another member if it has one. */
+  isMovable?: boolean;
 }
 
 /** Gets the request id of each command of a call, before the command can be applied. */

@@ -38,14 +38,20 @@ export class Refusal extends ApiError {}
 /** The member starts or stops. The gRPC server makes the client repeat the call at another member. */
 export class NotReady extends Refusal {}
 
-/** The member runs, but makes no progress, or has withdrawn. That can last for hours. */
+/** The member has withdrawn, or is a replica that starts during a partition. That can last for hours. */
 export class CannotServe extends NotReady {}
+
+/** The member is stuck, and another one may serve. Only clients that repeat the call get this error. They keep their connection. */
+export class SentAway extends Refusal {}
 
 /** The trailer of a Refusal has the value "true". Clients of etcd ignore it. */
 export const REFUSAL_TRAILER = "quorate-refused";
 
 /** With this metadata, a call says that its client reads that trailer, and chooses another member by itself. */
 export const READS_REFUSALS = "quorate-reads-refusals";
+
+/** etcd's Go client sends this metadata with every call. */
+export const GO_CLIENT_VERSION = "client-api-version";
 
 const nameOfCode = new Map<number, string>(Object.entries(Code).map(([name, code]) => [code, name]));
 
@@ -117,6 +123,8 @@ export const errors = {
   noPasswordUser: error(Code.Unknown, "auth: authentication failed, password was given for no password user"),
   verifyOnly: error(Code.Unknown, "auth: token signing attempted with verify-only key"),
   noLeader: error(Code.Unavailable, "etcdserver: no leader"),
+  /** Only Quorate has this error. The member has a leader, but its disk or its link is stuck. */
+  noProgress: error(Code.Unavailable, "etcdserver: this member makes no progress"),
   notLeader: error(Code.FailedPrecondition, "etcdserver: not leader"),
   badLeaderTransferee: error(Code.FailedPrecondition, "etcdserver: bad leader transferee"),
   timeoutLeaderTransfer: error(Code.Unknown, "etcdserver: request timed out, leader transfer took too long"),

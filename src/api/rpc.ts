@@ -63,6 +63,8 @@ export interface RequestReceiver<Request> {
   halfClosed(): void;
   /** `writable` is true again. */
   drained(): void;
+  /** The member is about to end the call, and its client may resume it. The service can still send. */
+  ending?(): void;
   /** The call has ended, by the service or by the client. Called exactly once. */
   closed(): void;
 }
@@ -141,6 +143,9 @@ export function stream<Request, Response>(
   return { kind: "stream", rpc, open };
 }
 
+/** `authority` is the host and port that the client has dialed. It is undefined before the first request. */
+export type ConnectionChoice = (socket: import("node:net").Socket, authority: string | undefined) => boolean;
+
 /** The gRPC server as the client port sees it. */
 export interface RpcServer {
   /**
@@ -150,8 +155,8 @@ export interface RpcServer {
   accept(connection: import("node:net").Socket, used: () => void, sendsOn?: boolean): void;
   /** Tells all clients, also later ones, to make their next calls elsewhere. Calls are still served. */
   sendClientsOn(): void;
-  /** The same, but only for the connections that are open now. */
-  renewConnections(): void;
+  /** The same, but only for those of the open connections that `isChosen` accepts. */
+  renewConnections(isChosen: ConnectionChoice): void;
   /** The open connections whose clients have confirmed this. No call of theirs is on its way. */
   readonly sentOnCount: number;
   /** Refuses new calls and waits for running unary calls. Cancels the remaining calls after graceMs. */

@@ -1,6 +1,6 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
-import { requestErrorOf } from "../client/request-error.ts";
+import { isStuck, requestErrorOf } from "../client/request-error.ts";
 import type { StateSource } from "../datadir/repair/rebuild.ts";
 import type { Access, Session } from "./etcdctl/session.ts";
 
@@ -16,7 +16,7 @@ export async function openSource(
 
   /** A login needs a leader. ETCDCTL_USER must not prevent a repair for which a certificate is enough. */
   const retryWithoutLogin = async (error: unknown) => {
-    if (access.user === undefined || requestErrorOf(error).reason !== "noLeader") throw error;
+    if (access.user === undefined || !isStuck(requestErrorOf(error))) throw error;
     warn(`${address} has no leader, so no user can log in; trying without a login`);
     ({ connection, endpoint } = await session.openMember(address, { ...access, user: undefined }));
     return await status();

@@ -19,8 +19,8 @@ export function createHealthChecks(server: Server, observer: Observer) {
     mvcc.get("health", mvcc.currentRevision);
   };
   const linearizableRead: Check = async (limits) => {
-    const { hindrance } = server.service;
-    if (hindrance !== undefined) throw new Error(`etcdserver: ${hindrance.text}`);
+    const { whyUnready } = server.service;
+    if (whyUnready !== undefined) throw new Error(`etcdserver: ${whyUnready}`);
     await server.readBarrier(limits);
     await serializableRead(limits);
   };

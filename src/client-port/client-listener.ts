@@ -1,6 +1,6 @@
 import type { Server as HttpServer, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { RpcServer } from "../api/rpc.ts";
+import type { ConnectionChoice, RpcServer } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
 import type { Address } from "../platform/network/address.ts";
 import { Listener, type ListenerOptions } from "../platform/network/listener.ts";
@@ -53,7 +53,7 @@ export async function listenClient(
 interface Serving {
   readonly rpc: RpcServer;
   readonly endKeepAlive: (() => void) | undefined;
-  renewConnections(): void;
+  renewConnections(isChosen: ConnectionChoice): void;
   /** For `isLast`, see WaitingRoom.admit. */
   accept(socket: Socket, isHttp2: boolean, isLast: boolean): void;
   /** Waits for running requests, at most graceMs, and closes the connections. */
@@ -117,9 +117,9 @@ export class ClientListener {
     while (this.connectionCount > sentOn() && env.now() < endAt) await sleep(env, SENT_ON_CHECK_MS);
   }
 
-  /** Makes all clients use a new connection for their next request, which a balancer can pass to another member. */
-  renewConnections(): void {
-    for (const serving of this.#servings) serving.renewConnections();
+  /** Makes the chosen clients use a new connection for their next request, which a balancer can pass to another member. */
+  renewConnections(isChosen: ConnectionChoice): void {
+    for (const serving of this.#servings) serving.renewConnections(isChosen);
   }
 
   /** Stops listening and waits for running requests. Closes the remaining connections after graceMs. */
@@ -133,7 +133,11 @@ export class ClientListener {
   }
 
   #servingOf({ rpc, http }: ClientAddresses): Serving {
-    http?.on("request", ({ socket }) => this.#listener.used(socket));
+    const authorities = new WeakMap<Socket, string | undefined>();
+    http?.on("request", ({ socket, headers }) => {
+      this.#listener.used(socket);
+      authorities.set(socket, headers.host);
+    });
     // A server without WebSockets must have no listener: Node would leave the upgrade to it.
     if (http?.listenerCount("upgrade")) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
     const outdated = new WeakSet<Socket>();
@@ -143,9 +147,10 @@ export class ClientListener {
     return {
       rpc,
       endKeepAlive: http && keepAliveSwitch(http, lastUses),
-      renewConnections: () => {
-        rpc.renewConnections();
+      renewConnections: (isChosen) => {
+        rpc.renewConnections(isChosen);
         for (const [socket, running] of requests ?? []) {
+          if (!isChosen(socket, authorities.get(socket))) continue;
           if (running === 0) socket.destroySoon();
           else outdated.add(socket);
         }

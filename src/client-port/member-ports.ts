@@ -3,6 +3,7 @@ import type { ClientCounts } from "../member/cluster/reconnections.ts";
 import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
 import { formatAddress } from "../platform/network/address.ts";
+import { moveBalancedClients } from "./balanced-clients.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
 import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
 import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
@@ -87,7 +88,8 @@ export class MemberPorts {
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
     const statusAt = env.now() + USUAL_START_MS;
-    server.service.onRefusal(() => clients.renewConnections());
+    server.service.onRefusal(() => clients.renewConnections(() => true));
+    moveBalancedClients(server, clients, { env, stopping, electionMs: config.electionMs });
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
     const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);

@@ -23,7 +23,7 @@ export const PAUSED_BYTES = MAX_READ_BYTES + 3 * 65_536;
 /**
  * What the member can serve besides probes. "soon" and "nothing" both mean no call, but with "nothing" the member waits for
  * something other than its own start. With "rescue", it has withdrawn during its start, and will never be ready.
- * With "own state", it has been ready or is a replica that is cut off, and sends away the calls that need the cluster.
+ * With "own state", it has withdrawn or is a replica that starts during a partition, and refuses the calls that need the cluster.
  */
 export type Offer = "nothing" | "soon" | "status" | "rescue" | "own state" | "everything";
 

@@ -12,6 +12,7 @@ import type { OptionNames } from "./option-warnings.ts";
 import {
   clientClosed,
   isDenied,
+  isStuck,
   mayBeCarriedOut,
   type Reason,
   RequestError,
@@ -181,14 +182,14 @@ export class Connection {
       }
     };
     if (!waitsForLeader) return await send(wallNow() + limitMs);
-    return await retryWhile((error) => hasNoLeader(error) || this.#awaitsPassword(error), limitMs, signal, send);
+    return await retryWhile((error) => isStuck(error) || this.#awaitsPassword(error), limitMs, signal, send);
   }
 
   /** Resolves when a member is connected and the user has logged in. Requests do this by themselves. */
   async ready(signal?: AbortSignal): Promise<Origin> {
     return (
       this.#connected() ??
-      (await retryWhile(hasNoLeader, this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
+      (await retryWhile(isStuck, this.timeoutMs, signal, (deadline) => this.#connect(deadline, signal)))
     );
   }
 
@@ -310,7 +311,7 @@ export class Connection {
     /** Whether a member may have carried out one of the attempts. */
     let mayBeApplied = false;
     /** The error of the previous attempt, if it explains a timeout of this one. */
-    let noLeader: RequestError | undefined;
+    let refusal: RequestError | undefined;
     /** The function `user` may name another user each time. */
     let hasChangedUser = false;
     for (let attempt = 0; ; attempt++) {
@@ -333,13 +334,12 @@ export class Connection {
             continue;
           }
         }
-        if (error.code === "DeadlineExceeded")
-          throw (mayBeApplied ? error : (noLeader ?? error)).with({ mayBeApplied });
+        if (error.code === "DeadlineExceeded") throw (mayBeApplied ? error : (refusal ?? error)).with({ mayBeApplied });
         const mayMove = isWithdrawal(error.message) && attempt < RETRIES_AFTER_WITHDRAWAL;
         const canRepeat = (isRepeatable || !mayBeApplied) && (mayMove || this.#isRetryable(error));
         if (!canRepeat || !(await waitForRetry(attempt, deadline, timeoutMs, signal)))
           throw error.with({ mayBeApplied });
-        noLeader = error.reason === "noLeader" ? error : undefined;
+        refusal = isStuck(error) ? error : undefined;
       }
     }
   }
@@ -425,8 +425,6 @@ async function checkOnOneConnection(endpoint: Endpoint, check: MemberCheck): Pro
   await check(endpoint).finally(removeListener);
   if (hasChanged) throw new RequestError("Unavailable", `the connection to ${endpoint.address} was lost`);
 }
-
-const hasNoLeader = ({ reason }: RequestError): boolean => reason === "noLeader";
 
 function checkedTimeout(timeoutMs: number): number {
   if (Number.isNaN(Number(timeoutMs)))

@@ -25,7 +25,8 @@ export class Refusals {
   /** Records the error of a call. Returns whether to open a new connection now. */
   record(error: CallError, now: number): boolean {
     const hasWithdrawn = isWithdrawal(error.details);
-    if (!hasWithdrawn && error.details !== errors.noLeader.message) return false;
+    const isStuck = error.details === errors.noLeader.message || error.details === errors.noProgress.message;
+    if (!hasWithdrawn && !isStuck) return false;
     if (now - this.#lastAt > GAP_MS) this.#firstAt = now;
     if (now - this.#lastAt > LONGEST_PAUSE_MS) this.#pauseMs = FIRST_PAUSE_MS;
     this.#lastAt = now;

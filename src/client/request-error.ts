@@ -80,6 +80,7 @@ const UNCERTAIN: ReadonlySet<CodeName> = new Set([
 /** Members refuse these requests before they replicate them. */
 const REFUSED: ReadonlySet<Reason> = new Set([
   "noLeader",
+  "noProgress",
   "tooManyRequests",
   "noPasswordUser",
   "verifyOnly",
@@ -114,6 +115,9 @@ export function mayBeCarriedOut(error: unknown): boolean {
   if (reason !== undefined) return !REFUSED.has(reason);
   return !(message === PROPOSAL_DROPPED || TOO_LARGE.test(message) || NOT_DELIVERED.test(message));
 }
+
+/** Whether the member has refused the request because it has no leader or makes no progress. Both can pass. */
+export const isStuck = ({ reason }: RequestError): boolean => reason === "noLeader" || reason === "noProgress";
 
 /** gRPC has no code of its own for a message above its limit. */
 export const isAboveMessageLimit = ({ message }: RequestError): boolean => TOO_LARGE.test(message);

@@ -175,7 +175,8 @@ function createParts(
   const copies = createCopies(replicator, upkeep, deps);
   const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replicator, deps);
-  const isServing = (): boolean => !cluster.departure.isLeaving && cluster.service.refusal === undefined;
+  const isServing = (): boolean =>
+    !cluster.departure.isLeaving && cluster.service.refusal === undefined && cluster.service.absence === undefined;
   const peers = new KnownPeers(replicator);
   const settings = new SettingsCheck(replicator, peers, deps.sharedSettings ?? (() => sharedSettings(config)));
   const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);

@@ -124,7 +124,8 @@ export interface Server {
 
   /** Whether this member can do the work of its clients. */
   readonly service: Readonly<
-    Pick<ServiceCheck, "hindrance" | "stalledPeers" | "refusal" | "forwardsRenewals" | "servesOwnState" | "onRefusal">
+    Pick<ServiceCheck, "hindrance" | "whyUnready" | "stalledPeers" | "refusal" | "onRefusal" | "servesOwnState"> &
+      Pick<ServiceCheck, "absence" | "onSendAway">
   >;
 
   status(): MemberStatus;

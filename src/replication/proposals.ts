@@ -320,10 +320,10 @@ export class Proposals {
     this.#wake();
   }
 
-  /** Fails the commands of clients that are in no log and on their way to none. The outcome of the others is still open. */
-  refuseHeld(refusal: ApiError): void {
+  /** Fails the chosen commands of clients if they are in no log and on their way to none. The outcome of the others is still open. */
+  refuseHeld(refusal: ApiError, isChosen: (limits: CallLimits) => boolean): void {
     for (const pending of this.#pending.values()) {
-      if (pending.term === 0 && pending.isOfClient) this.#finish(pending, refusal);
+      if (pending.term === 0 && pending.isOfClient && isChosen(pending.limits)) this.#finish(pending, refusal);
     }
   }
 

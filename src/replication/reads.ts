@@ -179,9 +179,10 @@ export class Reads {
     this.#scheduleStart();
   }
 
-  /** Fails the reads of clients. The reads of the member itself go on. */
-  refuseWaiting(error: ApiError): void {
-    this.#failReaders(({ limits }) => (limits === PATIENT || limits === ONLY_CONFIRMED ? undefined : error));
+  /** Fails the chosen reads of clients. The reads of the member itself go on. */
+  refuseWaiting(error: ApiError, isChosen: (limits: CallLimits) => boolean): void {
+    const isOwn = (limits: CallLimits): boolean => limits === PATIENT || limits === ONLY_CONFIRMED;
+    this.#failReaders(({ limits }) => (isOwn(limits) || !isChosen(limits) ? undefined : error));
   }
 
   stop(reason = errors.stopped): void {

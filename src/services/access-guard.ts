@@ -7,7 +7,7 @@ import { refuseStream } from "./stream-call.ts";
 
 /**
  * Checks whether the caller may use the method, before its handler gets the call. A call with the token of a recent login
- * waits until this member has applied the login. A member that cannot serve would never apply it.
+ * waits until this member has applied the login. A member that refuses all calls would never apply it.
  */
 export function guardAccess(
   { access, service }: Pick<Server, "access" | "service">,

@@ -1,6 +1,7 @@
 import type { AnyHandler } from "../api/rpc.ts";
 import type { Server } from "../member/server.ts";
 import { LARGEST_SHARES } from "../platform/memory/shares.ts";
+import { guardAbsence } from "./absence-guard.ts";
 import { guardAccess } from "./access-guard.ts";
 import { guardAudit } from "./audit-guard.ts";
 import { authService } from "./auth.ts";
@@ -35,7 +36,7 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
   ];
   const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
   const guarded = guardTxnSize(
-    guardService(server, guardHandlers(server, options, handlers)),
+    guardService(server, guardAbsence(server, options, guardHandlers(server, options, handlers))),
     shares.txnOperations,
     (call) => server.state.auth.isEnabled && server.access.nameOf(call) === "",
   );

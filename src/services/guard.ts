@@ -2,7 +2,7 @@ import type { MemberListRequest, RangeRequest } from "../../proto/generated/etcd
 import { AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { OTHER_BRANCH, SUPERSEDED } from "../api/data-lost.ts";
-import { type ApiError, errors, NotReady } from "../api/errors.ts";
+import { type ApiError, errors, GO_CLIENT_VERSION, NotReady } from "../api/errors.ts";
 import { REBUILD_METADATA } from "../api/rebuild-metadata.ts";
 import type {
   AnyHandler,
@@ -76,7 +76,7 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
       if (!isServedWhileStarting(server, path, request, context)) return notReady;
     } else if (server.state.cluster.version === undefined) return errors.notCapable;
     if (isLearner() && servedByLearner.get(path)?.(request) !== true) return errors.notSupportedForLearner;
-    const version = context.metadata("client-api-version");
+    const version = context.metadata(GO_CLIENT_VERSION);
     if (!isUtf8(version)) return errors.invalidClientApiVersion;
     requests?.add(version);
     return undefined;
@@ -112,6 +112,8 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
           refusal(path, undefined, context, streamRequests) ??
           (dependsOnStore && server.isCorrupt() ? errors.corrupt : undefined);
         if (error !== undefined) return refuseStream(responses, error);
+        if (path === rpcs.LeaseLeaseKeepAlive.path && leaderGuard.isOverdue(context))
+          return refuseStream(responses, errors.noLeader);
         return leaderGuard.stream(responses, context, (guarded) =>
           dependsOnStore
             ? openUntilCorrupt(server, guarded, () => handler.open(guarded, context))

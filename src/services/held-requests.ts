@@ -56,6 +56,7 @@ export class HeldRequests {
       request: (message) => pass(OVERHEAD_BYTES + rpc.request.size(message), (opened) => opened.request(message)),
       halfClosed: () => pass(0, (opened) => opened.halfClosed()),
       drained: () => receiver?.drained(),
+      ending: () => receiver?.ending?.(),
       closed() {
         isClosed = true;
         release();

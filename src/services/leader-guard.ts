@@ -14,6 +14,8 @@ interface Call {
   /** Starts a waiting call. Undefined if the call runs. */
   start: (() => void) | undefined;
   readonly fail: (error: Error) => void;
+  /** See CallLimits. Only for unary calls. */
+  readonly isMovable?: boolean | undefined;
 }
 
 /**
@@ -22,7 +24,7 @@ interface Call {
  * - A running stream fails after three election timeouts without a leader.
  * - A stream that is opened without a leader gets no response until a leader is known. It fails after the same time.
  * - A unary call waits in the same way. It fails at once if the member has had no leader for that long already, so that
- *   the client can try another member.
+ *   the client can try another member. So does a keep-alive stream, which its client opens again.
  *
  * etcd's clients send this metadata with watches and keep-alives. If such a watch fails with `no leader`, the Go client does
  * not resume it, and the application has to list everything again. So a short failover must not cause this error. etcd
@@ -56,6 +58,9 @@ export class LeaderGuard {
     server.service.onRefusal((refusal) => {
       for (const call of this.#calls) if (call.start !== undefined) this.#fail(call, refusal);
     });
+    server.service.onSendAway((refusal) => {
+      for (const call of this.#calls) if (call.isMovable) this.#fail(call, refusal);
+    });
     stopping.addEventListener("abort", () => {
       unsubscribe();
       this.#stopTimer();
@@ -67,8 +72,14 @@ export class LeaderGuard {
   mustWait(context: CallContext): boolean {
     if (this.#leaderlessSince === undefined || !requiresLeader(context)) return false;
     if (this.#stopping.aborted) throw stoppedBeforeStart;
-    if (this.#env.now() - this.#leaderlessSince >= this.#timeoutMs) throw errors.noLeader;
+    if (this.isOverdue(context)) throw errors.noLeader;
     return true;
+  }
+
+  /** Whether the call requires a leader, and there has been none for so long that the client should try another member. */
+  isOverdue(context: CallContext): boolean {
+    const since = this.#leaderlessSince;
+    return since !== undefined && requiresLeader(context) && this.#env.now() - since >= this.#timeoutMs;
   }
 
   /** Calls `start` when a leader is known, unless the client gives up before. `reply` gets what `start` throws. */
@@ -76,6 +87,7 @@ export class LeaderGuard {
     let isStarted = false;
     const call = this.#add({
       openedAt: this.#env.now(),
+      isMovable: context.isMovable,
       start: () => {
         isStarted = true;
         this.#calls.delete(call);
@@ -103,10 +115,7 @@ export class LeaderGuard {
     const call = this.#add({
       openedAt: this.#env.now(),
       start: isWaiting ? start : undefined,
-      fail: (error) => {
-        responses.end(error);
-        life.end();
-      },
+      fail: (error) => life.interrupt(responses, error),
     });
     return receiver;
   }
@@ -179,7 +188,7 @@ export class LeaderGuard {
   }
 }
 
-function requiresLeader(context: CallContext): boolean {
+export function requiresLeader(context: CallContext): boolean {
   return context.metadata("hasleader") === "true";
 }
 

@@ -29,27 +29,27 @@ const MAY_BE_STALE = new Map<string, (request: unknown) => boolean>([
   [rpcs.ClusterMemberList.path, (request) => !(request as MemberListRequest).linearizable],
 ]);
 
+/** Whether a member needs more than its own state for the call. */
+export const needsCluster = (path: string, request: unknown): boolean =>
+  !UNGUARDED.has(path) && MAY_BE_STALE.get(path)?.(request) !== true;
+
 /**
- * While the member cannot serve (service-check.ts), it refuses the calls that need the cluster, and ends their streams. No handler
+ * While the member has a `refusal` (service-check.ts), it refuses all calls that need the cluster, and ends their streams. No handler
  * has seen a refused call, so its client can repeat even a write at another member.
  */
 export function guardService({ service }: Pick<Server, "service">, handlers: readonly AnyHandler[]): AnyHandler[] {
-  const guardUnary = (handler: UnaryHandler): AnyHandler => {
-    const mayBeStale = MAY_BE_STALE.get(handler.rpc.path);
-    return {
-      ...handler,
-      handle(request, context, reply) {
-        if (service.refusal !== undefined && !mayBeStale?.(request)) throw service.refusal;
-        handler.handle(request, context, reply);
-      },
-    };
-  };
+  const guardUnary = (handler: UnaryHandler): AnyHandler => ({
+    ...handler,
+    handle(request, context, reply) {
+      if (service.refusal !== undefined && needsCluster(handler.rpc.path, request)) throw service.refusal;
+      handler.handle(request, context, reply);
+    },
+  });
 
   const guardStream = (handler: StreamHandler): AnyHandler => ({
     ...handler,
     open(responses, context) {
-      const isServed = service.forwardsRenewals && handler.rpc.path === rpcs.LeaseLeaseKeepAlive.path;
-      if (service.refusal !== undefined && !isServed) return refuseStream(responses, service.refusal);
+      if (service.refusal !== undefined) return refuseStream(responses, service.refusal);
       const receiver = handler.open(responses, context);
       const life = new StreamLife(
         service.onRefusal((refusal) => {

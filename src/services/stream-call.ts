@@ -25,20 +25,21 @@ export function stoppableStream<Request, Response>(
   stopping: AbortSignal,
   open: (call: StreamCall<Response>) => RequestReceiver<Request>,
 ): AnyHandler {
-  const ends = new Set<(error?: Error) => void>();
+  const stops = new Set<() => void>();
   stopping.addEventListener("abort", () => {
-    for (const end of [...ends]) end(errors.stopped);
+    for (const stop of [...stops]) stop();
   });
   return stream(rpc, (responses, context) => {
     if (stopping.aborted) return refuseStream(responses, errors.stopped);
-    const life = new StreamLife(() => ends.delete(end));
+    const life = new StreamLife(() => stops.delete(stop));
+    const stop = (): void => life.interrupt(responses, errors.stopped);
     const end = (error?: Error): void => {
       if (life.isOver) return;
       responses.end(error);
       life.end();
     };
     const receiver = life.wrap(open({ context, responses, end }));
-    ends.add(end);
+    stops.add(stop);
     return receiver;
   });
 }
@@ -85,7 +86,18 @@ export class StreamLife implements RequestReceiver<unknown> {
     if (!this.#isOver) this.#receiver?.drained();
   }
 
+  ending(): void {
+    if (!this.#isOver) this.#receiver?.ending?.();
+  }
+
   closed(): void {
+    this.end();
+  }
+
+  /** Ends a call that its client may resume. The service gets a last chance to send. */
+  interrupt(responses: Pick<ResponseStream<never>, "end">, error: Error): void {
+    this.ending();
+    responses.end(error);
     this.end();
   }
 

@@ -104,6 +104,12 @@ function openWatch(
     // The watches continue (W-14).
     halfClosed: () => undefined,
     drained: pump,
+    ending() {
+      // The revisions of a member that has withdrawn may mean something else to the others.
+      if (server.withdrawn.aborted) return;
+      watch.prepareResumption();
+      pump();
+    },
     closed() {
       isOver = true;
       watch.close();

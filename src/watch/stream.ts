@@ -35,6 +35,8 @@ export interface Watcher extends Selection {
   readonly startRevision: number;
   readonly fragment: boolean;
   next: number;
+  /** A client that has read all queued responses resumes the watch at this revision, or at a later one. */
+  resumesAt: number;
   state: "synced" | "unsynced" | "dead";
   /** The number of changes of permissions that the hub had seen when it last checked this watcher. */
   checkedAt: number;
@@ -189,6 +191,8 @@ export class StreamState {
       prevKv: request.prevKv,
       fragment: request.fragment,
       next,
+      // Without a start revision, etcd's Go client resumes at the revision in the response to its request.
+      resumesAt: request.startRevision === 0 ? next - 1 : next,
       state: "synced",
       checkedAt,
       quiet: true,
@@ -290,6 +294,8 @@ export class StreamState {
       }
     } else this.pushEvents(watcher, batch, header);
     watcher.quiet = false;
+    // Events from the history are older than their header.
+    watcher.resumesAt = (watcher.state === "synced" ? header.revision : watcher.next) + 1;
     return true;
   }
 

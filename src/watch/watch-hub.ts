@@ -81,6 +81,7 @@ export class WatchHub {
     create: (stream, request) => this.#create(stream, request),
     cancel: (stream, watchId) => this.#cancel(stream, watchId),
     requestProgress: (stream) => this.#publisher.requestProgress(stream),
+    prepareResumption: (stream) => this.#prepareResumption(stream),
     take: (stream, maxBytes) => this.#take(stream, maxBytes),
     close: (stream) => this.#close(stream),
   };
@@ -315,6 +316,13 @@ export class WatchHub {
     if (stream.isCurrent(this.#current) && stream.accepts) stream.notify(progressResponse(NO_WATCH, this.#current));
   }
 
+  #prepareResumption(stream: StreamState): void {
+    for (const watcher of stream.watchers.values()) {
+      const isWanted = watcher.resumesAt < this.#source.compactRevision || this.#progressWatchers.has(watcher);
+      if (isWanted && this.#isCurrent(watcher)) stream.notify(progressResponse(watcher.id, this.#current));
+    }
+  }
+
   #take(stream: StreamState, maxBytes: number): readonly Outgoing[] {
     const taken = stream.take(maxBytes);
     if (stream.isAsking) {
@@ -376,8 +384,10 @@ export class WatchHub {
   /** Queues a place for a large revision. If there is no room, blocks the stream and returns false. */
   #defer(watcher: Watcher, revision: number, header: ResponseHeader, onDone?: () => void): boolean {
     const { stream } = watcher;
-    if (stream.accepts) this.#large.add(watcher, revision, header, onDone);
-    else stream.blocked = true;
+    if (stream.accepts) {
+      this.#large.add(watcher, revision, header, onDone);
+      watcher.resumesAt = revision + 1;
+    } else stream.blocked = true;
     return !stream.blocked;
   }
 

@@ -6,6 +6,7 @@ export interface StreamHub {
   create(stream: StreamState, request: WatchCreateRequest): void;
   cancel(stream: StreamState, watchId: bigint): void;
   requestProgress(stream: StreamState): void;
+  prepareResumption(stream: StreamState): void;
   take(stream: StreamState, maxBytes: number): readonly Outgoing[];
   close(stream: StreamState): void;
 }
@@ -54,6 +55,14 @@ export class WatchStream {
    */
   requestProgress(): void {
     this.#hub.requestProgress(this.#state);
+  }
+
+  /**
+   * Queues a progress response for each watch that has missed nothing, but whose client would resume it at a compacted revision.
+   * Other watches get one only if they have asked for progress, because some programs expect events in every response.
+   */
+  prepareResumption(): void {
+    this.#hub.prepareResumption(this.#state);
   }
 
   /**

@@ -289,14 +289,15 @@ test("entries among refused proposals keep no slabs in memory, and later entries
   expect(accepted()[0]?.byteLength).toBe(64 << 10);
 });
 
-test("refuses only the commands of clients that Raft does not have", async () => {
+test("refuses only the chosen commands of clients that Raft does not have", async () => {
   const writer = { name: "", origin: {}, work: 0, copiedBytes: 0 };
   const ofClient = () =>
     track(promised((waiter) => proposals.propose(put, PATIENT, waiter, undefined, undefined, writer)));
   const submitted = ofClient();
   expect(proposals.takeHeld(1_000, leading(1))).toHaveLength(1);
   const [held, own] = [ofClient(), track(propose(put, PATIENT))];
-  proposals.refuseHeld(errors.noLeader);
+  proposals.refuseHeld(errors.noProgress, () => false);
+  proposals.refuseHeld(errors.noLeader, () => true);
   await expect
     .poll(() => [submitted.state, held.state, own.state])
     .toEqual(["waiting", errors.noLeader.message, "waiting"]);

@@ -181,7 +181,8 @@ test("a refusal fails the reads of clients at every stage, and not those of the 
   const inFlight = ofClient();
   const own = [track(reads.sharedConfirmation()), await begin()];
   const waiting = ofClient();
-  reads.refuseWaiting(errors.noLeader);
+  reads.refuseWaiting(errors.noProgress, () => false);
+  reads.refuseWaiting(errors.noLeader, () => true);
   await answer(1, 10);
   for (const { state } of [confirmed, inFlight, waiting]) expect(state).toBe(errors.noLeader);
   expect(own.map(({ state }) => state)).toEqual([DONE, DONE]);

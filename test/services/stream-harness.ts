@@ -58,6 +58,7 @@ export function createFakeMember(bench: Bench = createBench()): FakeMember {
       watch: bench.hub,
       state: { mvcc: bench.store, auth: { isEnabled: false }, leases: { size: 0, get: () => undefined } },
       access: noUsers,
+      withdrawn: new AbortController().signal,
       leaseIds: () => atOnce(member.leaseIds),
       header: (revision: number): ResponseHeader => ({
         clusterId: 10n,

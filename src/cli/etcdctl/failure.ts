@@ -68,6 +68,7 @@ const ADVICE: Readonly<Partial<Record<Reason, string>>> = {
   compacted: "The older history is deleted. Use a later --rev, or none.",
   noLeader:
     "No majority of the members is reachable. `endpoint status` with the --endpoints of all members shows which are.",
+  noProgress: "The disk or the link of this member is stuck. Use the --endpoints of all members, and run `doctor`.",
   peerUrlExists: "`member list` shows which member has this URL.",
   learnerNotReady: "The learner is still receiving the data. Try again later.",
 };
@@ -76,8 +77,8 @@ const ADVICE: Readonly<Partial<Record<Reason, string>>> = {
 export const adviceFor = (error: unknown): string | undefined =>
   process.stderr.isTTY && isRequestError(error) && error.reason !== undefined ? ADVICE[error.reason] : undefined;
 
+const NO_LOGIN: ReadonlySet<Reason | undefined> = new Set(["authFailed", "noLeader", "noProgress"]);
+
 /** The exit code after a request that needs no leader itself. etcdctl treats a failed login as a failed connection. */
 export const exitCodeAfter = (error: unknown): number =>
-  isRequestError(error) && (error.reason === "authFailed" || error.reason === "noLeader")
-    ? Exit.noConnection
-    : Exit.failed;
+  isRequestError(error) && NO_LOGIN.has(error.reason) ? Exit.noConnection : Exit.failed;

@@ -3,7 +3,7 @@ import { RangeRequestSortOrder, RangeRequestSortTarget } from "../../../proto/ge
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection, Origin } from "../../client/connection.ts";
 import { type WireRange, wireKey, wireRange } from "../../client/key-range.ts";
-import { requestErrorOf } from "../../client/request-error.ts";
+import { isStuck, requestErrorOf } from "../../client/request-error.ts";
 import { shortestAttemptMs } from "../../client/request-queue.ts";
 import type { Action } from "./command.ts";
 import { badArguments, CommandFailure, Exit } from "./failure.ts";
@@ -41,7 +41,7 @@ export const get: Action = async ({ args, flags, session, printer }) => {
   printer.response(rpcs.KVRange, response, rangeViews(printer, response, isValueOnly));
 };
 
-/** Tries other members while one has no leader. */
+/** Tries other members while one has no leader or makes no progress. */
 async function streamedRange(connection: Connection, request: Partial<RangeRequest>): Promise<RangeResponse> {
   const deadline = Date.now() + connection.timeoutMs;
   for (let attempt = 0; ; attempt++) {
@@ -49,7 +49,7 @@ async function streamedRange(connection: Connection, request: Partial<RangeReque
     try {
       return await streamedRangeAt(origin, request, deadline);
     } catch (error) {
-      if (requestErrorOf(error).reason !== "noLeader") throw error;
+      if (!isStuck(requestErrorOf(error))) throw error;
       await connection.recover(error, origin, attempt);
       if (deadline - Date.now() < shortestAttemptMs(connection.timeoutMs)) throw error;
     }

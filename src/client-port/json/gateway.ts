@@ -33,7 +33,7 @@ export interface GatewayOptions extends RequestLimits {
   readonly auditLog?: AuditOutput | undefined;
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
-  readonly server: Pick<Server, "state" | "versions"> | undefined;
+  readonly server: Pick<Server, "state" | "versions" | "service"> | undefined;
   readonly unread: UnreadResponses;
   readonly streamShare: StreamShare;
   readonly areCertificatesUsers: boolean;
@@ -66,6 +66,9 @@ export class Gateway {
 
   /** Answers every request. Rejects only if the connection fails. */
   async serve(exchange: Exchange, cors: Headers): Promise<void> {
+    // Patroni goes on to another member after a broken connection. Up to version 4.1.0, an error makes it demote its database.
+    if (this.#options.server?.service.refusal !== undefined && exchange.header("user-agent")?.startsWith("Patroni/"))
+      return exchange.disconnect();
     let context: GatewayContext | undefined;
     let cost = 0;
     try {

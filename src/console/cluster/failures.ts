@@ -21,6 +21,7 @@ const REFUSALS: Readonly<Partial<Record<Reason, string>>> = {
   learnerNotReady: "The learner has not caught up. Try again later.",
   peerUrlExists: "Another member has this peer URL. Choose another one.",
   noLeader: "The cluster has no leader. The Health page has the steps.",
+  noProgress: "The member makes no progress. The Health page has the steps.",
   corrupt: "The alarm CORRUPT is active. The Health page has the steps.",
   compacted: "The history was compacted meanwhile. Choose a later revision.",
   memberNotFound: CHANGED,

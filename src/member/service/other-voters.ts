@@ -25,6 +25,10 @@ export class OtherVoters {
     return this.#replicator.raft.voters.some((id) => this.#known.get(id) === "serves");
   }
 
+  answers(id: bigint): boolean {
+    return this.#known.get(id) !== "unknown";
+  }
+
   get silent(): bigint[] {
     return this.#replicator.raft.voters.filter((id) => this.#known.get(id) === "unknown");
   }

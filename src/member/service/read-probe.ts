@@ -17,11 +17,16 @@ export class ReadProbe {
   backlogMs = 0;
   /** For how long the log has had uncommitted entries, and none was committed. Reads succeed meanwhile, but writes do not. */
   uncommittedMs = 0;
+  /** How long this member has been without a leader, or has waited for its answer, since the last answer. */
+  unansweredMs = 0;
+  /** For how long the member has applied nothing. */
+  standstillMs = 0;
   leaderKnownMs = 0;
   readonly #replicator: Replicator;
   #currentAt: number | undefined;
   #asksAt = Number.NEGATIVE_INFINITY;
   #isReading = false;
+  #isAnswered = true;
   /** The last entry that could be applied at the previous tick. */
   #applicable = 0;
   #appliedAtTick = 0;
@@ -42,6 +47,8 @@ export class ReadProbe {
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
     this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
     const isInLongEntry = machine.isInEntry && machine.appliedIndex === this.#appliedAtTick;
+    const hasApplied = machine.isInEntry || machine.appliedIndex !== this.#appliedAtTick;
+    this.standstillMs = hasApplied ? 0 : this.standstillMs + elapsedMs;
     this.#appliedAtTick = machine.appliedIndex;
     if (this.#isReading && isApplying && !isInLongEntry) this.backlogMs += elapsedMs;
     const isStuck = raft.log.commit === this.#commitAtTick && raft.log.commit < lastIndex(raft.log);
@@ -49,6 +56,7 @@ export class ReadProbe {
     this.uncommittedMs = isStuck ? this.uncommittedMs + elapsedMs : 0;
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
+    if (role.leader === NONE || !this.#isAnswered) this.unansweredMs += elapsedMs;
     this.#readIfDue();
   }
 
@@ -67,8 +75,14 @@ export class ReadProbe {
     const { env, log, config, reads } = this.#replicator;
     const askedAt = env.now();
     this.#isReading = true;
+    this.#isAnswered = false;
+    const answered = (): void => {
+      this.#isAnswered = true;
+      this.unansweredMs = 0;
+    };
     try {
-      await reads.barrier(PATIENT);
+      // Both share one request to the leader.
+      await Promise.all([reads.sharedConfirmation().then(answered), reads.barrier(PATIENT)]);
       this.#currentAt = askedAt;
       this.#asksAt = askedAt + config.electionMs;
       this.waitedMs = 0;

@@ -1,10 +1,12 @@
 import { hasSilentLeader } from "../../../raft/election.ts";
 import { NONE, type SoftState } from "../../../raft/types.ts";
 import { hasRun } from "../../../storage/stored-json.ts";
+import type { CallLimits } from "../../api/call-limits.ts";
 import type { Hindrance, HindranceCause } from "../../api/condition.ts";
 import { DATA_LOST } from "../../api/data-lost.ts";
-import { CannotServe, errors } from "../../api/errors.ts";
+import { CannotServe, errors, SentAway } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Trouble } from "../../replication/stall-detector.ts";
@@ -22,8 +24,8 @@ const DOUBTFUL = 1;
 const HINDERED = 2.5;
 /** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
 const SETTLED = 0.5;
-/** A slow link or disk works now and then. So a member that sends clients away takes them back only after this time without a hindrance. */
-const RECOVERED = 3;
+/** A member that is stuck again within this time takes its clients back only after as long a time with progress. */
+const RELAPSE = 5;
 /** Waiting for the apply counts half. The load that slows this member down may do the same to the next one. */
 const BACKLOG_WEIGHT = 0.5;
 /** A tick counts for at most this many heartbeat intervals. During a pause of the process, the answers may have arrived. */
@@ -38,13 +40,26 @@ const TEXTS: Record<HindranceCause, string> = {
   "no commit": "this leader commits nothing, although its followers answer heartbeats",
 };
 
+const NO_LEADER = new SentAway(errors.noLeader.code, errors.noLeader.message);
+const NO_PROGRESS = new SentAway(errors.noProgress.code, errors.noProgress.message);
+
+/** The time in which a member sends away the clients that can move. All other clients wait, as with etcd. */
+export interface Absence {
+  readonly refusal: SentAway;
+  /** False while the member recovers. It could serve calls then, but may soon be stuck again. */
+  readonly isStuck: boolean;
+  /** A follower needs neither its disk nor its state to forward a renewal. */
+  readonly forwardsRenewals: boolean;
+}
+
 /**
  * Decides whether this member can do the work of its clients. It judges by progress, because heartbeats also cross a link that
  * carries nothing else. /readyz, the doctor, the resignation and the refusal of calls all follow this decision.
  */
 export class ServiceCheck implements Part {
-  /** The answer to calls that need the cluster, while the clients should use another member. */
+  /** The answer to all calls that need the cluster, if the member has withdrawn or is a replica that starts during a partition. */
   refusal: CannotServe | undefined;
+  absence: Absence | undefined;
   /** What keeps this member from doing the work of a leader. */
   trouble: Trouble | undefined;
   /** Defined while this member leads. */
@@ -52,13 +67,17 @@ export class ServiceCheck implements Part {
   readonly #probe: ReadProbe;
   readonly #replicator: Replicator;
   readonly #listeners = new Set<(refusal: CannotServe) => void>();
+  readonly #awayListeners = new Set<(refusal: SentAway) => void>();
   #isReady = false;
   #tickedAt: number;
   #doubtedAt = Number.NEGATIVE_INFINITY;
   #othersServedAt = Number.NEGATIVE_INFINITY;
   #others: OtherVoters | undefined;
-  /** Why the member sends clients away, and until when at least. */
-  #absence: { readonly cause: HindranceCause; readonly until: number } | undefined;
+  /** Why the member sends clients away. */
+  #cause: HindranceCause | undefined;
+  #returnedAt = Number.NEGATIVE_INFINITY;
+  #isRelapse = false;
+  #stuckAt = Number.NEGATIVE_INFINITY;
   #isTestingLink = false;
   #majorityEcho: Promise<number | undefined> | undefined;
 
@@ -72,7 +91,7 @@ export class ServiceCheck implements Part {
   /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
   get hindrance(): Hindrance | undefined {
     if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
-    const cause = this.#causeAfter(HINDERED) ?? this.#absence?.cause;
+    const cause = this.#causeAfter(HINDERED) ?? this.#cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
   }
 
@@ -81,26 +100,32 @@ export class ServiceCheck implements Part {
     return this.replication?.stalledFor(HINDERED * this.#replicator.config.electionMs).map(hexId);
   }
 
-  /** A follower needs neither its disk nor its state to forward a renewal, and the client may have no other member. */
-  get forwardsRenewals(): boolean {
-    const { role, isLeader } = this.#replicator;
-    const cause = this.#absence?.cause;
-    return (cause === "disk" || cause === "backlog") && role.leader !== NONE && !isLeader;
+  /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
+  get whyUnready(): string | undefined {
+    const { hindrance } = this;
+    const isUnready = this.absence !== undefined || hindrance?.cause === "no leader" || this.#failsCalls;
+    return isUnready ? hindrance?.text : undefined;
   }
 
-  /** Whether the member sends clients away, but answers the calls that need only its state. A replica may do so before it is ready. */
+  /** Whether the member is a replica that is not ready, but answers the calls that need only its state. */
   get servesOwnState(): boolean {
-    return this.#absence !== undefined && !this.#replicator.withdrawn.aborted;
+    return this.refusal !== undefined && !this.#replicator.withdrawn.aborted;
   }
 
   get replicaLagMs(): number | undefined {
     return this.#replicator.hasReplicaRole ? this.#probe.lagMs : undefined;
   }
 
-  /** Calls `listener` whenever this member begins to send its clients away, until the returned function is called. */
+  /** Calls `listener` whenever this member begins to refuse all calls, until the returned function is called. */
   onRefusal(listener: (refusal: CannotServe) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Calls `listener` whenever this member gets stuck or stops forwarding renewals, until the returned function is called. */
+  onSendAway(listener: (refusal: SentAway) => void): () => void {
+    this.#awayListeners.add(listener);
+    return () => this.#awayListeners.delete(listener);
   }
 
   /** Called when the member begins to serve clients. It has just applied a new entry then. */
@@ -108,7 +133,9 @@ export class ServiceCheck implements Part {
     this.#isReady = true;
     this.#probe.waitedMs = 0;
     this.#probe.backlogMs = 0;
-    if (this.servesOwnState) this.#serveAgain();
+    if (!this.servesOwnState) return;
+    this.refusal = undefined;
+    this.#serveAgain();
   }
 
   roleChanged({ role }: SoftState): void {
@@ -134,10 +161,13 @@ export class ServiceCheck implements Part {
 
   /** Serves SERVICE. */
   answer(): ServiceAnswer {
-    const { env, config, memberId } = this.#replicator;
+    const { env, config, memberId, stalls } = this.#replicator;
     const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
     const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
-    return { member: hexId(memberId), serves: this.#isReady && isSettled && commits && this.refusal === undefined };
+    // Between two slow writes, a disk seems sound.
+    const isPrompt = stalls.worstMs < HINDERED * config.electionMs;
+    const isPresent = this.#isReady && this.refusal === undefined && this.absence === undefined;
+    return { member: hexId(memberId), serves: isPresent && isSettled && commits && isPrompt };
   }
 
   /** Serves LINKS. Questions that overlap share one test. */
@@ -166,6 +196,19 @@ export class ServiceCheck implements Part {
     return role.leader === NONE || this.#probe.leaderKnownMs < DOUBTFUL * config.electionMs ? "no leader" : "behind";
   }
 
+  /** Whether the member waits for so long that its calls time out. */
+  get #failsCalls(): boolean {
+    const { config, stalls } = this.#replicator;
+    const readMs = this.#probe.waitedMs + this.#probe.backlogMs;
+    return Math.max(readMs, stalls.diskMs, this.replication?.waitedMs ?? 0) >= requestTimeoutMs(config);
+  }
+
+  /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
+  get #isStuck(): boolean {
+    const { unansweredMs, standstillMs } = this.#probe;
+    return Math.max(unansweredMs, standstillMs) >= HINDERED * this.#replicator.config.electionMs || this.#failsCalls;
+  }
+
   #peersBehind(cause: HindranceCause): readonly bigint[] {
     const { role, memberId } = this.#replicator;
     if (cause === "disk" || cause === "backlog") return [];
@@ -178,20 +221,23 @@ export class ServiceCheck implements Part {
   #decideAtStartOfReplica(): void {
     const { machine, memberId, role } = this.#replicator;
     const isCutOff = role.leader === NONE && this.#causeAfter(HINDERED) === "no leader";
-    if (isCutOff && hasRun(machine.cluster.member(memberId))) this.#sendClientsAway("no leader");
+    if (!isCutOff || this.refusal !== undefined || !hasRun(machine.cluster.member(memberId))) return;
+    this.#leave("no leader");
+    this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
   }
 
   #decide(): void {
-    const { env, config, role } = this.#replicator;
+    const { env, config, role, withdrawn } = this.#replicator;
+    if (withdrawn.aborted) return;
     const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
     if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
-    if (!isDoubtful && this.#absence === undefined) {
+    if (!isDoubtful && this.absence === undefined) {
       this.#others = undefined;
       return;
     }
     this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
-    const cause = this.#causeAfter(HINDERED);
+    const cause = this.#isStuck ? this.#causeAfter(HINDERED) : undefined;
     // Under a load that overwhelms all members, their silence means nothing.
     const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
     if (haveBetter) this.#othersServedAt = env.now();
@@ -203,37 +249,59 @@ export class ServiceCheck implements Part {
   }
 
   #sendClientsAway(cause: HindranceCause): void {
+    const { env, role, isLeader, proposals, reads } = this.#replicator;
+    const before = this.absence;
+    const refusal = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
+    const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others?.answers(role.leader) === true;
+    this.absence = { refusal, isStuck: true, forwardsRenewals };
+    this.#stuckAt = env.now();
+    this.#leave(cause);
+    const isWorse = before?.isStuck !== true || (before.forwardsRenewals && !forwardsRenewals);
+    if (!isWorse) return;
+    const isMovable = (limits: CallLimits): boolean => limits.isMovable === true;
+    proposals.refuseHeld(refusal, isMovable);
+    reads.refuseWaiting(refusal, isMovable);
+    for (const listener of [...this.#awayListeners]) listener(refusal);
+  }
+
+  #leave(cause: HindranceCause): void {
     const { env, config, log } = this.#replicator;
-    this.#absence = { cause, until: env.now() + (cause === "no leader" ? 0 : RECOVERED * config.electionMs) };
-    if (this.refusal !== undefined) return;
+    const isNew = this.#cause === undefined;
+    this.#cause = cause;
+    if (!isNew) return;
+    this.#isRelapse = env.now() - this.#returnedAt < RELAPSE * config.electionMs;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
     log.warn(fields, "this member cannot serve, and sends its clients to the other members");
-    // Programs know this text, and know that such a call had no effect.
-    this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
   }
 
   /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */
   async #recover(): Promise<void> {
-    const { env, isLeader, role, withdrawn } = this.#replicator;
-    const absence = this.#absence;
-    if (absence === undefined || env.now() < absence.until || this.#isTestingLink) return;
+    const { env, config, isLeader, role } = this.#replicator;
+    if (this.absence === undefined) return;
+    if (this.absence.isStuck) this.absence = { refusal: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
+    const { absence } = this;
+    const mustWait =
+      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
+    if (mustWait || this.#isTestingLink) return;
     this.#isTestingLink = true;
     const isSound = isLeader || (await echoes(this.#replicator, role.leader, HINDERED));
     this.#isTestingLink = false;
-    if (this.#absence !== absence || this.#replicator.role.leader !== role.leader || withdrawn.aborted) return;
+    if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
     if (isSound) this.#serveAgain();
-    else if (role.leader !== NONE) this.#sendClientsAway("link");
+    else if (role.leader !== NONE) this.#cause = "link";
   }
 
   #serveAgain(): void {
-    if (this.#absence === undefined) return;
-    this.#absence = undefined;
-    this.refusal = undefined;
+    if (this.#cause === undefined) return;
+    this.#cause = undefined;
+    this.absence = undefined;
+    this.#returnedAt = this.#replicator.env.now();
     this.#replicator.log.info({}, "this member no longer sends its clients away");
   }
 
   #withdrawn(): void {
     const { withdrawn, machine } = this.#replicator;
+    this.absence = undefined;
     // The only member of a cluster has nowhere to send its clients, and they must see the reason.
     if (withdrawn.reason === DATA_LOST && machine.cluster.members().length === 1) return;
     this.#refuse(new CannotServe(withdrawn.reason.code, withdrawn.reason.message));
@@ -241,8 +309,8 @@ export class ServiceCheck implements Part {
 
   #refuse(refusal: CannotServe): void {
     this.refusal = refusal;
-    this.#replicator.proposals.refuseHeld(refusal);
-    this.#replicator.reads.refuseWaiting(refusal);
+    this.#replicator.proposals.refuseHeld(refusal, () => true);
+    this.#replicator.reads.refuseWaiting(refusal, () => true);
     for (const listener of [...this.#listeners]) listener(refusal);
   }
 }

@@ -31,6 +31,7 @@ function counted(handler: StreamHandler, accounting: Accounting): StreamHandler 
           },
           halfClosed: () => receiver.halfClosed(),
           drained: () => receiver.drained(),
+          ending: () => receiver.ending?.(),
           closed() {
             accounting.closed(context);
             receiver.closed();

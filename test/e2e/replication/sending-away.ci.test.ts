@@ -18,7 +18,15 @@ const post = ({ endpoint }: MemberProcess, path: string, body: object) =>
 const hindranceOf = async (member: MemberProcess) =>
   ((await (await get(member, "/metrics/condition")).json()) as { hindrance?: { cause: string } }).hindrance;
 
-describe("a follower that is cut off from its peers", () => {
+/** Opens a connection of HTTP/1, whose client has dialed `host`. */
+async function idleConnection({ clientPort }: MemberProcess, host: string): Promise<net.Socket> {
+  const socket = net.connect(clientPort, "127.0.0.1");
+  socket.write(`GET /version HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  await once(socket, "data");
+  return socket;
+}
+
+describe("a follower that is partitioned from its peers", () => {
   let cluster: Cluster;
   let relays: Relay[];
   let cut: MemberProcess;
@@ -26,7 +34,11 @@ describe("a follower that is cut off from its peers", () => {
   let movingWatch: EtcdctlSession;
   let strandedWatch: EtcdctlSession;
   let waitingLock: Promise<Response>;
-  let idleClosed: Promise<unknown>;
+  let heldLock: { key: string };
+  let quietWatch: EtcdctlSession;
+  let jsonWatch: AsyncIterator<string>;
+  let direct: net.Socket;
+  let balancedClosed: Promise<unknown>;
 
   beforeAll(async () => {
     const relayed = await createRelayedCluster([]);
@@ -35,21 +47,32 @@ describe("a follower that is cut off from its peers", () => {
     [leader, cut] = [await cluster.leader(), await cluster.follower()];
     await cluster.client(cut).put("key", "before");
 
-    // The second endpoint opens later, so that the watch begins at the member that is cut off.
+    // The second endpoint opens later, so that the watch begins at the partitioned member.
     const [laterPort = 0] = await freePorts(1);
     movingWatch = new EtcdctlSession([cut.endpoint, `127.0.0.1:${laterPort}`], "watch", "key", "--rev=1");
     strandedWatch = new EtcdctlSession([cut.endpoint], "watch", "key", "--rev=1");
-    await movingWatch.until("before");
+    await cluster.client(cut).put("quiet", "before");
+    quietWatch = new EtcdctlSession([cut.endpoint, `127.0.0.1:${laterPort}`], "watch", "quiet", "--rev=1");
+    await Promise.all([movingWatch.until("before"), quietWatch.until("before")]);
     relays.push(new Relay(laterPort, leader.clientPort, 0));
     await strandedWatch.until("before");
 
-    await post(leader, "lock/lock", { name: btoa("lock") });
-    waitingLock = post(cut, "lock/lock", { name: btoa("lock") });
+    const lock = async (member: MemberProcess) => {
+      const { ID } = (await (await post(member, "lease/grant", { TTL: 600 })).json()) as { ID: string };
+      return post(member, "lock/lock", { name: btoa("lock"), lease: ID });
+    };
+    heldLock = (await (await lock(leader)).json()) as typeof heldLock;
+    waitingLock = lock(cut);
     const queue = () => etcdctl([cut.endpoint], "get", "lock/", "--prefix", "-w=json");
     await until("the second caller waits", async () => (await queue()).includes('"count":2'));
-    const idle = net.connect(cut.clientPort, "127.0.0.1").resume();
-    idle.write("GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    idleClosed = once(idle, "close");
+    const { body } = await post(cut, "watch", { create_request: { key: btoa("after") } });
+    jsonWatch = (body as ReadableStream).pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]();
+    await jsonWatch.next();
+    await cluster.client(leader).put("other", "1");
+    const revision = (await cluster.client(leader).put("other", "2")).header?.revision;
+    await etcdctl([cut.endpoint], "compact", `${revision}`);
+    direct = await idleConnection(cut, cut.endpoint);
+    balancedClosed = once(await idleConnection(cut, "balancer.example:2379"), "close");
 
     const id = (await cluster.client(cut).status()).header?.memberId.toString(16);
     for (const [i, relay] of relays.entries()) {
@@ -58,13 +81,19 @@ describe("a follower that is cut off from its peers", () => {
     await cut.logged(SENDS_AWAY);
   });
   afterAll(async () => {
-    await Promise.all([movingWatch?.stop(), strandedWatch?.stop(), cluster?.destroy()]);
+    await Promise.all([movingWatch?.stop(), strandedWatch?.stop(), quietWatch?.stop(), cluster?.destroy()]);
+    direct?.destroy();
     for (const relay of relays) relay.close();
   });
 
   test("moves a watch to another endpoint, although it requires a leader", async () => {
     await cluster.client(leader).put("key", "during");
     expect(await movingWatch.until("during")).toBe("PUT\nkey\nbefore\nPUT\nkey\nduring\n");
+  });
+
+  test("W-19: moves a quiet watch, although its last event is compacted", async () => {
+    await cluster.client(leader).put("quiet", "during");
+    expect(await quietWatch.until("during")).not.toContain("compacted");
   });
 
   test("W-15: ends such a watch if its client has no other endpoint", async () => {
@@ -86,15 +115,13 @@ describe("a follower that is cut off from its peers", () => {
     expect(stderr).toContain("Error: context deadline exceeded");
   });
 
-  test("refuses JSON calls, and closes their connections", async () => {
-    const response = await post(cut, "kv/put", { key: btoa("refused") });
-    expect([response.status, response.headers.get("connection")]).toEqual([503, "close"]);
-    expect(await response.text()).toContain("etcdserver: no leader");
-    await idleClosed;
+  test("closes only the connections that have come through a balancer", async () => {
+    await balancedClosed;
+    expect(direct.readableEnded).toBe(false);
   });
 
-  test("ends the wait for a lock, without claiming that the call had no effect", async () => {
-    expect(await (await waitingLock).json()).toMatchObject({ code: 14, message: "etcdserver: request timed out" });
+  test("G-14: lets a JSON call wait until the request timeout", async () => {
+    expect(await (await post(cut, "kv/range", { key: btoa("key") })).text()).toContain("etcdserver: request timed out");
   });
 
   test("is alive but not ready, and still serves its own state", async () => {
@@ -105,10 +132,14 @@ describe("a follower that is cut off from its peers", () => {
     await etcdctl([cut.endpoint], "snapshot", "save", join(cluster.directory, "rescue.db"));
   });
 
-  test("serves again when its links return, and applies nothing that it has refused", async () => {
+  test("serves the calls and streams that have waited when its links return, and nothing that it has refused", async () => {
+    const waitingPut = post(cut, "kv/put", { key: btoa("after") });
     for (const relay of relays) relay.reset();
+    expect((await waitingPut).status).toBe(200);
+    expect((await jsonWatch.next()).value).toContain('"events"');
+    await post(leader, "lock/unlock", { key: heldLock.key });
+    expect((await waitingLock).status).toBe(200);
     await until("it is ready", async () => (await get(cut, "/readyz")).ok);
-    expect((await post(cut, "kv/put", { key: btoa("after") })).status).toBe(200);
     expect(await cluster.client(leader).get("refused")).toBeUndefined();
   });
 
@@ -131,7 +162,9 @@ test("a follower whose disk hangs refuses neither a write that it has forwarded 
   const forwarded = tryEtcdctl([slow.endpoint], "put", "once", "v");
   await slow.logged(SENDS_AWAY);
   expect(await hindranceOf(slow)).toMatchObject({ cause: "disk" });
-  expect(await (await post(slow, "lease/keepalive", { ID })).json()).toMatchObject({ result: { TTL: "600" } });
+  expect(await etcdctl([slow.endpoint], "lease", "keep-alive", "--once", BigInt(ID).toString(16))).toContain(
+    "TTL(600)",
+  );
   heal();
   await forwarded;
   await until("it is ready", async () => (await get(slow, "/readyz")).ok);

@@ -34,7 +34,7 @@ function narrow({ network }: Stage, from: readonly Host[], to: readonly Host[], 
 
 function refusalsOf(hosts: readonly Host[]) {
   const onRefusal = vi.fn();
-  for (const { server } of hosts) server.service.onRefusal(onRefusal);
+  for (const { server } of hosts) server.service.onSendAway(onRefusal);
   return onRefusal;
 }
 
@@ -91,7 +91,7 @@ test("the leader stays if all links drop large messages", () =>
     const repair = narrow(stage, hosts, hosts, WRONG_MTU);
     expect(await tryPut(hosts[0], "stuck", LARGE)).toBe("failed");
     await stage.sleep(60_000);
-    for (const { server } of hosts) expect(server.service.refusal).toBeUndefined();
+    for (const { server } of hosts) expect(server.service.absence).toBeUndefined();
     expect(termOf(hosts)).toBe(term);
     repair();
     for (const host of hosts) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
@@ -153,9 +153,9 @@ test("a follower sends its clients away until its link is repaired", () =>
     const repair = narrow(stage, [follower], hosts, WRONG_MTU);
     void tryPut(follower, "stuck", LARGE);
     await stage.sleep(20_000);
-    expect(service.refusal).toBeDefined();
+    expect(service.absence).toBeDefined();
     repair();
-    await until(stage, "the follower takes its clients back", () => service.refusal === undefined);
+    await until(stage, "the follower takes its clients back", () => service.absence === undefined);
     expect(await tryPut(follower, "k", LARGE)).toBe("acknowledged");
     expect(onRefusal).toHaveBeenCalledOnce();
     expect(termOf([leader])).toBe(term);

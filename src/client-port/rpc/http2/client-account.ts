@@ -13,8 +13,6 @@ import type { ServerContext, Totals } from "./server-context.ts";
 export class ClientAccount implements Intake {
   readonly peer: string;
   readonly host: string;
-  /** Moves to the time at which the client acknowledges the settings. Calls that have waited for the connection arrive then. */
-  connectedAt: number;
   /** Too many of its writes wait for their turn. */
   isPaused = false;
   /** See pause-limit.ts. */
@@ -22,6 +20,8 @@ export class ClientAccount implements Intake {
   onPaused: (() => void) | undefined;
   /** Whether the client has ever opened a keep-alive stream. Some clients open one for each renewal. */
   renewsLeases = false;
+  /** The host and port that the client has dialed, from its first request. */
+  authority: string | undefined;
   readonly isEncrypted: boolean;
   /** The common name in the verified certificate. */
   readonly certificateName: string | undefined;
@@ -43,7 +43,6 @@ export class ClientAccount implements Intake {
     this.#server = server;
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
-    this.connectedAt = server.env.now();
     this.isEncrypted = socket instanceof TLSSocket;
     this.room = server.unread.open(this.peer, () => this.disconnect());
     this.certificateName = commonNameOf(socket);

@@ -31,8 +31,8 @@ const AFTER_GOAWAY = Buffer.from("stopping", "latin1");
  */
 export class Connection {
   readonly client: ClientAccount;
+  readonly socket: Socket;
   readonly #host: ConnectionHost;
-  readonly #socket: Socket;
   readonly #reader: FrameReader;
   readonly #streams: StreamTable;
   readonly #output: ConnectionOutput;
@@ -57,7 +57,7 @@ export class Connection {
     const startTimer: ConnectionParts["startTimer"] = (callback, afterMs) =>
       env.setTimer(() => this.#guarded(callback), afterMs);
     this.#host = host;
-    this.#socket = socket;
+    this.socket = socket;
     this.#startTimer = startTimer;
     this.#maxStreams = Math.min(options.maxConcurrentStreams, limits.openStreams);
     this.client = new ClientAccount(socket, host, used);
@@ -76,7 +76,7 @@ export class Connection {
   }
 
   start(): void {
-    const socket = this.#socket;
+    const socket = this.socket;
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     socket.on("end", () => socket.destroy());
     socket.on("drain", () => this.#guarded(() => this.#output.drained()));
@@ -128,7 +128,7 @@ export class Connection {
   }
 
   destroy(): void {
-    this.#socket.destroy();
+    this.socket.destroy();
   }
 
   /** Writes the output of this turn of the event loop to the socket. */
@@ -167,12 +167,12 @@ export class Connection {
   #shareTurn(): void {
     const { env, limits } = this.#host;
     this.#readingMs += env.now() - this.#streamFrames.receivedAtMs;
-    if (this.#readingMs < limits.readTurnMs || this.#socket.isPaused()) return;
+    if (this.#readingMs < limits.readTurnMs || this.socket.isPaused()) return;
     this.#readingMs = 0;
-    this.#socket.pause();
+    this.socket.pause();
     env.nextTurn(() => {
       if (this.client.isPaused || this.#isEnded) return;
-      this.#socket.resume();
+      this.socket.resume();
       this.#guarded(() => this.#output.pauseWhileUnread());
     });
   }
@@ -276,17 +276,17 @@ export class Connection {
     this.#reader.stop();
     this.#output.end(code, text);
     this.#streams.clear();
-    this.#socket.end();
-    if (this.#socket.isPaused()) this.#socket.resume();
+    this.socket.end();
+    if (this.socket.isPaused()) this.socket.resume();
     // Responses may still be in the socket. The server that is stopping limits the time for them.
-    const isSending = code === ErrorCode.noError && this.#socket.writableLength > 0;
-    if (isSending) this.#socket.once("finish", () => this.#linger());
+    const isSending = code === ErrorCode.noError && this.socket.writableLength > 0;
+    if (isSending) this.socket.once("finish", () => this.#linger());
     else this.#linger();
   }
 
   #linger(): void {
     if (this.#isClosed) return;
-    this.#lingerTimer = this.#host.env.setTimer(() => this.#socket.destroy(), this.#host.limits.lingerMs);
+    this.#lingerTimer = this.#host.env.setTimer(() => this.socket.destroy(), this.#host.limits.lingerMs);
   }
 
   #onClose(): void {

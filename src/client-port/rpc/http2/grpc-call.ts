@@ -1,5 +1,5 @@
 import { encode } from "../../../../proto/codec.ts";
-import { ApiError, Code, errors, messageTooLarge, NotReady, Refusal } from "../../../api/errors.ts";
+import { ApiError, Code, errors, messageTooLarge, NotReady, Refusal, SentAway } from "../../../api/errors.ts";
 import {
   type CallContext,
   EncodedResponse,
@@ -37,7 +37,7 @@ export interface CallHost extends ServerContext {
   readonly uploads: Uploads;
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
-  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady, hasResponded: boolean): void;
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: Refusal, hasResponded: boolean): void;
 }
 
 export type CallHead = Extract<RequestHead, { kind: "call" }>;
@@ -384,7 +384,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     this.#host.over(this);
     try {
       if (error === undefined) this.#stream.succeed();
-      else if (error instanceof NotReady)
+      else if (error instanceof NotReady || error instanceof SentAway)
         this.#host.sendAway(this.#client, this.#stream, this.#head, error, this.sentBytes > 0);
       else this.#stream.fail(error.code, error.message, error instanceof Refusal);
     } catch (thrown) {

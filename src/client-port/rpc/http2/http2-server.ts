@@ -5,12 +5,14 @@ import {
   type ApiError,
   CannotServe,
   errors,
-  type NotReady,
+  GO_CLIENT_VERSION,
+  NotReady,
   READS_REFUSALS,
   Refusal,
+  SentAway,
   stoppedBeforeStart,
 } from "../../../api/errors.ts";
-import type { AnyHandler, RpcServer } from "../../../api/rpc.ts";
+import type { AnyHandler, ConnectionChoice, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
@@ -32,7 +34,6 @@ import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
 import { sendPlain, servePlain } from "./plain-stream.ts";
 import { type RequestHead, readHead, type ValidHead } from "./request-head.ts";
-import { ReturningCalls } from "./returning-calls.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 import { type Http2Stream, IGNORE_STREAM, type StreamReceiver } from "./stream.ts";
 
@@ -74,7 +75,6 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   readonly everywhere: Totals = { unsentBytes: 0, receivingBytes: 0 };
   readonly #handlers: ReadonlyMap<string, CountedHandler>;
   readonly #connections = new Map<ClientAccount, Connection>();
-  readonly #returning: ReturningCalls;
   #unaryCalls = 0;
   #isSendingOn = false;
   #isClosing = false;
@@ -88,7 +88,6 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     this.options = options;
     this.unread = options.unread ?? new UnreadResponses(options.env, options.logger, () => options.memberQueueBytes);
     this.streamShare = options.streamShare ?? new StreamShare(options.limits.memberStreams);
-    this.#returning = new ReturningCalls(options.env);
     this.env = options.env;
     this.logger = options.logger;
     this.quietLog = new QuietLog(options.env, options.logger);
@@ -117,11 +116,13 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   sendClientsOn(): void {
     this.#isSendingOn = true;
-    this.renewConnections();
+    this.renewConnections(() => true);
   }
 
-  renewConnections(): void {
-    for (const connection of this.#connections.values()) connection.sendOn();
+  renewConnections(isChosen: ConnectionChoice): void {
+    for (const connection of this.#connections.values()) {
+      if (isChosen(connection.socket, connection.client.authority)) connection.sendOn();
+    }
   }
 
   get sentOnCount(): number {
@@ -167,6 +168,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
     switch (head.kind) {
       case "call": {
+        client.authority ??= head.metadata.get(":authority");
         if (this.#isClosing) return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
         const call = new GrpcCall(stream, head, client, this);
         if (call.isUnary) this.#unaryCalls++;
@@ -178,6 +180,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
         const { plain } = this.options;
         if (plain === undefined || !client.isEncrypted) return answer(() => stream.refuseContent());
         if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.request.method));
+        client.authority ??= head.headers?.get(":authority");
         const { serveJson } = this.options;
         const isJson = serveJson !== undefined && head.headers !== undefined && head.request.method !== "OPTIONS";
         return isJson
@@ -209,30 +212,26 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   /**
    * Refuses a call so that its client repeats it, even if it is a write. The answer depends only on what the call declares:
    * - Clients with READS_REFUSALS keep the connection, to ask for the status.
-   * - Clients with a version of etcd's client API repeat a call 100 times after NO_CONNECTION.
-   * - Most other gRPC clients repeat a refused stream, but only once. So their next connection must wait for the member.
+   * - etcd's Go client repeats a call 100 times after NO_CONNECTION, except for a range stream.
+   * - gRPC itself repeats a refused stream, but only once. So the next connection must wait for a member that is not ready.
    * A stream that has had responses cannot be refused. It ends with an error after which clients resume it.
    */
-  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: NotReady, hasResponded = false): void {
-    const { metadata } = head;
+  sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: Refusal, hasResponded = false): void {
+    const { metadata, handler } = head;
     const { code, message } = error;
     if (metadata.has(READS_REFUSALS)) {
       stream.fail(code, message, true);
       return;
     }
     const connection = this.#connections.get(client);
-    const isLasting = error instanceof CannotServe;
-    const repeatsOften = metadata.has("client-api-version");
-    const returned =
-      isLasting && repeatsOften && isEndless(head) ? this.#returning.add(client, head.handler.rpc.path) : undefined;
-    if (!returned?.keepsConnection) {
+    const repeatsOften = metadata.has(GO_CLIENT_VERSION) && handler.rpc.path !== rpcs.KVRangeStream.path;
+    if (error instanceof NotReady) {
       // The connection stays open for calls that are on their way. They must get the same answer.
       connection?.sendOn();
-      if (isLasting || !repeatsOften) this.options.holdNext?.(client.host);
+      if (error instanceof CannotServe || !repeatsOften) this.options.holdNext?.(client.host);
     }
-    // A program that requires a leader must learn that its watch gets no events (W-15).
-    const mustKnow = returned?.isStranded && metadata.get("hasleader") === "true";
-    const getsReason = mustKnow || (isLasting && isRepeatedAfter(message, head));
+    const isLasting = error instanceof CannotServe || error instanceof SentAway;
+    const getsReason = isLasting && isRepeatedAfter(message, head);
     if (repeatsOften || hasResponded) stream.fail(code, getsReason ? message : NO_CONNECTION, true);
     else connection?.refuse(stream);
   }
@@ -240,11 +239,6 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   over(call: GrpcCall): void {
     if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();
   }
-}
-
-/** etcd's Go client repeats its streams without end, and the login before each, which has their metadata. Other calls end at their deadline. */
-function isEndless({ metadata, handler: { kind, rpc } }: CallHead): boolean {
-  return kind === "stream" || (rpc.path === rpcs.AuthAuthenticate.path && metadata.has("hasleader"));
 }
 
 /** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */

@@ -83,7 +83,6 @@ export class SettingsExchange {
   #acknowledged(bytes: number): void {
     if (bytes !== 0) throw new ConnectionError(ErrorCode.frameSizeError, "SETTINGS acknowledged with a payload");
     if (this.#isAcknowledged) this.#parts.client.spend(this.#parts.client.idleFrames, "unexpected acknowledgements");
-    else this.#parts.client.connectedAt = this.#parts.server.env.now();
     this.#isAcknowledged = true;
     if (this.isReceived) this.stop();
   }
