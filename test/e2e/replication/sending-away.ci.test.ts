@@ -35,7 +35,6 @@ describe("a follower that is partitioned from its peers", () => {
   let strandedWatch: EtcdctlSession;
   let waitingLock: Promise<Response>;
   let heldLock: { key: string };
-  let quietWatch: EtcdctlSession;
   let jsonWatch: AsyncIterator<string>;
   let direct: net.Socket;
   let balancedClosed: Promise<unknown>;
@@ -51,9 +50,7 @@ describe("a follower that is partitioned from its peers", () => {
     const [laterPort = 0] = await freePorts(1);
     movingWatch = new EtcdctlSession([cut.endpoint, `127.0.0.1:${laterPort}`], "watch", "key", "--rev=1");
     strandedWatch = new EtcdctlSession([cut.endpoint], "watch", "key", "--rev=1");
-    await cluster.client(cut).put("quiet", "before");
-    quietWatch = new EtcdctlSession([cut.endpoint, `127.0.0.1:${laterPort}`], "watch", "quiet", "--rev=1");
-    await Promise.all([movingWatch.until("before"), quietWatch.until("before")]);
+    await movingWatch.until("before");
     relays.push(new Relay(laterPort, leader.clientPort, 0));
     await strandedWatch.until("before");
 
@@ -81,19 +78,14 @@ describe("a follower that is partitioned from its peers", () => {
     await cut.logged(SENDS_AWAY);
   });
   afterAll(async () => {
-    await Promise.all([movingWatch?.stop(), strandedWatch?.stop(), quietWatch?.stop(), cluster?.destroy()]);
+    await Promise.all([movingWatch?.stop(), strandedWatch?.stop(), cluster?.destroy()]);
     direct?.destroy();
     for (const relay of relays) relay.close();
   });
 
-  test("moves a watch to another endpoint, although it requires a leader", async () => {
+  test("W-19: moves a watch to another endpoint, although it requires a leader and its last event is compacted", async () => {
     await cluster.client(leader).put("key", "during");
-    expect(await movingWatch.until("during")).toBe("PUT\nkey\nbefore\nPUT\nkey\nduring\n");
-  });
-
-  test("W-19: moves a quiet watch, although its last event is compacted", async () => {
-    await cluster.client(leader).put("quiet", "during");
-    expect(await quietWatch.until("during")).not.toContain("compacted");
+    expect(await movingWatch.until("during")).toMatch(/^PUT\nkey\nbefore\nprogress notify: \d+\nPUT\nkey\nduring\n$/);
   });
 
   test("W-15: ends such a watch if its client has no other endpoint", async () => {
