@@ -51,7 +51,7 @@ function commitOf(): string | undefined {
   const git = (...words: string[]) => spawnSync("git", words, { cwd: root, encoding: "utf8" });
   const { status, stdout } = git("rev-parse", "--short", "HEAD");
   if (status !== 0) return undefined;
-  const written = [":!bench/results.md", ":!bench/*.svg", ":!bench/lasting-faults.jsonl"];
+  const written = [":!bench/results.md", ":!bench/*.svg", ":!bench/situations.jsonl"];
   const isClean = git("diff", "--quiet", "HEAD", "--", ".", ...written).status === 0;
   return `${stdout.trim()}${isClean ? "" : "-dirty"}`;
 }

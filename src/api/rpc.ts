@@ -143,8 +143,18 @@ export function stream<Request, Response>(
   return { kind: "stream", rpc, open };
 }
 
-/** `authority` is the host and port that the client has dialed. It is undefined before the first request. */
-export type ConnectionChoice = (socket: import("node:net").Socket, authority: string | undefined) => boolean;
+/** What a client says about itself in a request. */
+export interface Introduction {
+  /** The host and port that the client has dialed. */
+  readonly authority: string | undefined;
+  readonly userAgent: string | undefined;
+}
+
+/** `introduction` is undefined before the first request of the connection. */
+export type ConnectionChoice = (
+  socket: Pick<import("node:net").Socket, "localAddress" | "localPort">,
+  introduction: Introduction | undefined,
+) => boolean;
 
 /** The gRPC server as the client port sees it. */
 export interface RpcServer {

@@ -1,6 +1,6 @@
 import type { Server as HttpServer, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { ConnectionChoice, RpcServer } from "../api/rpc.ts";
+import type { ConnectionChoice, Introduction, RpcServer } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
 import type { Address } from "../platform/network/address.ts";
 import { Listener, type ListenerOptions } from "../platform/network/listener.ts";
@@ -133,10 +133,10 @@ export class ClientListener {
   }
 
   #servingOf({ rpc, http }: ClientAddresses): Serving {
-    const authorities = new WeakMap<Socket, string | undefined>();
+    const introductions = new WeakMap<Socket, Introduction>();
     http?.on("request", ({ socket, headers }) => {
       this.#listener.used(socket);
-      authorities.set(socket, headers.host);
+      introductions.set(socket, { authority: headers.host, userAgent: headers["user-agent"] });
     });
     // A server without WebSockets must have no listener: Node would leave the upgrade to it.
     if (http?.listenerCount("upgrade")) http.on("upgrade", ({ socket }) => this.#listener.used(socket));
@@ -150,7 +150,7 @@ export class ClientListener {
       renewConnections: (isChosen) => {
         rpc.renewConnections(isChosen);
         for (const [socket, running] of requests ?? []) {
-          if (!isChosen(socket, authorities.get(socket))) continue;
+          if (!isChosen(socket, introductions.get(socket))) continue;
           if (running === 0) socket.destroySoon();
           else outdated.add(socket);
         }

@@ -59,6 +59,7 @@ export function clientServers(
 ): ClientAddresses[] {
   const { env, logger, state, observer, processMetrics } = options;
   const { limits, allowedOrigins: cors } = config;
+  const requestMs = requestTimeoutMs(config);
   const accounting = new Accounting(server, env, stopping);
   const services = clientServices(server, {
     accounting,
@@ -67,6 +68,7 @@ export function clientServers(
     observer,
     stopping,
     electionMs: config.electionMs,
+    requestTimeoutMs: requestMs,
     maxTxnOps: config.maxTxnOps,
     progressNotifyMs: config.progressNotifyMs,
     minTtlSeconds: minLeaseTtlSeconds(config),
@@ -85,7 +87,6 @@ export function clientServers(
     slowRequestMs,
     logsAll: config.log.level === "debug",
   });
-  const requestMs = requestTimeoutMs(config);
   const routes = createRoutes(server, {
     env,
     logger,

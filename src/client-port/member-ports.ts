@@ -89,7 +89,7 @@ export class MemberPorts {
     const { env, logger } = options;
     const statusAt = env.now() + USUAL_START_MS;
     server.service.onRefusal(() => clients.renewConnections(() => true));
-    moveBalancedClients(server, clients, { env, stopping, electionMs: config.electionMs });
+    moveBalancedClients(server, clients, { env, stopping });
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
     const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);

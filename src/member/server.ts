@@ -35,7 +35,7 @@ export interface Server {
   /** Finds out who makes a call, and what the caller may do. */
   readonly access: Pick<
     AccessControl,
-    "check" | "callerOf" | "nameOf" | "awaitLogin" | "login" | "loginLocally" | "hash"
+    "check" | "callerOf" | "nameOf" | "awaitLogin" | "lacksLogin" | "login" | "loginLocally" | "hash"
   >;
 
   /** Undefined without --audit-log. */

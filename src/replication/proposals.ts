@@ -270,9 +270,12 @@ export class Proposals {
     return batch;
   }
 
-  /** The proposals that are bound to `term` and still have a caller, by the serial number of their batch and in their order. */
+  /** The commands that are bound to `term` and still have a caller, by the serial number of their batch and in their order. */
   boundTo(term: number): ReadonlyMap<number, readonly Proposal[]> {
-    const bound = [...this.#pending.values()].filter((pending) => pending.isBound && pending.term === term);
+    // A membership change was checked against the members that ran before the loss.
+    const bound = [...this.#pending.values()].filter(
+      (pending) => pending.isBound && pending.term === term && pending.proposal.type === ENTRY_NORMAL,
+    );
     const batches = new Map<number, Proposal[]>();
     for (const { serial, proposal } of bound.sort((a, b) => a.serial - b.serial || (a.id < b.id ? -1 : 1))) {
       const batch = batches.get(serial);

@@ -1,8 +1,7 @@
 import type { RangeRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { GO_CLIENT_VERSION, READS_REFUSALS } from "../api/errors.ts";
+import { GO_CLIENT_VERSION, READS_REFUSALS, stoppedBeforeStart } from "../api/errors.ts";
 import type { AnyHandler, CallContext, Rpc, StreamHandler, UnaryHandler } from "../api/rpc.ts";
-import { requestTimeoutMs } from "../config/config.ts";
 import type { Server } from "../member/server.ts";
 import { requiresLeader } from "./leader-guard.ts";
 import type { ServiceOptions } from "./options.ts";
@@ -17,6 +16,8 @@ const ATTEMPTS = { go: 100, grpc: 2 };
  * back later, and so always count as new.
  */
 const GAP_MS = { go: 450, library: 1_350 };
+/** gRPC for Go does not keep a larger request for a second attempt. */
+const REPEATED_BYTES = 250_000;
 /** A client that brings a call back for so long has no other member. */
 const STRANDED_MS = 1_500;
 
@@ -46,33 +47,37 @@ const repeatsOnce = (context: CallContext, { path }: Rpc<unknown, unknown>): boo
  * - The connection stays open.
  * - A call waits before its refusal, so that all its attempts together last about as long as it would have waited. A call with many attempts
  *   waits only when it comes back.
- * - A watch that keeps coming back is served. So is a call that requires a leader, because it must learn if there is none (W-15).
+ * - A watch that keeps coming back is served for a request timeout. So is a call that requires a leader, because it must learn if there is none (W-15).
  * - As soon as the member makes progress again, it serves every call that waits or comes back.
  */
 export function guardAbsence(
-  { service }: Pick<Server, "service">,
-  { env, electionMs }: ServiceOptions,
+  { service, access }: Pick<Server, "service" | "access">,
+  { env, stopping, requestTimeoutMs }: ServiceOptions,
   handlers: readonly AnyHandler[],
 ): AnyHandler[] {
   const repeats = { go: new RepeatedCalls(env, GAP_MS.go), library: new RepeatedCalls(env, GAP_MS.library) };
-  const timeoutMs = requestTimeoutMs({ electionMs });
-  const pauseMs = timeoutMs / ATTEMPTS.go;
+  const pauseMs = requestTimeoutMs / ATTEMPTS.go;
 
-  /** For a call with many attempts. */
+  /** Decides on a call of a client that repeats often. "pause" refuses it after a moment. */
   const decide = (context: CallContext, rpc: Rpc<unknown, unknown>, request?: unknown) => {
+    const isStuck = service.absence?.isStuck === true;
+    // Only the Go client returns to a member without being sent away by another.
+    if (!isStuck && !isGoClient(context)) return "serve";
     const sinceMs = repeats[isGoClient(context) ? "go" : "library"].add(context, rpc, request);
     if (sinceMs === undefined) return "refuse";
     const isStranded = sinceMs >= STRANDED_MS && (rpc.path === rpcs.WatchWatch.path || requiresLeader(context));
-    return isStranded || !service.absence?.isStuck ? "serve" : "pause";
+    return isStranded || !isStuck ? "serve" : "pause";
   };
 
   /** Serves the call as soon as the member makes progress. Throws the refusal if that has not happened by `until`. */
   const hold = (call: Arrival, until: number): void => {
     call.context.signal.throwIfAborted();
+    if (stopping.aborted) throw stoppedBeforeStart;
+    if (service.refusal !== undefined) throw service.refusal;
     const { absence } = service;
     const leftMs = until - env.now();
     if (!absence?.isStuck) call.serve();
-    else if (leftMs <= 0) throw absence.refusal;
+    else if (leftMs <= 0) throw absence.error;
     else env.setTimer(() => continueHold(call, until), Math.ceil(Math.min(pauseMs, leftMs)));
   };
   const continueHold = (call: Arrival, until: number): void => {
@@ -83,15 +88,19 @@ export function guardAbsence(
     }
   };
 
+  /** A call with the token of a recent login has to wait for that entry, even if it needs nothing else from the cluster. */
+  const isAffected = (context: CallContext, wouldWait: boolean): boolean => wouldWait || access.lacksLogin(context);
+
   const admit = (call: Arrival): void => {
     const { context, rpc, request } = call;
     if (repeatsOnce(context, rpc)) {
-      const leftMs = Math.min(timeoutMs, (context.deadline ?? Number.POSITIVE_INFINITY) - env.now());
-      hold(call, env.now() + leftMs / ATTEMPTS.grpc);
+      const leftMs = Math.min(requestTimeoutMs, (context.deadline ?? Number.POSITIVE_INFINITY) - env.now());
+      if (rpc.request.size(request) > REPEATED_BYTES) call.serve();
+      else hold(call, env.now() + leftMs / ATTEMPTS.grpc);
       return;
     }
     const decision = repeatsOften(context) ? decide(context, rpc, request) : "serve";
-    if (decision === "refuse") throw service.absence?.refusal;
+    if (decision === "refuse") throw service.absence?.error;
     if (decision === "pause") hold(call, env.now() + pauseMs);
     else call.serve();
   };
@@ -104,7 +113,8 @@ export function guardAbsence(
       ...handler,
       handle(request, context, reply) {
         context.isMovable = hasOneStep && repeatsOften(context);
-        if (service.absence === undefined || !needsCluster(rpc.path, request)) handler.handle(request, context, reply);
+        if (service.absence === undefined || !isAffected(context, needsCluster(rpc.path, request)))
+          handler.handle(request, context, reply);
         else {
           const serve = (): void => handler.handle(request, context, reply);
           admit({ context, rpc, request, serve, fail: (error) => reply.fail(error) });
@@ -116,12 +126,13 @@ export function guardAbsence(
   const guardRangeStream = (handler: StreamHandler): AnyHandler => ({
     ...handler,
     open(responses, context) {
+      context.isMovable = repeatsOften(context) && !isGoClient(context);
       const receiver = handler.open(responses, context);
       const fail = (error: unknown): void => responses.end(error as Error);
       return {
         request(request: RangeRequest) {
           const serve = (): void => receiver.request(request);
-          if (service.absence === undefined || request.serializable) serve();
+          if (service.absence === undefined || !isAffected(context, !request.serializable)) serve();
           else admit({ context, rpc: handler.rpc, request, serve, fail });
         },
         halfClosed: () => receiver.halfClosed(),
@@ -131,26 +142,32 @@ export function guardAbsence(
     },
   });
 
-  /** For watches and renewals. A stream works during its pause. */
+  /**
+   * For watches and renewals. A stream that is not refused at once is opened, and ended later if the member is still stuck. That holds
+   * for a stranded watch too, because a client that opens many streams can be mistaken for a stranded one.
+   */
   const guardResumable = (handler: StreamHandler): AnyHandler => {
     const isWatch = handler.rpc.path === rpcs.WatchWatch.path;
-    const currentAbsence = () => (!isWatch && service.absence?.forwardsRenewals ? undefined : service.absence);
+    const absenceFor = (context: CallContext) => {
+      const { absence } = service;
+      return absence && isAffected(context, isWatch || !absence.forwardsRenewals) ? absence : undefined;
+    };
     return {
       ...handler,
       open(responses, context) {
         if (!repeatsOften(context)) return handler.open(responses, context);
-        const absence = currentAbsence();
+        const absence = absenceFor(context);
         const decision = absence && decide(context, handler.rpc);
-        if (absence && decision === "refuse") return refuseStream(responses, absence.refusal);
+        if (absence && decision === "refuse") return refuseStream(responses, absence.error);
         const receiver = handler.open(responses, context);
         const endIfStuck = (): void => {
-          const now = currentAbsence();
-          if (now?.isStuck) life.interrupt(responses, now.refusal);
+          const now = absenceFor(context);
+          if (now?.isStuck) life.interrupt(responses, now.error);
         };
-        const pause = decision === "pause" ? env.setTimer(endIfStuck, pauseMs) : undefined;
+        const timer = absence && env.setTimer(endIfStuck, decision === "pause" ? pauseMs : requestTimeoutMs);
         const unsubscribe = service.onSendAway(endIfStuck);
         const life = new StreamLife(() => {
-          pause?.cancel();
+          timer?.cancel();
           unsubscribe();
         });
         return life.wrap(receiver);

@@ -14,6 +14,7 @@ export interface ServiceOptions {
   /** True until the member is ready. It serves few methods before that (guard.ts). */
   readonly isStarting?: () => boolean;
   readonly electionMs: number;
+  readonly requestTimeoutMs: number;
   readonly maxTxnOps: number;
   /** Interval of progress notifications (W-12). Up to a tenth is added at random, so that members do not act in step. */
   readonly progressNotifyMs: number;

@@ -1,7 +1,9 @@
-import { crc32 } from "node:zlib";
 import { encode } from "../../proto/codec.ts";
 import type { CallContext, Rpc } from "../api/rpc.ts";
 import type { Env } from "../platform/env.ts";
+
+/** Requests with the same size and the same start count as equal. */
+const sketchOf = (request: Buffer): string => `${request.length} ${request.toString("latin1", 0, 256)}`;
 
 /**
  * Recognizes calls that come back after a refusal: the same method and request arrive on the same connection. A client that sends
@@ -26,7 +28,7 @@ export class RepeatedCalls {
       if (now - lastAt <= this.#longestGapMs) break;
       this.#calls.delete(key);
     }
-    const key = `${peer}${rpc.path} ${request === undefined ? "" : crc32(encode(rpc.request, request))}`;
+    const key = `${peer}${rpc.path} ${request === undefined ? "" : sketchOf(encode(rpc.request, request))}`;
     const known = this.#calls.get(key);
     this.#calls.delete(key);
     this.#calls.set(key, { firstAt: known?.firstAt ?? now, lastAt: now });

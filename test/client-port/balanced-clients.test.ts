@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import type { ConnectionChoice } from "../../src/api/rpc.ts";
 import { balancedAmong, moveBalancedClients } from "../../src/client-port/balanced-clients.ts";
 import type { Server } from "../../src/member/server.ts";
 import { FakeEnv } from "../support/fake-env.ts";
@@ -22,26 +23,35 @@ test.each([
   ["localhost:6443", true],
   ["not a name", true],
 ])("a new connection to %s may lead to another member: %s", (authority, expected) => {
-  expect(balancedAmong(CLIENT_URLS)({ localAddress: "::ffff:10.0.0.1", localPort: 2379 }, authority)).toBe(expected);
+  expect(
+    balancedAmong(CLIENT_URLS)({ localAddress: "::ffff:10.0.0.1", localPort: 2379 }, { authority, userAgent: "" }),
+  ).toBe(expected);
 });
 
 test("a client at a Unix socket has no other member", () => {
-  expect(balancedAmong(CLIENT_URLS)({}, "m1.sock")).toBe(false);
+  expect(balancedAmong(CLIENT_URLS)({}, { authority: "m1.sock", userAgent: "" })).toBe(false);
 });
 
-test("connections are renewed only in the first seconds of an absence", async () => {
+test.each([
+  ["Go", "serve", "grpc-go/1.83.2", [0, 300, 900, 2_100, 4_500, 9_300, 18_900]],
+  ["Python", "serve", "grpc-python/1.86.1", [0, 300, 900, 2_100, 4_500, 9_300, 18_900]],
+  ["Go", "are silent", "grpc-go/1.83.2", [0, 300, 900]],
+  ["Python", "are silent", "grpc-python/1.86.1", []],
+])("when a client for %s gets a new connection while the peers %s", async (_name, peers, userAgent, expected) => {
   const env = new FakeEnv();
-  const renewConnections = vi.fn();
+  const startedAt = env.now();
+  const renewedAt: number[] = [];
+  const renewConnections = (isChosen: ConnectionChoice) => {
+    if (isChosen({ localAddress: "10.0.0.1", localPort: 2379 }, { authority: "balancer:2379", userAgent }))
+      renewedAt.push(env.now() - startedAt);
+  };
   const onSendAway = vi.fn();
-  const service = { absence: {} as object | undefined, onSendAway };
+  const service = { absence: { isStuck: true, hasServingPeer: peers === "serve" }, onSendAway };
   const server = { service, state: { cluster: { members: () => [] } } } as unknown as Server;
-  moveBalancedClients(server, { renewConnections }, { env, electionMs: 1_000, stopping: new AbortController().signal });
-  const [[getStuck]] = onSendAway.mock.calls as [[() => void]];
-  getStuck();
+  moveBalancedClients(server, { renewConnections }, { env, stopping: new AbortController().signal });
+  onSendAway.mock.lastCall?.[0]();
+  await env.advance(20_000);
+  service.absence.isStuck = false;
   await env.advance(60_000);
-  expect(renewConnections).toHaveBeenCalledTimes(3);
-  getStuck();
-  service.absence = undefined;
-  await env.advance(60_000);
-  expect(renewConnections).toHaveBeenCalledTimes(4);
+  expect(renewedAt).toEqual(expected);
 });

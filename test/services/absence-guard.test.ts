@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { RangeRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { errors, SentAway } from "../../src/api/errors.ts";
-import { type AnyHandler, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../src/api/rpc.ts";
+import { errors, SentAway, stoppedBeforeStart } from "../../src/api/errors.ts";
+import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
 import type { Absence } from "../../src/member/service/service-check.ts";
 import { guardAbsence } from "../../src/services/absence-guard.ts";
@@ -20,10 +20,11 @@ const refusal = new SentAway(errors.noLeader.code, errors.noLeader.message);
 let member: FakeMember;
 let handlers: AnyHandler[];
 const service: { absence: Absence | undefined } = { absence: undefined };
+const access = { lacksLogin: (call: CallContext) => call.metadata("token") === "recent" };
 const listeners = new Set<(refusal: SentAway) => void>();
 
 function getStuck(changes: Partial<Absence> = {}): void {
-  service.absence = { refusal, isStuck: true, forwardsRenewals: false, ...changes };
+  service.absence = { error: refusal, hasServingPeer: false, isStuck: true, forwardsRenewals: false, ...changes };
   for (const listener of [...listeners]) listener(refusal);
 }
 
@@ -36,12 +37,16 @@ beforeEach(() => {
     return () => listeners.delete(listener);
   };
   const methods = [rpcs.KVPut, rpcs.KVRange, rpcs.LockLock] as Rpc<unknown, unknown>[];
-  handlers = guardAbsence({ service: Object.assign(service, { onSendAway }) } as unknown as Server, member.options, [
-    ...methods.map((rpc) => unary(rpc, async () => rpc.response.create({}))),
-    ...watchService(member.server, member.options),
-    stream(rpcs.LeaseLeaseKeepAlive, () => IGNORE_REQUESTS),
-    stream(rpcs.KVRangeStream, (responses) => ({ ...IGNORE_REQUESTS, request: () => responses.end() })),
-  ]);
+  handlers = guardAbsence(
+    { service: Object.assign(service, { onSendAway }), access } as unknown as Server,
+    member.options,
+    [
+      ...methods.map((rpc) => unary(rpc, async () => rpc.response.create({}))),
+      ...watchService(member.server, member.options),
+      stream(rpcs.LeaseLeaseKeepAlive, () => IGNORE_REQUESTS),
+      stream(rpcs.KVRangeStream, (responses) => ({ ...IGNORE_REQUESTS, request: () => responses.end() })),
+    ],
+  );
 });
 
 /** Sends a put, and lets time pass until it has ended. */
@@ -93,6 +98,22 @@ describe("a stuck member", () => {
     expect(await put(metadata, { deadline: member.env.now() + 2_000 })).toEqual(["refused", 1_000]);
   });
 
+  test("leaves a request to its handler if it is too large for a second attempt", async () => {
+    expect(await put(PROXY, { key: "k".repeat(300_000) })).toEqual(["served", 0]);
+  });
+
+  test("refuses a waiting call when the member stops", async () => {
+    member.env.setTimer(() => member.stopping.abort(), 100);
+    expect(await put(JETCD)).toEqual([`${stoppedBeforeStart}`, 140]);
+  });
+
+  test("refuses renewals and serializable reads with a login that it has not applied", async () => {
+    getStuck({ forwardsRenewals: true });
+    const recent = { ...GO, token: "recent" };
+    expect(new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(recent)).ended).toBe(refusal);
+    await expect(invoke(handlers, rpcs.KVRange, { serializable: true }, context(recent))).rejects.toBe(refusal);
+  });
+
   test("serves a waiting call as soon as it makes progress", async () => {
     member.env.setTimer(() => getStuck({ isStuck: false }), 1_000);
     expect(await put(JETCD)).toEqual(["served", 1_050]);
@@ -119,7 +140,7 @@ describe("a stuck member", () => {
     expect(fresh?.ended).toBe(refusal);
   });
 
-  test("serves a watch that keeps coming back", async () => {
+  test("serves a watch that keeps coming back, for a request timeout", async () => {
     const { env } = member;
     const startedAt = env.now();
     let call: FakeCall<WatchRequest, WatchResponse>;
@@ -128,15 +149,18 @@ describe("a stuck member", () => {
       await env.advance(170);
     } while (call.ended === refusal && env.now() < startedAt + 10_000);
     expect(env.now() - startedAt).toBe(1_700);
-    await env.advance(60_000);
+    await env.advance(6_000);
     expect(call.ended).toBeUndefined();
+    await env.advance(1_000);
+    expect(call.ended).toBe(refusal);
   });
 });
 
 test("a member that recovers refuses a call only once", async () => {
   getStuck({ isStuck: false });
-  expect([await put(GO), await put(GO), await put(JETCD)]).toEqual([
+  expect([await put(GO), await put(GO), await put(JETCD), await put(LIBRARY)]).toEqual([
     ["refused", 0],
+    ["served", 0],
     ["served", 0],
     ["served", 0],
   ]);

@@ -11,6 +11,7 @@ export const noUsers: Server["access"] = {
   callerOf: () => ANONYMOUS,
   nameOf: () => "",
   awaitLogin: () => undefined,
+  lacksLogin: () => false,
   login: notExpected,
   loginLocally: notExpected,
   hash: notExpected,

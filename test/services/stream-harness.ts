@@ -88,6 +88,7 @@ export function serviceOptions(changes: Partial<ServiceOptions> = {}): ServiceOp
     env: new FakeEnv(),
     stopping: new AbortController().signal,
     electionMs: 1_000,
+    requestTimeoutMs: 7_000,
     maxTxnOps: 128,
     progressNotifyMs: 10_000,
     minTtlSeconds: 2,

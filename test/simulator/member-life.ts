@@ -1,6 +1,6 @@
 import type { AnyHandler } from "../../src/api/rpc.ts";
 import type { Archive } from "../../src/archive/archive.ts";
-import type { Config } from "../../src/config/config.ts";
+import { type Config, requestTimeoutMs } from "../../src/config/config.ts";
 import { sharedSettings } from "../../src/config/shared-settings.ts";
 import type { MemberData } from "../../src/datadir/start/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/datadir/start/restored-machine.ts";
@@ -322,6 +322,7 @@ export class Life implements Owner {
       env: this.#env,
       stopping,
       electionMs: config.electionMs,
+      requestTimeoutMs: requestTimeoutMs(config),
       maxTxnOps: config.maxTxnOps,
       progressNotifyMs: config.progressNotifyMs,
       minTtlSeconds: minLeaseTtlSeconds(config),

@@ -169,12 +169,9 @@ export class AccessControl implements Part {
    * restore can name an index that the log does not reach for a long time. Returns undefined if the call need not wait.
    */
   awaitLogin(call: CallLimits & Credentials): Promise<void> | undefined {
-    const { machine, signer, env, requestTimeoutMs, caughtUp } = this.#options;
-    if (!machine.auth.isEnabled || signer !== undefined) return undefined;
-    const token = tokenOf(call);
-    if (token === undefined || this.#tokens.has(token)) return undefined;
-    const index = Number(SIMPLE_TOKEN.exec(token)?.[1] ?? -1) + 1;
-    if (index <= machine.appliedIndex) return undefined;
+    const { env, requestTimeoutMs, caughtUp } = this.#options;
+    const index = this.#missingLogin(call);
+    if (index === undefined) return undefined;
     const waiting = { index, resolve: (): void => undefined };
     const login = new Promise<void>((resolve) => {
       waiting.resolve = resolve;
@@ -187,6 +184,21 @@ export class AccessControl implements Part {
     return withLimits(env, login, { aborted: call.aborted, signal: call.signal, deadline })
       .catch(() => undefined)
       .finally(() => this.#waiting.delete(waiting));
+  }
+
+  /** Whether `awaitLogin` would wait. */
+  lacksLogin(call: Credentials): boolean {
+    return this.#missingLogin(call) !== undefined;
+  }
+
+  /** The index of the entry that has created the caller's token, if this member has not applied it. */
+  #missingLogin(call: Credentials): number | undefined {
+    const { machine, signer } = this.#options;
+    if (!machine.auth.isEnabled || signer !== undefined) return undefined;
+    const token = tokenOf(call);
+    if (token === undefined || this.#tokens.has(token)) return undefined;
+    const index = Number(SIMPLE_TOKEN.exec(token)?.[1] ?? -1) + 1;
+    return index > machine.appliedIndex ? index : undefined;
   }
 
   /** Checks the password and creates a token. The password does not get into the log. */

@@ -1,6 +1,6 @@
 import type { Env } from "../../platform/env.ts";
 
-/** A stall is usual up to the length of the longest stall before one of this many last calls of `awake`. */
+/** A stall is usual if it is no longer than the longest stall in this many calls of `awake`. */
 const REMEMBERED = 50;
 /**
  * Usual stalls delay an expiry for this many calls of `awake`. A renewal that its client sends after an earlier response has to wait

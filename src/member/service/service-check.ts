@@ -24,7 +24,7 @@ const DOUBTFUL = 1;
 const HINDERED = 2.5;
 /** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
 const SETTLED = 0.5;
-/** A member that is stuck again within this time takes its clients back only after as long a time with progress. */
+/** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
 const RELAPSE = 5;
 /** Waiting for the apply counts half. The load that slows this member down may do the same to the next one. */
 const BACKLOG_WEIGHT = 0.5;
@@ -45,7 +45,10 @@ const NO_PROGRESS = new SentAway(errors.noProgress.code, errors.noProgress.messa
 
 /** The time in which a member sends away the clients that can move. All other clients wait, as with etcd. */
 export interface Absence {
-  readonly refusal: SentAway;
+  /** The answer to the calls of those clients. */
+  readonly error: SentAway;
+  /** False if the peers are silent. All members may then have lost each other. */
+  readonly hasServingPeer: boolean;
   /** False while the member recovers. It could serve calls then, but may soon be stuck again. */
   readonly isStuck: boolean;
   /** A follower needs neither its disk nor its state to forward a renewal. */
@@ -75,7 +78,7 @@ export class ServiceCheck implements Part {
   #others: OtherVoters | undefined;
   /** Why the member sends clients away. */
   #cause: HindranceCause | undefined;
-  #returnedAt = Number.NEGATIVE_INFINITY;
+  #recoveredAt = Number.NEGATIVE_INFINITY;
   #isRelapse = false;
   #stuckAt = Number.NEGATIVE_INFINITY;
   #isTestingLink = false;
@@ -243,25 +246,28 @@ export class ServiceCheck implements Part {
     if (haveBetter) this.#othersServedAt = env.now();
     // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
     const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= HINDERED * config.electionMs;
+    // After an outage, some members serve a moment before the others.
+    const hasNewLeader = cause === "no leader" && role.leader !== NONE;
     if (isFutile) this.#serveAgain();
     else if (cause === undefined) void this.#recover();
-    else if (haveBetter) this.#sendClientsAway(cause);
+    else if (haveBetter && !(hasNewLeader && this.absence === undefined)) this.#sendClientsAway(cause);
   }
 
   #sendClientsAway(cause: HindranceCause): void {
     const { env, role, isLeader, proposals, reads } = this.#replicator;
     const before = this.absence;
-    const refusal = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
+    const error = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
+    const hasServingPeer = this.#others?.doServe === true;
     const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others?.answers(role.leader) === true;
-    this.absence = { refusal, isStuck: true, forwardsRenewals };
+    this.absence = { error, hasServingPeer, isStuck: true, forwardsRenewals };
     this.#stuckAt = env.now();
     this.#leave(cause);
     const isWorse = before?.isStuck !== true || (before.forwardsRenewals && !forwardsRenewals);
     if (!isWorse) return;
     const isMovable = (limits: CallLimits): boolean => limits.isMovable === true;
-    proposals.refuseHeld(refusal, isMovable);
-    reads.refuseWaiting(refusal, isMovable);
-    for (const listener of [...this.#awayListeners]) listener(refusal);
+    proposals.refuseHeld(error, isMovable);
+    reads.refuseWaiting(error, isMovable);
+    for (const listener of [...this.#awayListeners]) listener(error);
   }
 
   #leave(cause: HindranceCause): void {
@@ -269,7 +275,7 @@ export class ServiceCheck implements Part {
     const isNew = this.#cause === undefined;
     this.#cause = cause;
     if (!isNew) return;
-    this.#isRelapse = env.now() - this.#returnedAt < RELAPSE * config.electionMs;
+    this.#isRelapse = env.now() - this.#recoveredAt < RELAPSE * config.electionMs;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
     log.warn(fields, "this member cannot serve, and sends its clients to the other members");
   }
@@ -278,7 +284,8 @@ export class ServiceCheck implements Part {
   async #recover(): Promise<void> {
     const { env, config, isLeader, role } = this.#replicator;
     if (this.absence === undefined) return;
-    if (this.absence.isStuck) this.absence = { refusal: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
+    if (this.absence.isStuck)
+      this.absence = { ...this.absence, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
     const { absence } = this;
     const mustWait =
       this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
@@ -287,15 +294,16 @@ export class ServiceCheck implements Part {
     const isSound = isLeader || (await echoes(this.#replicator, role.leader, HINDERED));
     this.#isTestingLink = false;
     if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
-    if (isSound) this.#serveAgain();
-    else if (role.leader !== NONE) this.#cause = "link";
+    if (isSound) {
+      this.#recoveredAt = env.now();
+      this.#serveAgain();
+    } else if (role.leader !== NONE) this.#cause = "link";
   }
 
   #serveAgain(): void {
     if (this.#cause === undefined) return;
     this.#cause = undefined;
     this.absence = undefined;
-    this.#returnedAt = this.#replicator.env.now();
     this.#replicator.log.info({}, "this member no longer sends its clients away");
   }
 

@@ -18,10 +18,10 @@ const post = ({ endpoint }: MemberProcess, path: string, body: object) =>
 const hindranceOf = async (member: MemberProcess) =>
   ((await (await get(member, "/metrics/condition")).json()) as { hindrance?: { cause: string } }).hindrance;
 
-/** Opens a connection of HTTP/1, whose client has dialed `host`. */
+/** Opens a connection of HTTP/1, whose client has dialed `host`, and claims to be one that connects again at once. */
 async function idleConnection({ clientPort }: MemberProcess, host: string): Promise<net.Socket> {
   const socket = net.connect(clientPort, "127.0.0.1");
-  socket.write(`GET /version HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  socket.write(`GET /version HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: grpc-go\r\n\r\n`);
   await once(socket, "data");
   return socket;
 }

@@ -124,7 +124,7 @@ test.each([
   const { world, check, after } = follower(peers);
   Object.assign(world, FAULTS[cause]);
   await after(3_000);
-  expect(check.absence).toMatchObject({ refusal: { message }, isStuck: true, forwardsRenewals: forwards });
+  expect(check.absence).toMatchObject({ error: { message }, isStuck: true, forwardsRenewals: forwards });
   expect(check.refusal).toBeUndefined();
 });
 

@@ -89,6 +89,7 @@ export class Member {
       electionMs: 1_000,
       progressNotifyMs: 600_000,
       minTtlSeconds: 2,
+      requestTimeoutMs: 7_000,
       maxTxnOps: 128,
       slowestClient: { bytes: 1, waitMs: 1_000 },
       stopping: new AbortController().signal,

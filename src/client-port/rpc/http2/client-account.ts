@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Intake } from "../../../api/caller.ts";
+import type { Introduction } from "../../../api/rpc.ts";
 import { Budget } from "../../../platform/budget.ts";
 import { hostOf, remoteOf } from "../../../platform/network/address.ts";
 import { commonNameOf } from "../../../platform/tls/tls-gate.ts";
@@ -20,8 +21,8 @@ export class ClientAccount implements Intake {
   onPaused: (() => void) | undefined;
   /** Whether the client has ever opened a keep-alive stream. Some clients open one for each renewal. */
   renewsLeases = false;
-  /** The host and port that the client has dialed, from its first request. */
-  authority: string | undefined;
+  /** From the first request. */
+  introduction: Introduction | undefined;
   readonly isEncrypted: boolean;
   /** The common name in the verified certificate. */
   readonly certificateName: string | undefined;

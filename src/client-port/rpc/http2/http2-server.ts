@@ -12,7 +12,7 @@ import {
   SentAway,
   stoppedBeforeStart,
 } from "../../../api/errors.ts";
-import type { AnyHandler, ConnectionChoice, RpcServer } from "../../../api/rpc.ts";
+import type { AnyHandler, ConnectionChoice, Introduction, RpcServer } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
@@ -121,7 +121,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
 
   renewConnections(isChosen: ConnectionChoice): void {
     for (const connection of this.#connections.values()) {
-      if (isChosen(connection.socket, connection.client.authority)) connection.sendOn();
+      if (isChosen(connection.socket, connection.client.introduction)) connection.sendOn();
     }
   }
 
@@ -168,7 +168,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
     switch (head.kind) {
       case "call": {
-        client.authority ??= head.metadata.get(":authority");
+        client.introduction ??= introductionIn(head.metadata);
         if (this.#isClosing) return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
         const call = new GrpcCall(stream, head, client, this);
         if (call.isUnary) this.#unaryCalls++;
@@ -180,7 +180,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
         const { plain } = this.options;
         if (plain === undefined || !client.isEncrypted) return answer(() => stream.refuseContent());
         if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.request.method));
-        client.authority ??= head.headers?.get(":authority");
+        client.introduction ??= head.headers && introductionIn(head.headers);
         const { serveJson } = this.options;
         const isJson = serveJson !== undefined && head.headers !== undefined && head.request.method !== "OPTIONS";
         return isJson
@@ -239,6 +239,10 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   over(call: GrpcCall): void {
     if (call.isUnary && --this.#unaryCalls === 0) this.#onProgress?.();
   }
+}
+
+function introductionIn(fields: ReadonlyMap<string, string>): Introduction {
+  return { authority: fields.get(":authority"), userAgent: fields.get("user-agent") };
 }
 
 /** Whether etcd's clients repeat the call after an error with the code Unavailable and this message. */
