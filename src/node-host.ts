@@ -19,6 +19,7 @@ import { ConfigError } from "./config/flag-values.ts";
 import { readJoinToken } from "./config/join.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/files/data-watch.ts";
+import { waitingForRoom } from "./datadir/files/full-disk.ts";
 import { EntryDeaths } from "./datadir/recovery/entry-deaths.ts";
 import { nextStartCheck } from "./datadir/start/next-start.ts";
 import { waitForPredecessor } from "./datadir/start/predecessor.ts";
@@ -206,6 +207,7 @@ export async function createNodeHost(
         loadBytes,
         largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
         onMuchRead: pressure.checkNow,
+        ...(onFailure !== undefined && { repeatWrite: waitingForRoom(env, log) }),
         onKeyFileError: (error) =>
           log.warn({ error: String(error) }, "could not use a key file; starts and hashes take longer"),
       });

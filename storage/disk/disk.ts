@@ -33,6 +33,11 @@ export interface Disk {
   lock(path: string): Promise<{ release(): Promise<void> }>;
 }
 
+/** Runs a write to a fixed position of a file, and may repeat it after a failure. */
+export type WriteRepeater = (write: () => Promise<void>) => Promise<void>;
+
+export const writeOnce: WriteRepeater = (write) => write();
+
 export type ReadableFile = Pick<DiskFile, "size" | "read" | "close">;
 
 export interface DiskFile {

@@ -3,7 +3,7 @@
  * and where the next one begins. An intact segment does not need it. README.md describes the format.
  */
 import { crc32c } from "../crc32c.ts";
-import type { Disk, ReadableFile } from "../disk/disk.ts";
+import { type Disk, type ReadableFile, type WriteRepeater, writeOnce } from "../disk/disk.ts";
 import { closing } from "../disk/files.ts";
 import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
@@ -30,13 +30,15 @@ export function entryBytesFor(directoryBytes: number): number {
 export class IndexFile {
   readonly #disk: Disk;
   readonly #path: string;
+  readonly #repeatWrite: WriteRepeater;
   #pending: Buffer[] = [];
   #pendingAt = 0;
   /** A flush and the scrub may both have to create the file, so each change waits for the one before it. */
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(disk: Disk, segmentPath: string) {
+  constructor(disk: Disk, segmentPath: string, repeatWrite = writeOnce) {
     this.#disk = disk;
+    this.#repeatWrite = repeatWrite;
     this.#path = indexNameOf(segmentPath);
   }
 
@@ -82,7 +84,7 @@ export class IndexFile {
   #write(entries: Buffer, at: number): Promise<void> {
     return this.#inTurn(async () => {
       await closing((await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path)), async (file) => {
-        await file.write(entries, at);
+        await this.#repeatWrite(() => file.write(entries, at));
         await file.sync();
       });
     });

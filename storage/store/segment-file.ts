@@ -1,6 +1,6 @@
 import { assert, must } from "../../raft/assert.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
-import type { Disk, DiskFile, ReadableFile } from "../disk/disk.ts";
+import { type Disk, type DiskFile, type ReadableFile, type WriteRepeater, writeOnce } from "../disk/disk.ts";
 import { isUnreadable, readIfReadable } from "../disk/unreadable.ts";
 import { ignoring } from "../is-error.ts";
 import {
@@ -37,6 +37,8 @@ export interface FileSettings {
   readonly keyFileRowBytes?: number;
   /** Called if a key file cannot be read or written. The store works without it. */
   readonly onKeyFileError?: (error: unknown) => void;
+  /** Runs the writes of a flush. Default: `writeOnce`. */
+  readonly repeatWrite?: WriteRepeater;
   /** Called once for each damaged block. */
   readonly onDamage?: (description: string) => void;
 }
@@ -83,7 +85,7 @@ export class SegmentFile {
     this.#settings = settings;
     this.name = name;
     this.#index = index;
-    this.#indexFile = new IndexFile(settings.disk, this.#path);
+    this.#indexFile = new IndexFile(settings.disk, this.#path, settings.repeatWrite);
     this.keyFile = new KeyFile(settings.disk, this.#path, settings.onKeyFileError);
   }
 
@@ -212,11 +214,12 @@ export class SegmentFile {
 
   /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
   async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {
-    const { disk, blockBytes, writeBytes } = this.#settings;
+    const { disk, blockBytes, writeBytes, repeatWrite = writeOnce } = this.#settings;
     const index = this.#index;
     // A row of this size has its own block, so that a read of a small row does not read it.
     const largeBytes = 4 * blockBytes;
     this.#file ??= await disk.create(this.#path);
+    const file = this.#file;
     let memory = Buffer.alloc(0);
     while (this.rows < to) {
       const blocks: [block: Buffer, endRow: number][] = [];
@@ -235,7 +238,7 @@ export class SegmentFile {
         if (this.#isNextOfKeyFile(this.bytes + used)) this.keyFile.add(block, index.split(values, from, end));
         used += block.length;
       }
-      await this.#file.write(memory.subarray(0, used), this.bytes);
+      await repeatWrite(() => file.write(memory.subarray(0, used), this.bytes));
       await this.#addToIndexFile(memory.subarray(0, used), this.bytes);
       // Only now may these rows be read from the file.
       for (const [block, endRow] of blocks) this.#blocks.add(block, endRow);

@@ -1,3 +1,4 @@
+import { writeOnce } from "../disk/disk.ts";
 import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
@@ -246,7 +247,12 @@ export class SegmentSet {
     const states = group.map(({ committed }) => committed);
     // The copy must not be larger than its originals, which a conversion may have compressed for a small saving.
     const isCompressed = group.some(({ file, size }) => file.bytes < size);
-    const copy = this.#newSegments(isCompressed ? { ...this.#settings, minSaving: 0 } : this.#settings);
+    // A copy that waited for room would keep that room from the flushes.
+    const copy = this.#newSegments({
+      ...this.#settings,
+      repeatWrite: writeOnce,
+      ...(isCompressed && { minSaving: 0 }),
+    });
     const source = {
       range: (_: unknown, from: string, to: string | undefined, limit: number) => rangeOf(states, from, to, limit),
     };

@@ -1,6 +1,7 @@
 import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { waitingForRoom } from "../../src/datadir/files/full-disk.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
@@ -8,7 +9,9 @@ import { BackendError, isDiskFull, isStoreDamage } from "../../storage/store/err
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { agree } from "../support/agree.ts";
 import { effort } from "../support/effort.ts";
+import { FakeEnv } from "../support/fake-env.ts";
 import { createRandom, type Random } from "../support/random.ts";
+import { silent } from "../support/silent-logger.ts";
 import { contentOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk, Workload } from "./store-workload.ts";
 
@@ -236,4 +239,30 @@ test.each<[string, (store: Backend) => Promise<unknown>]>([
     await expect(read(store)).rejects.toThrow(/is damaged \(000001.seg has a wrong checksum at offset 0\).*rebuild/);
   }
   expect(failures).toHaveLength(1);
+});
+
+test.each([".seg", ".idx"])("a flush waits for room in its %s file, but not for ever", async (ending) => {
+  const [disk, env] = [new MemoryDisk(), new FakeEnv()];
+  const repeatWrite = waitingForRoom(env, silent);
+  const store = await openMemoryStore({ disk, directory: "/state", ...TINY, repeatWrite, now: () => 0 });
+  /** Resolves with the outcome of a flush that begins on a full disk, and with the time that it has taken. */
+  const flushWhileFull = async (revision: number, fullMs: number) => {
+    const startedAt = env.now();
+    disk.before = ({ kind, path }) => {
+      if (kind === "write" && path.endsWith(ending) && env.now() < startedAt + fullMs)
+        throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    };
+    store.put("key", revisionKey(revision, 0), Buffer.from("value"));
+    let outcome: string | undefined;
+    store.flush().then(
+      () => (outcome = "flushed"),
+      (error) => (outcome = isDiskFull(error) ? "full" : `${error}`),
+    );
+    for (await env.settle(); outcome === undefined; await env.advance(200));
+    return [outcome, Math.round((env.now() - startedAt) / 1_000)];
+  };
+  expect(await flushWhileFull(1, 10_000)).toEqual(["flushed", 10]);
+  const content = await contentOf(store);
+  expect(await flushWhileFull(2, Number.POSITIVE_INFINITY)).toEqual(["full", 30]);
+  agree(await readAndClose(openOn(disk.crash(() => 0))), content);
 });
