@@ -166,7 +166,7 @@ function createParts(
     requestTimeoutMs: requestTimeoutMs(config),
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
-  const leases = new LeaseKeeper(replicator, clock);
+  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
   const upkeep = new Upkeep(replicator, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const history: HistoryKeeper = new HistoryKeeper(replicator, data, known, () => cluster.departure.leave("refused"));

@@ -31,14 +31,16 @@ export class LeaseKeeper implements Part {
   readonly #replicator: Replicator;
   readonly #checkpoints: LeaseCheckpoints | undefined;
   readonly #workingTime: WorkingTime;
+  readonly #isUnready: () => boolean;
   #promotedTerm = 0;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replicator.env`. */
-  constructor(replicator: Replicator, clock: Env) {
+  constructor(replicator: Replicator, clock: Env, isUnready: () => boolean) {
     const { config, env, scope, log, machine, raft, transport } = replicator;
     this.#replicator = replicator;
+    this.#isUnready = isUnready;
     this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
     const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
       const checkpoints = ids.map((ID) => ({ ID, remainingTTL: 0 }));
@@ -105,6 +107,8 @@ export class LeaseKeeper implements Part {
   ticked(): void {
     const { machine, raft } = this.#replicator;
     if (machine.appliedIndex < this.#awaitedIndex) return;
+    // If the leader is not ready, no member is. A balancer then lets no renewal through.
+    if (this.#replicator.isLeader && this.#isUnready()) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#workingTime.awake();
   }

@@ -88,3 +88,16 @@ test("a leader that cannot apply a committed entry shows that in its status, and
     await writing;
     expect(await secondsLeft(leader)).toBeGreaterThan(56);
   }));
+
+test("leases do not age while the leader is not ready, because a balancer would let no renewal through", () =>
+  play([FOUNDERS], async (hosts, { world, sleep }) => {
+    const [leader, ...followers] = await startAll(hosts);
+    await grant(leader);
+    for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 40_000;
+    void tryPut(leader, "key");
+    await sleep(39_000);
+    expect(leader.server.service.whyUnready).toContain("commits nothing");
+    await sleep(2_000);
+    expect(leader.isLeader).toBe(true);
+    expect(await secondsLeft(leader)).toBeGreaterThan(49);
+  }));
