@@ -90,10 +90,14 @@ describe("the harms of a user", () => {
     expect(harmsOf(user, TIMES)).toMatchObject({ "failed calls": 2, recovery: 2.1 });
   });
 
-  test("weigh a failed call by its time if the user makes one call at a time", () => {
+  test("have the time without a success as silence if the user makes one call at a time", () => {
     const user = new User("c", "m1", false);
     user.calls.push({ ...call(2_000, get(user.key)), until: 4_000 });
-    expect(harmsOf(user, TIMES)).toMatchObject({ "failed calls": 4, recovery: 5 });
+    expect(harmsOf(user, TIMES)).toMatchObject({
+      "failed calls": 1,
+      recovery: 5,
+      silence: (TIMES.endAt - TIMES.faultAt) / 1_000,
+    });
   });
 
   test("have the longest silence of a watch, unless the watch is lost", () => {

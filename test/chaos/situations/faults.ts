@@ -109,6 +109,9 @@ async function keepDown(victim: MemberProcess, signal: "SIGKILL" | "SIGTERM", ms
   return wasRunning;
 }
 
+/** etcd needs about this long for the restart of a member. Both stores get the same pace, because each new leader extends all leases. */
+const RESTART_INTERVAL_MS = 10_000;
+
 const TABLE = {
   killed: { strike: atEach((victim, { ms }) => keepDown(victim, "SIGKILL", ms)) },
   paused: { strike: atEach((victim, { ms }) => pause(victim, ms)) },
@@ -125,8 +128,9 @@ const TABLE = {
     needsPeers: true,
     async strike({ cluster, victims, ms }) {
       for (const victim of victims) {
+        const turn = sleep(victim === victims.at(-1) ? 0 : RESTART_INTERVAL_MS);
         if (!(await keepDown(victim, "SIGTERM", ms))) return false;
-        await cluster.ready(victim);
+        await Promise.all([cluster.ready(victim), turn]);
       }
       return true;
     },

@@ -114,8 +114,10 @@ export async function setUp(settings: RunSettings) {
   const places = await namespacePlaces(situation.members + kinds.length);
   const clientPlaces = places.splice(situation.members);
   await output("ip", "address", "add", `${BALANCER_HOST}/32`, "dev", "lo");
+  // Real clients have machines of their own. Python's etcd3 takes a whole core while its member is down, which would delay the start.
+  const wrapperOf = (index: number): string[] => ["nice", "-n19", ...(clientPlaces[index] as Place).enter];
   const processes = new Map(
-    kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, (clientPlaces[index] as Place).enter)]),
+    kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, wrapperOf(index))]),
   );
   const cluster = await startMembers(settings, places);
   const leader = await insist(() => cluster.leader());
