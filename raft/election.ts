@@ -74,7 +74,7 @@ function tickFollower(raft: Raft): void {
 const STAGGER_TICKS = 3;
 
 /**
- * The leader's process has ended, so its voters do not wait for the rest of the election timeout. They forget the
+ * The leader's process has ended or it has stepped down, so its voters do not wait for the rest of the election timeout. They forget the
  * leader, so that they answer pre-votes. They campaign one after the other in the order of their ids, because all of
  * them notice at the same time and would split the vote.
  *

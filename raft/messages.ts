@@ -10,6 +10,7 @@ import {
   handleVoteRequest,
   handleVoteResponse,
   isLeaseHeld,
+  leaderGone,
   transferLeader,
 } from "./election.ts";
 import { handlePoll, handlePollResponse, handleReadResponse } from "./follower-reads.ts";
@@ -90,6 +91,8 @@ function followTerm(raft: Raft, message: InTerm): boolean {
   const { type, term, from } = message;
   switch (type) {
     case "MsgPreVote":
+      // A leader that asks has stepped down. After a partition, its old heartbeats arrive just before the question.
+      leaderGone(raft, from);
       return !isLeaseHeld(raft, message);
     case "MsgVote":
       if (isLeaseHeld(raft, message)) return false;
