@@ -90,14 +90,13 @@ describe("the harms of a user", () => {
     expect(harmsOf(user, TIMES)).toMatchObject({ "failed calls": 2, recovery: 2.1 });
   });
 
-  test("have the time without a success as silence if the user makes one call at a time", () => {
+  test("count the time around a failure as failed calls if the user makes one call at a time", () => {
     const user = new User("c", "m1", false);
     user.calls.push({ ...call(2_000, get(user.key)), until: 4_000 });
-    expect(harmsOf(user, TIMES)).toMatchObject({
-      "failed calls": 1,
-      recovery: 5,
-      silence: (TIMES.endAt - TIMES.faultAt) / 1_000,
-    });
+    expect(harmsOf(user, TIMES)).toMatchObject({ "failed calls": (TIMES.endAt - TIMES.faultAt) / 500, recovery: 5 });
+    const succeeded = (until: number) => ({ ...(served().user.calls[0] as Call), until });
+    user.calls.push(succeeded(2_000), succeeded(5_000));
+    expect(harmsOf(user, TIMES)).toMatchObject({ "failed calls": 6 });
   });
 
   test("have the longest silence of a watch, unless the watch is lost", () => {
