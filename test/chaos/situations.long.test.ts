@@ -1,4 +1,4 @@
-/** Kept seeds of bench/situations.ts: in none of them is a client worse off than with etcd. */
+/** Kept situations of bench/situations.ts: in none of them is a client worse off than with etcd. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, test, vi } from "vitest";
@@ -6,10 +6,22 @@ import { root } from "./programs.ts";
 import { type ClientKind, KINDS } from "./situations/clients/client.ts";
 import { hasPassed, Judge, lineOf } from "./situations/judge.ts";
 import { buildHelpers, type Helpers } from "./situations/runs.ts";
-import { drawSituation, textOf } from "./situations/situation.ts";
+import { drawSituation, parseSituation, textOf } from "./situations/situation.ts";
 
-/** Add the seed of each situation that has found a defect. */
-const SEEDS: readonly number[] = [3, 19, 29, 30, 48, 59];
+/** Add each situation that has found a defect. */
+const SITUATIONS = [
+  // A member stopped on a full disk, and could not start again.
+  drawSituation(378_497_417),
+  // Leases expired while the balancer had no ready member.
+  drawSituation(197_534_542),
+  // A member refused clients that had nowhere to go, and ended their watches.
+  parseSituation("fault=partition,victims=follower,lasts=4"),
+  parseSituation("fault=disk-slow,victims=follower,lasts=10"),
+  // A member closed connections that the balancer could not replace.
+  parseSituation("fault=partition,victims=all,lasts=10"),
+  // Followers waited for a leader that had stepped down.
+  parseSituation("fault=partition,victims=all,lasts=flapping"),
+];
 
 const RUNS = join(root, "chaos-runs");
 const kinds = Object.keys(KINDS) as ClientKind[];
@@ -24,11 +36,11 @@ beforeAll(async () => {
   helpers = await buildHelpers(kinds);
 }, 900_000);
 
-const cases = SEEDS.map((seed) => [seed, textOf(drawSituation(seed))] as const);
+const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
-test.concurrent.for(cases)("seed %d: %s", async ([seed], { expect, signal }) => {
+test.concurrent.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
-  const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(drawSituation(seed));
+  const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
   expect(hasPassed(judgement), `${lineOf(judgement)}\nThe logs are in ${out}`).toBe(true);
   rmSync(out, { recursive: true });
 });
