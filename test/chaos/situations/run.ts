@@ -153,5 +153,8 @@ process.on("uncaughtException", (error) => {
 await setNiceness(SET_UP_NICENESS);
 const stage = await setUp(settings);
 await setNiceness(0);
+// Calls that the set-up has delayed must not count as harm of the fault.
+await Promise.all(stage.users.map((user) => user.settle()));
+await stage.witness.grantDeadLease();
 isSetUp = true;
 finish(await measure(stage));

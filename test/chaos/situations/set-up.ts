@@ -148,7 +148,6 @@ export async function setUp(settings: RunSettings) {
     for (const [what, { reason }] of losses)
       throw new Error(`${name} has lost its ${what} before the fault: ${reason}`);
   }
-  await witness.grantDeadLease();
   cluster.note(`the leader is ${leader.name}, and the victims are ${victims.map(({ name }) => name).join(", ")}`);
   return {
     cluster,

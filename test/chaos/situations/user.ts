@@ -69,9 +69,14 @@ export class User implements Listener {
   }
 
   /** Resolves when all calls have ended. */
+  /** Resolves when the calls that have begun so far have ended. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#begun);
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    await Promise.all(this.#begun);
+    await this.settle();
   }
 
   async #call(client: Pick<Client, "call">, number: number): Promise<void> {
