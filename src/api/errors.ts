@@ -49,6 +49,8 @@ export const REFUSAL_TRAILER = "quorate-refused";
 
 /** With this metadata, a call says that its client reads that trailer, and chooses another member by itself. */
 export const READS_REFUSALS = "quorate-reads-refusals";
+/** Its value if the client has no other endpoint. */
+export const ONLY_ENDPOINT = "only-endpoint";
 
 /** etcd's Go client sends this metadata with every call. */
 export const GO_CLIENT_VERSION = "client-api-version";

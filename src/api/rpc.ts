@@ -28,6 +28,8 @@ export interface Rpc<Request = never, Response = never> {
 export interface CallContext extends CallLimits, Credentials, Origin {
   metadata(name: string): string | undefined;
   readonly peer: string;
+  /** Whether a new connection of the client may lead to another member. Slow to read. */
+  readonly isBalanced?: boolean;
   /** The sizes of the messages. The transport adds to them, and the accounting resets them. */
   receivedBytes?: number;
   sentBytes?: number;

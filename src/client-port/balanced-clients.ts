@@ -31,7 +31,7 @@ export function moveBalancedClients(
     timer?.cancel();
     const { absence } = service;
     if (!absence?.isStuck || stopping.aborted) return;
-    const isBalanced = balancedAmong(state.cluster.members().map(({ clientURLs }) => clientURLs));
+    const isBalanced = balancedIn({ state });
     if (absence.hasServingPeer) clients.renewConnections(isBalanced);
     else if (env.now() - stuckAt <= SAFE_MS)
       clients.renewConnections((socket, first) => connectsAtOnce(first?.userAgent) && isBalanced(socket, first));
@@ -40,6 +40,9 @@ export function moveBalancedClients(
   service.onSendAway(() => renew(env.now(), PAUSE_MS.first));
   stopping.addEventListener("abort", () => timer?.cancel());
 }
+
+export const balancedIn = ({ state }: Pick<Server, "state">): ConnectionChoice =>
+  balancedAmong(state.cluster.members().map(({ clientURLs }) => clientURLs));
 
 /** etcd's clients for Go and Java keep a connection to each endpoint. Other clients connect for their next call. */
 const connectsAtOnce = (userAgent = ""): boolean => /grpc-(go|java)/.test(userAgent);

@@ -14,6 +14,7 @@ import { clientServices } from "../services/client-services.ts";
 import { logSlowRequests } from "../services/slow-requests.ts";
 import { Accounting } from "../services/usage/accounting.ts";
 import { absentRoutes, absentServices, meansReady } from "./absence.ts";
+import { balancedIn } from "./balanced-clients.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
@@ -166,6 +167,7 @@ function serversOf(
       unread,
       streamShare,
       holdNext,
+      isBalanced: server && ((...connection) => balancedIn(server)(...connection)),
       env,
       logger,
       observer,

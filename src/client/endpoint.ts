@@ -1,6 +1,6 @@
 import { encode, Slabs } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { READS_REFUSALS } from "../api/errors.ts";
+import { ONLY_ENDPOINT, READS_REFUSALS } from "../api/errors.ts";
 import { onAbort } from "./abortable.ts";
 import {
   type CallError,
@@ -23,12 +23,16 @@ export interface CallPlan extends CallHead {
 /** The connection to one address. It is replaced if its member keeps refusing calls. Running calls end on their own connection. */
 export class Endpoint {
   readonly address: string;
+  /** Set if the client has no other endpoint. A stuck member then leaves its watches alone. */
+  isOnly = false;
   /** New calls use this channel. */
   #channel: Channel;
   /** Takes over when it is connected. Until then, the old member answers what needs no leader, and gives its errors. */
   #successor: Channel | undefined;
   /** The running calls of the present channel and of former ones. */
   readonly #open = new Map<Channel, Set<Cancelable>>();
+  /** A channel converts each object only once, so equal metadata must stay the same object. */
+  readonly #declarations = new WeakMap<Metadata, Metadata>();
   readonly #refusals = new Refusals();
   readonly #listeners = new Set<() => void>();
   #watched: Channel | undefined;
@@ -100,7 +104,7 @@ export class Endpoint {
     const { signal } = plan;
     return new Promise((resolve, reject) => {
       const channel = this.#channel;
-      const call = channel.call(rpc, request, declared(plan), (error, answer) => {
+      const call = channel.call(rpc, request, this.#declared(plan), (error, answer) => {
         removeListener();
         this.#ended(channel, call, error);
         if (error === null) resolve(answer as Response);
@@ -114,7 +118,7 @@ export class Endpoint {
   /** Opens a stream in both directions. */
   open<Request, Response>(rpc: UnaryRpc<Request, Response>, head: CallHead): StreamCall<Request, Response> {
     const channel = this.#channel;
-    const call = channel.open(rpc, declared(head), (error) => this.#ended(channel, call, error));
+    const call = channel.open(rpc, this.#declared(head), (error) => this.#ended(channel, call, error));
     this.#open.get(channel)?.add(call);
     return call;
   }
@@ -126,6 +130,15 @@ export class Endpoint {
       for (const call of calls) call.cancel();
       channel.close();
     }
+  }
+
+  #declared(head: CallHead): CallHead {
+    let metadata = this.#declarations.get(head.metadata);
+    if (metadata === undefined) {
+      metadata = { ...head.metadata, [READS_REFUSALS]: this.isOnly ? ONLY_ENDPOINT : "true" };
+      this.#declarations.set(head.metadata, metadata);
+    }
+    return { ...head, metadata };
   }
 
   #ended(channel: Channel, call: Cancelable, error: CallError | null): void {
@@ -184,18 +197,6 @@ export class Endpoint {
       this.#notify();
     });
   }
-}
-
-/** A channel converts each object only once, so equal metadata must stay the same object. */
-const declarations = new WeakMap<Metadata, Metadata>();
-
-function declared(head: CallHead): CallHead {
-  let metadata = declarations.get(head.metadata);
-  if (metadata === undefined) {
-    metadata = { ...head.metadata, [READS_REFUSALS]: "true" };
-    declarations.set(head.metadata, metadata);
-  }
-  return { ...head, metadata };
 }
 
 const slabs = new Slabs();

@@ -15,6 +15,7 @@ export class Endpoints {
 
   constructor(all: readonly Endpoint[]) {
     this.all = all;
+    for (const endpoint of all) endpoint.isOnly = all.length === 1;
     this.#current = Math.floor(Math.random() * all.length);
   }
 

@@ -7,6 +7,7 @@ import { requiresLeader } from "./leader-guard.ts";
 import type { ServiceOptions } from "./options.ts";
 import { RepeatedCalls } from "./repeated-calls.ts";
 import { needsCluster } from "./service-guard.ts";
+import { StrandedClients } from "./stranded-clients.ts";
 import { refuseStream, StreamLife } from "./stream-call.ts";
 
 /** How often a client sends a call that is refused. Quorate's library goes on until its deadline. */
@@ -47,7 +48,8 @@ const repeatsOnce = (context: CallContext, { path }: Rpc<unknown, unknown>): boo
  * - The connection stays open.
  * - A call waits before its refusal, so that all its attempts together last about as long as it would have waited. A call with many attempts
  *   waits only when it comes back.
- * - A watch that keeps coming back is served for a request timeout. So is a call that requires a leader, because it must learn if there is none (W-15).
+ * - A watch stays if its client is known to have no other member. It could not resume without a login or a read.
+ * - Any other watch that keeps coming back is served for a request timeout. So is a call that requires a leader, because it must learn if there is none (W-15).
  * - As soon as the member makes progress again, it serves every call that waits or comes back.
  */
 export function guardAbsence(
@@ -56,6 +58,7 @@ export function guardAbsence(
   handlers: readonly AnyHandler[],
 ): AnyHandler[] {
   const repeats = { go: new RepeatedCalls(env, GAP_MS.go), library: new RepeatedCalls(env, GAP_MS.library) };
+  const stranded = new StrandedClients();
   const pauseMs = requestTimeoutMs / ATTEMPTS.go;
 
   /** Decides on a call of a client that repeats often. "pause" refuses it after a moment. */
@@ -109,9 +112,11 @@ export function guardAbsence(
     const { rpc } = handler;
     // A call of these services has several steps. It cannot be refused after the first.
     const hasOneStep = !/^v3(lock|election)pb\./.test(rpc.service);
+    const isLogin = rpc.path === rpcs.AuthAuthenticate.path;
     return {
       ...handler,
-      handle(request, context, reply) {
+      handle(request, context, givenReply) {
+        const reply = isLogin ? stranded.noting(context, givenReply) : givenReply;
         context.isMovable = hasOneStep && repeatsOften(context);
         if (service.absence === undefined || !isAffected(context, needsCluster(rpc.path, request)))
           handler.handle(request, context, reply);
@@ -148,20 +153,22 @@ export function guardAbsence(
    */
   const guardResumable = (handler: StreamHandler): AnyHandler => {
     const isWatch = handler.rpc.path === rpcs.WatchWatch.path;
-    const absenceFor = (context: CallContext) => {
-      const { absence } = service;
-      return absence && isAffected(context, isWatch || !absence.forwardsRenewals) ? absence : undefined;
-    };
     return {
       ...handler,
       open(responses, context) {
         if (!repeatsOften(context)) return handler.open(responses, context);
-        const absence = absenceFor(context);
+        const mayStay = isWatch && stranded.hasOneEndpoint(context);
+        const affectingAbsence = () => {
+          const { absence } = service;
+          if (absence === undefined || (mayStay && !context.isBalanced)) return undefined;
+          return isAffected(context, isWatch || !absence.forwardsRenewals) ? absence : undefined;
+        };
+        const absence = affectingAbsence();
         const decision = absence && decide(context, handler.rpc);
         if (absence && decision === "refuse") return refuseStream(responses, absence.error);
         const receiver = handler.open(responses, context);
         const endIfStuck = (): void => {
-          const now = absenceFor(context);
+          const now = affectingAbsence();
           if (now?.isStuck) life.interrupt(responses, now.error);
         };
         const timer = absence && env.setTimer(endIfStuck, decision === "pause" ? pauseMs : requestTimeoutMs);

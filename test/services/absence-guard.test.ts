@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { RangeRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import type { Intake } from "../../src/api/caller.ts";
 import { errors, SentAway, stoppedBeforeStart } from "../../src/api/errors.ts";
 import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../src/api/rpc.ts";
 import type { Server } from "../../src/member/server.ts";
@@ -42,6 +43,7 @@ beforeEach(() => {
     member.options,
     [
       ...methods.map((rpc) => unary(rpc, async () => rpc.response.create({}))),
+      unary(rpcs.AuthAuthenticate, async () => rpcs.AuthAuthenticate.response.create({ token: "abc.7" })),
       ...watchService(member.server, member.options),
       stream(rpcs.LeaseLeaseKeepAlive, () => IGNORE_REQUESTS),
       stream(rpcs.KVRangeStream, (responses) => ({ ...IGNORE_REQUESTS, request: () => responses.end() })),
@@ -178,6 +180,22 @@ test("a member that gets stuck ends only the streams that their clients resume",
   const calls = [GO, LIBRARY, JETCD, PYTHON].map((metadata) => openWatch(handlers, metadata));
   getStuck();
   expect(calls.map(({ ended }) => ended)).toEqual([refusal, refusal, undefined, undefined]);
+});
+
+test("a watch stays if its client is known to have no other member", async () => {
+  const [here, elsewhere] = [{}, {}] as Intake[];
+  const callOf = (metadata: Record<string, string>, more: object) => ({ ...context(metadata), ...more });
+  await invoke(handlers, rpcs.AuthAuthenticate, {}, callOf(GO, { intake: here }));
+  const only = { "quorate-reads-refusals": "only-endpoint" };
+  const calls = [
+    callOf({ ...GO, token: "abc.7" }, { intake: here }),
+    callOf(only, {}),
+    callOf({ ...GO, token: "abc.7" }, { intake: elsewhere }),
+    callOf({ ...GO, token: "abc.7" }, { intake: here, isBalanced: true }),
+    callOf(only, { isBalanced: true }),
+  ].map((call) => new FakeCall(handlers, rpcs.WatchWatch.path, call));
+  getStuck();
+  expect(calls.map(({ ended }) => ended)).toEqual([undefined, undefined, refusal, refusal, refusal]);
 });
 
 test("keep-alive streams stay as long as the member forwards renewals", () => {

@@ -37,6 +37,7 @@ export interface CallHost extends ServerContext {
   readonly uploads: Uploads;
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
+  isBalanced(client: ClientAccount): boolean;
   sendAway(client: ClientAccount, stream: Http2Stream, head: CallHead, error: Refusal, hasResponded: boolean): void;
 }
 
@@ -116,6 +117,10 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
 
   get peer(): string {
     return this.#client.peer;
+  }
+
+  get isBalanced(): boolean {
+    return this.#host.isBalanced(this.#client);
   }
 
   get intake(): ClientAccount {

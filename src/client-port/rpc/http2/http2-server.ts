@@ -47,6 +47,8 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
   /** See WaitingRoom.holdNext. */
   readonly holdNext?: ((host: string) => void) | undefined;
+  /** See CallContext.isBalanced. */
+  readonly isBalanced?: ConnectionChoice | undefined;
   readonly pressure?: MemoryPressure;
   /** For several servers of one member. */
   readonly unread?: UnreadResponses;
@@ -208,6 +210,11 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 
   // CallHost
+
+  isBalanced(client: ClientAccount): boolean {
+    const socket = this.#connections.get(client)?.socket;
+    return socket !== undefined && this.options.isBalanced?.(socket, client.introduction) === true;
+  }
 
   /**
    * Refuses a call so that its client repeats it, even if it is a write. The answer depends only on what the call declares:
