@@ -4,7 +4,7 @@
  * that it uses. If the server violates the protocol, the connection and all its calls end with that reason.
  */
 import { connect as connectSocket, type Socket } from "node:net";
-import { ConnectionError, INITIAL } from "../src/client-port/rpc/http2/protocol.ts";
+import { ConnectionError, INITIAL } from "../src/server/client-port/rpc/http2/protocol.ts";
 import { type AnswerHeaders, AnswerHeadersReader } from "./answer-headers.ts";
 import {
   expectLength,

@@ -10,10 +10,10 @@ import { decode, encode } from "../proto/codec.ts";
 import { PutRequest, RangeResponse } from "../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../proto/generated/services.ts";
 import { unary } from "../src/api/rpc.ts";
-import { Http2Server, http2Defaults } from "../src/client-port/rpc/http2/http2-server.ts";
 import { Observer } from "../src/platform/metrics/observer.ts";
 import { createNodeEnv } from "../src/platform/node-env.ts";
-import { openGrpcJsReference } from "../test/client-port/rpc/grpc-js-reference.ts";
+import { Http2Server, http2Defaults } from "../src/server/client-port/rpc/http2/http2-server.ts";
+import { openGrpcJsReference } from "../test/server/client-port/rpc/grpc-js-reference.ts";
 import { median } from "./judge.ts";
 
 const CALLERS = 100;

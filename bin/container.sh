@@ -16,11 +16,11 @@ set_default() {
 
 case ${1##*/} in quorate | etcd)
   if [ -z "${ETCD_CONFIG_FILE-}" ]; then
-    # The member prefers a volume that was mounted for another image of etcd (src/config/image-volumes.ts).
+    # The member prefers a volume that was mounted for another image of etcd (src/server/config/image-volumes.ts).
     set_default data-dir QUORATE_DEFAULT_DATA_DIR /data "$@"
     set_default listen-client-urls ETCD_LISTEN_CLIENT_URLS http://0.0.0.0:2379 "$@"
     set_default advertise-client-urls ETCD_ADVERTISE_CLIENT_URLS http://127.0.0.1:2379 "$@"
-    # A member without peers listens only on the loopback address (src/config/image-peer-port.ts).
+    # A member without peers listens only on the loopback address (src/server/config/image-peer-port.ts).
     set_default listen-peer-urls QUORATE_DEFAULT_LISTEN_PEER_URLS http://0.0.0.0:2380 "$@"
   fi
   ;;

@@ -1,11 +1,11 @@
 import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { isatty } from "node:tty";
-import type { ClientDeps, Stores } from "./cli/subcommand.ts";
-import { subcommandOf } from "./cli/subcommands.ts";
-import { splitOptions } from "./config/peer-options.ts";
 import { type Ending, endProcess } from "./platform/process/ending.ts";
 import { nameProcess } from "./platform/process/process-name.ts";
+import { splitOptions } from "./server/config/peer-options.ts";
+import type { ClientDeps, Stores } from "./tools/cli/subcommand.ts";
+import { subcommandOf } from "./tools/cli/subcommands.ts";
 
 /** What a shell reports for a process that SIGPIPE has ended. */
 const SIGPIPE_EXIT = 141;
@@ -35,9 +35,9 @@ async function command(run: (deps: ClientDeps) => Promise<number>): Promise<void
     loadStores,
     openPast: async (request, deps, signal) => {
       const stores = await loadStores();
-      return await (await import("./cli/archive/open-past.ts")).openPast(request, { ...deps, ...stores }, signal);
+      return await (await import("./tools/cli/archive/open-past.ts")).openPast(request, { ...deps, ...stores }, signal);
     },
-    loadBundled: async (program) => (await import("./console/program.ts")).consoleProgram(program),
+    loadBundled: async (program) => (await import("./tools/console/program.ts")).consoleProgram(program),
     // `performance` takes two milliseconds to load.
     now: () => process.uptime() * 1_000,
     wallTime: () => new Date().toISOString(),
@@ -87,7 +87,7 @@ async function main(words: readonly string[]): Promise<void> {
 
 async function loadMember(flags: readonly string[]) {
   if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(flags);
-  return await import("./serve.ts");
+  return await import("./server/serve.ts");
 }
 
 void main(process.argv.slice(2));

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { anchorsOf, brokenLinks } from "../scripts/manual/links.ts";
-import { parseConfig } from "../src/config/config.ts";
+import { parseConfig } from "../src/server/config/config.ts";
 import { block, blocksIn, blocksTakenBy, commandsOf, LAST_LINE } from "./manual/blocks.ts";
 import { root } from "./support/cluster.ts";
 import { projectFiles } from "./support/project-files.ts";

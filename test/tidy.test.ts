@@ -31,37 +31,42 @@ function resolve(file: string, target: string): string {
 
 const all = files.flatMap(importsOf);
 
+/** Fails if the zone has no imports, because a rule for a folder that has moved would hold without checking anything. */
 function violations(zone: RegExp, allowed: RegExp): string[] {
-  return all
-    .filter(({ file, target }) => zone.test(file) && !allowed.test(target))
-    .map(({ file, target }) => `${file} imports ${target}`);
+  const imports = all.filter(({ file }) => zone.test(file));
+  expect(imports, String(zone)).not.toEqual([]);
+  return imports.filter(({ target }) => !allowed.test(target)).map(({ file, target }) => `${file} imports ${target}`);
 }
 
-/** Folders of src/ in layers. A file imports only from its own folder and from folders before it. */
+/** The layers of src/, each with its group. A file imports only from its own layer and from layers before it. */
 const LAYERS = [
-  "platform",
-  "api",
-  "client",
-  "state",
-  "watch",
-  "peer",
-  "config",
-  "datadir",
-  "replication",
-  "archive",
-  "member",
-  "services",
-  "client-port",
-  "node-host.ts",
-  "serve.ts",
-  "embed",
-  "cli",
-  "doctor",
-  "console",
-  "executable",
-  "main.ts",
-  "start.ts",
-];
+  ["platform/", "shared"],
+  ["api/", "shared"],
+  ["client/", "library"],
+  ["server/state/", "server"],
+  ["server/watch/", "server"],
+  ["server/peer/", "server"],
+  ["server/config/", "server"],
+  ["server/datadir/", "server"],
+  ["server/replication/", "server"],
+  ["server/archive/", "server"],
+  ["server/member/", "server"],
+  ["server/services/", "server"],
+  ["server/client-port/", "server"],
+  ["server/node-host.ts", "server"],
+  ["server/serve.ts", "server"],
+  ["embed/", "library"],
+  ["tools/cli/", "tools"],
+  ["tools/doctor/", "tools"],
+  ["tools/console/", "tools"],
+  ["executable/", "program"],
+  ["main.ts", "program"],
+  ["start.ts", "program"],
+] as const;
+
+const layerOf = (file: string): number => LAYERS.findIndex(([path]) => file.startsWith(`src/${path}`));
+const groupOf = (file: string): string | undefined => LAYERS[layerOf(file)]?.[1];
+const withinSrc = all.filter(({ file, target }) => file.startsWith("src/") && target.startsWith("src/"));
 
 describe("import rules (docs/architecture.md)", () => {
   test("the walk sees the tree", () => {
@@ -89,30 +94,28 @@ describe("import rules (docs/architecture.md)", () => {
     ).toEqual([]);
     expect(
       violations(
-        /^src\/state\//,
-        /^src\/(state|api)\/|\/scheduling\/meter\.ts$|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json|member-role\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
+        /^src\/server\/state\//,
+        /^src\/(server\/state|api)\/|\/scheduling\/meter\.ts$|^storage\/(mvcc\/|backend\.ts|schema\.ts|stored-json|member-role\.ts)|^raft\/(types|assert)\.ts$|^proto\//,
       ),
     ).toEqual([]);
   });
 
   test("3: src/ has layers, and a file imports nothing from a layer above its own", () => {
-    const layerOf = (file: string): number => LAYERS.indexOf(file.split("/")[1] as string);
     const sources = files.filter((file) => file.startsWith("src/"));
     expect(sources.filter((file) => layerOf(file) < 0)).toEqual([]);
-    const upwards = all.filter(
-      ({ file, target }) => file.startsWith("src/") && target.startsWith("src/") && layerOf(target) > layerOf(file),
-    );
+    expect(new Set(sources.map(layerOf)).size).toBe(LAYERS.length);
+    const upwards = withinSrc.filter(({ file, target }) => layerOf(target) > layerOf(file));
     expect(upwards.map(({ file, target }) => `${file} imports ${target}`)).toEqual([]);
   });
 
   test("4: replication and member know the peers only as an interface; only main.ts imports a subcommand", () => {
     expect(
       violations(
-        /^src\/(replication|member)\//,
-        /^(?!src\/peer\/)|^src\/peer\/(transport|question|history-claim)\.ts$/,
+        /^src\/server\/(replication|member)\//,
+        /^(?!src\/server\/peer\/)|^src\/server\/peer\/(transport|question|history-claim)\.ts$/,
       ),
     ).toEqual([]);
-    const commands = /^src\/(cli|doctor|console)\//;
+    const commands = /^src\/tools\//;
     const users = all.filter(({ file, target }) => commands.test(target) && !commands.test(file));
     expect([...new Set(users.map(({ file }) => file))]).toEqual(["src/main.ts"]);
   });
@@ -120,14 +123,14 @@ describe("import rules (docs/architecture.md)", () => {
   test("5: services import no transport, raft or storage; only client-port.ts joins services and transports", () => {
     expect(
       violations(
-        /^src\/services\//,
-        /^src\/(services|member|api|state|watch|platform|replication)\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$/,
+        /^src\/server\/services\//,
+        /^src\/(api|platform|server\/(services|member|state|watch|replication))\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$/,
       ),
     ).toEqual([]);
     const joined = all.filter(
-      ({ file, target }) => target.startsWith("src/services/") && !file.startsWith("src/services/"),
+      ({ file, target }) => target.startsWith("src/server/services/") && !file.startsWith("src/server/services/"),
     );
-    expect([...new Set(joined.map(({ file }) => file))]).toEqual(["src/client-port/client-port.ts"]);
+    expect([...new Set(joined.map(({ file }) => file))]).toEqual(["src/server/client-port/client-port.ts"]);
   });
 
   test("6: no cycles, type-only and dynamic imports included; no barrels", () => {
@@ -150,9 +153,9 @@ describe("import rules (docs/architecture.md)", () => {
   });
 
   test("7: pure zones hold no async, timer, chance, clock, logger or node: import", () => {
-    const zone = /^(raft|storage\/mvcc|src\/state|src\/watch)\/|^src\/platform\/scheduling\/meter\.ts$/;
+    const zone = /^(raft|storage\/mvcc|src\/server\/state|src\/server\/watch)\/|^src\/platform\/scheduling\/meter\.ts$/;
     const pure = files.filter((file) => zone.test(file));
-    expect(pure.length).toBeGreaterThan(20);
+    expect(new Set(pure.map((file) => zone.exec(file)?.[0])).size).toBe(5);
     expect(violations(zone, /^(?!node:)(?!src\/platform\/(?!scheduling\/meter\.ts))[a-z]+\/.*\.ts$/)).toEqual([]);
     const banned =
       /\basync\b|\bawait\b|\bPromise\b|\bDate\b|Math\.random|\bset(Timeout|Interval|Immediate)\b|\bprocess\.|performance\.|localeCompare/;
@@ -160,6 +163,26 @@ describe("import rules (docs/architecture.md)", () => {
       code(file).flatMap((line, number) => (banned.test(line) ? [`${file}:${number + 1}: ${line.trim()}`] : [])),
     );
     expect(found).toEqual([]);
+  });
+
+  test("8: the groups import each other only as the picture shows", () => {
+    const between = withinSrc.filter(({ file, target }) => groupOf(file) !== groupOf(target));
+    const arrows = between.map(({ file, target }) => `${groupOf(file)} -> ${groupOf(target)}`);
+    expect([...new Set(arrows)].filter((arrow) => !arrow.startsWith("program")).sort()).toEqual([
+      "library -> server",
+      "library -> shared",
+      "server -> library",
+      "server -> shared",
+      "tools -> library",
+      "tools -> server",
+      "tools -> shared",
+    ]);
+    const importers = (from: string, to: string): string[] => [
+      ...new Set(between.flatMap(({ file, target }) => (file.startsWith(from) && target.startsWith(to) ? file : []))),
+    ];
+    // A new member asks the cluster of a discovery service, as a client.
+    expect(importers("src/server/", "src/client/")).toEqual(["src/server/client-port/rpc/grpc-registry.ts"]);
+    expect(importers("src/tools/", "src/embed/")).toEqual([]);
   });
 });
 
@@ -197,7 +220,7 @@ describe("comments, names and files", () => {
 
   test("only `ask` sends requests through the peer transport (CONTRIBUTING.md, Add a question)", () => {
     const senders = files.filter((file) => /transport\s*\??\.request\b/i.test(code(file).join("")));
-    expect(senders).toEqual(["src/peer/question.ts"]);
+    expect(senders).toEqual(["src/server/peer/question.ts"]);
   });
 
   test("only the configuration reads the default limits: a member gets its own from there", () => {

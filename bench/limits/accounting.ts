@@ -2,8 +2,8 @@
 import { PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
-import type { Server } from "../../src/member/server.ts";
-import { Accounting, type UnaryCall } from "../../src/services/usage/accounting.ts";
+import type { Server } from "../../src/server/member/server.ts";
+import { Accounting, type UnaryCall } from "../../src/server/services/usage/accounting.ts";
 import { FakeEnv } from "../../test/support/fake-env.ts";
 import { median } from "../judge.ts";
 import type { Figures } from "./figure.ts";

@@ -1,10 +1,10 @@
 import { TxnRequest } from "../../proto/generated/etcdserverpb.ts";
 import { validateTxn } from "../../src/api/validate.ts";
+import { op, Session } from "../../test/server/state/harness.ts";
 import { FakeCluster } from "../../test/simulator/checkers/fake-cluster.ts";
 import { checkGeneral } from "../../test/simulator/checkers/general.ts";
 import { checkLinearizability } from "../../test/simulator/checkers/linearizability.ts";
 import { get, put } from "../../test/simulator/plain-requests.ts";
-import { op, Session } from "../../test/state/harness.ts";
 import { durationMs, type Figures, inMs } from "./figure.ts";
 import { histories } from "./histories.ts";
 

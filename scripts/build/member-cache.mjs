@@ -56,7 +56,7 @@ async function runMember(folder, data) {
   // The cache keeps this name for stack traces, and the log finds its callers by it.
   const options = { filename: "program/serve.js", cachedData: readFileSync(cache) };
   const script = new Script(readFileSync(join(folder, "serve.js"), "latin1"), options);
-  const module = { exports: /** @type {typeof import("../../src/serve.ts")} */ ({}) };
+  const module = { exports: /** @type {typeof import("../../src/server/serve.ts")} */ ({}) };
   // The native packages are found from this file, wherever the folder is.
   script.runInThisContext()(module, createRequire(thisFile), thisFile);
   const [clients, peers] = await freeUrls(2);

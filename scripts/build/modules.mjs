@@ -9,9 +9,9 @@ export const library = {
 
 /** The programs that a member runs in threads. */
 export const threads = {
-  "password-thread": "src/member/auth/password-thread",
-  "archive-thread": "src/archive/thread/archive-thread",
-  "hash-thread": "src/replication/snapshots/hash-thread",
+  "password-thread": "src/server/member/auth/password-thread",
+  "archive-thread": "src/server/archive/thread/archive-thread",
+  "hash-thread": "src/server/replication/snapshots/hash-thread",
 };
 
 /** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */

@@ -35,11 +35,14 @@ export async function bundleThreads(folder) {
 }
 
 export async function bundleProgram(folder, { inputs, define }) {
-  const serve = await bundleOf("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+  const serve = await bundleOf("src/server/serve", asFunction, {
+    ...define,
+    BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE",
+  });
   const local = new Set();
   const main = await bundleOf("src/main", {
     ...asFunction,
-    external: ["./serve.js", "./local.js"],
+    external: ["./local.js"],
     plugins: [leaveOut(local)],
   });
   const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
@@ -51,7 +54,7 @@ export async function bundleProgram(folder, { inputs, define }) {
     "local.js": await bundleOf(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
     "console.js": await bundleConsole(),
-    "engine-flags.js": await bundleOf("src/config/print-engine-flags"),
+    "engine-flags.js": await bundleOf("src/server/config/print-engine-flags"),
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
@@ -65,7 +68,7 @@ export async function bundleProgram(folder, { inputs, define }) {
 export async function bundleConsole() {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: { page: "src/console/page/main.tsx" },
+    entryPoints: { page: "src/tools/console/page/main.tsx" },
     outdir: "page",
     bundle: true,
     minify: true,
@@ -79,7 +82,7 @@ export async function bundleConsole() {
     `/${basename(path)}`,
     gzipSync(contents, { level: 9 }).toString("base64"),
   ]);
-  const options = { ...asFunction, entryPoints: ["src/console/program.ts"] };
+  const options = { ...asFunction, entryPoints: ["src/tools/console/program.ts"] };
   const { text, inputs } = await bundleOf(undefined, options, {
     CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)),
   });
@@ -116,18 +119,19 @@ function leaveOut(modules) {
   const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
   const tables = [
     "dist/src/main.js",
-    "dist/src/cli/subcommands.js",
-    "dist/src/cli/etcdctl/commands.js",
-    "dist/src/cli/etcdctl/local-commands.js",
+    "dist/src/tools/cli/subcommands.js",
+    "dist/src/tools/cli/etcdctl/commands.js",
+    "dist/src/tools/cli/etcdctl/local-commands.js",
   ];
   return {
     name: "leave-out",
     setup(bundler) {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
-        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer)) || path === "./serve.js") return undefined;
+        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer))) return undefined;
         const module = nameOf(join(resolveDir, path));
-        if (module.startsWith("dist/src/cli/etcdctl/")) return undefined;
-        if (module === "dist/src/console/program.js") return { path: "./console.js", external: true };
+        if (module.startsWith("dist/src/tools/cli/etcdctl/")) return undefined;
+        if (module === "dist/src/server/serve.js") return { path: "./serve.js", external: true };
+        if (module === "dist/src/tools/console/program.js") return { path: "./console.js", external: true };
         modules.add(module);
         return { path: module, namespace: "local" };
       });

@@ -9,4 +9,4 @@ export {
   setTimeout,
   steadyNow as "performance.now",
   wallNow as "Date.now",
-} from "../../dist/src/client/timers.js";
+} from "../../dist/src/platform/timers.js";

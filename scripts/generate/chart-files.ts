@@ -3,7 +3,7 @@
  * only reports whether that is needed.
  */
 import { readFileSync } from "node:fs";
-import { knownNames } from "../../src/config/known-flags.ts";
+import { knownNames } from "../../src/server/config/known-flags.ts";
 import { writeGenerated } from "./generated-file.ts";
 
 function write(name: string, source: string, text: string): void {
@@ -19,7 +19,7 @@ const alerts = readFileSync(new URL("../../monitoring/alerts.yml", import.meta.u
 write("alerts.yml", "monitoring/alerts.yml", alerts);
 write(
   "flags.yml",
-  "src/config/",
+  "src/server/config/",
   [...knownNames]
     .toSorted()
     .map((name) => `- ${name}\n`)

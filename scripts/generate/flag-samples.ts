@@ -1,9 +1,9 @@
 /** Settings for the comparison of flags with etcd: each flag with a real value, its default and an empty value. */
-import { SECTIONS, type Section } from "../../src/config/config-file.ts";
-import { flagsByName } from "../../src/config/flags.ts";
-import { kindOf, knownNames } from "../../src/config/known-flags.ts";
-import { flagsOfGates, renamedFlags } from "../../src/config/old-flags.ts";
-import { otherFlagsByName } from "../../src/config/other-flags.ts";
+import { SECTIONS, type Section } from "../../src/server/config/config-file.ts";
+import { flagsByName } from "../../src/server/config/flags.ts";
+import { kindOf, knownNames } from "../../src/server/config/known-flags.ts";
+import { flagsOfGates, renamedFlags } from "../../src/server/config/old-flags.ts";
+import { otherFlagsByName } from "../../src/server/config/other-flags.ts";
 
 export type Spelling = "flag" | "word" | "variable" | "key";
 

@@ -1,8 +1,8 @@
-/** Writes the tables of flags in docs/flags.md from src/config/. With --check it only reports whether that is needed. */
+/** Writes the tables of flags in docs/flags.md from src/server/config/. With --check it only reports whether that is needed. */
 import { readFileSync } from "node:fs";
-import { gates } from "../../src/config/feature-gates.ts";
-import { flags } from "../../src/config/flags.ts";
-import { otherFlags } from "../../src/config/other-flags.ts";
+import { gates } from "../../src/server/config/feature-gates.ts";
+import { flags } from "../../src/server/config/flags.ts";
+import { otherFlags } from "../../src/server/config/other-flags.ts";
 import { writeGenerated } from "./generated-file.ts";
 
 const PAGE = "docs/flags.md";

@@ -1,10 +1,11 @@
 /**
- * Writes src/embed/member-flags.ts, the type of a member's options, from src/config/. With --check it only reports
+ * Writes src/embed/member-flags.ts, the type of a member's options, from src/server/config/. With --check it only reports
  * whether that is needed.
  */
-import { type FlagKind, flags } from "../../src/config/flags.ts";
+
 import { optionOf } from "../../src/embed/option-names.ts";
 import { LOG_FLAGS } from "../../src/embed/program-log.ts";
+import { type FlagKind, flags } from "../../src/server/config/flags.ts";
 import { writeGenerated } from "./generated-file.ts";
 
 const types: Readonly<Record<FlagKind, string>> = {
@@ -21,7 +22,7 @@ const options = flags
     const about = `${help[0]?.toUpperCase()}${help.slice(1)}${fallback === "" ? "" : `. Default: \`${fallback}\``}`;
     return `  /** ${about} */\n  readonly ${optionOf(name)}?: ${types[kind]} | undefined;\n`;
   });
-const text = `// Made by scripts/generate/member-flags.ts from src/config/flags.ts. Do not edit.
+const text = `// Made by scripts/generate/member-flags.ts from src/server/config/flags.ts. Do not edit.
 
 /**
  * The flags of a member (docs/flags.md) in camel case. A duration is text such as "1m30s", or a number of milliseconds.

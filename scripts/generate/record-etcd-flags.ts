@@ -1,5 +1,5 @@
 /**
- * Records in test/config/etcd-flags.tsv what releases of etcd do with each flag. Usage:
+ * Records in test/server/config/etcd-flags.tsv what releases of etcd do with each flag. Usage:
  *
  *   tsx scripts/generate/record-etcd-flags.ts ETCD...
  *
@@ -25,7 +25,7 @@ const releases = binaries.map((path) => {
   return version;
 });
 
-const path = fileURLToPath(new URL("../../test/config/etcd-flags.tsv", import.meta.url));
+const path = fileURLToPath(new URL("../../test/server/config/etcd-flags.tsv", import.meta.url));
 const header = ["flag", "spelling", "value", ...releases].join("\t");
 const [lastHeader, ...lastRows] = existsSync(path) ? readFileSync(path, "utf8").trimEnd().split("\n") : [];
 const kept = lastHeader === header ? lastRows : [];

@@ -41,10 +41,10 @@ export const SUITES: Readonly<Record<string, Suite>> = {
       "{bench,chaos,embed,explore,oracle,patroni,scripts,stress}/*",
       "simulator/*/*",
       // These are too slow for `npm test`, which has the rest of their folders.
-      "cli/{adopt,data-commands,etcdctl/channel,restore}",
+      "tools/cli/{adopt,data-commands,etcdctl/channel,restore}",
       "client/{balancer,fake-timers,opening-limit,recipes/recipes,request-queue}",
-      "console/command",
-      "datadir/{etcd/adoption,etcd/return-to-etcd,files/install,recovery/force-new-cluster,repair/rebuild}",
+      "tools/console/command",
+      "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/install,recovery/force-new-cluster,repair/rebuild}",
     ],
     cores: 1,
     isUnit: true,
@@ -52,8 +52,8 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   shell: { tier: "ci", command: "shellcheck -x --severity=warning SCRIPTS", tools: ["shellcheck"], cores: 1 },
   workflows: { tier: "ci", command: "actionlint", tools: ["actionlint"], cores: 1 },
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
-  archive: { tier: "ci", files: ["archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
-  browser: { tier: "ci", files: ["console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  archive: { tier: "ci", files: ["server/archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
+  browser: { tier: "ci", files: ["tools/console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
   manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
@@ -62,13 +62,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 
   "long-alone": {
     tier: "all",
-    files: ["doctor/problems.long", "e2e/resources/{client-load,long-log}.long"],
+    files: ["tools/doctor/problems.long", "e2e/resources/{client-load,long-log}.long"],
     tools: CLUSTER,
     cores: 2,
   },
   situations: { tier: "all", files: ["chaos/situations.long"], tools: [...NETWORK, "newest etcd"], cores: ALL_CORES },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
-  "long-browser": { tier: "all", files: ["{console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  "long-browser": { tier: "all", files: ["{tools/console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
     tier: "all",
     rest: "*.long",
@@ -162,14 +162,15 @@ export const SUITES: Readonly<Record<string, Suite>> = {
  * they replace modules, timers or globals, measure the heap, or rely on a hook that only a module's first importer gets.
  */
 export const ISOLATED = [
-  "{archive,chaos,client,conformance,docker,doctor,e2e,embed,explore,release,scripts,shapes,stress}/*",
-  "cli/{audit,help,etcdctl/channel,etcdctl/program}",
-  "client-port/rpc/http2/unsent-queue",
-  "datadir/salvage/salvage",
-  "member/{leases/lease-memory,lifecycle/runner}",
-  "peer/{peer-listener,tls}",
+  "{chaos,client,conformance,docker,e2e,embed,explore,release,scripts,shapes,stress}/*",
+  "{server/archive,tools/doctor}/*",
+  "tools/cli/{audit,help,etcdctl/channel,etcdctl/program}",
+  "server/client-port/rpc/http2/unsent-queue",
+  "server/datadir/salvage/salvage",
+  "server/member/{leases/lease-memory,lifecycle/runner}",
+  "server/peer/{peer-listener,tls}",
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
-  "services/accounting",
+  "server/services/accounting",
   "simulator/{simulator,world,joining/*,mutants/*}",
   "storage/{disk-usage,hash,history-sizes,long-histories,mvcc,row-cache,synced-writes}",
 ];

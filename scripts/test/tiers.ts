@@ -107,7 +107,7 @@ async function chosenTests(words: readonly string[], machine: number): Promise<S
   const parts = parseCLI(["vitest", "run", ...words]).filter;
   if (parts.length === 0) return withWords(stepsOfSuites(["unit"], machine), words);
   const files = parts.flatMap(filesNamedBy);
-  // Vitest would take a folder for a part of a path, and find test/client for test/cli.
+  // Vitest would take a folder for a part of a path, and find test/client for test/tools/cli.
   const folders = parts.filter(isFolder);
   const others = folders.reduce((rest, folder) => rest.toSpliced(rest.indexOf(folder), 1), words);
   const command = [...VITEST, ...folders.flatMap(filesNamedBy), ...others] as const;

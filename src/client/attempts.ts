@@ -1,8 +1,8 @@
 /** The timing of the attempts of a request. Deadlines are in milliseconds since 1970. */
-import { abortable, LONGEST_TIMER_MS, pause } from "./abortable.ts";
+import { abortable, LONGEST_TIMER_MS, pause } from "../platform/abortable.ts";
+import { clearTimeout, setTimeout, wallNow } from "../platform/timers.ts";
 import { RequestError } from "./request-error.ts";
 import { shortestAttemptMs } from "./request-queue.ts";
-import { clearTimeout, setTimeout, wallNow } from "./timers.ts";
 
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 1_000;

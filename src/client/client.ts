@@ -1,4 +1,4 @@
-import { LONGEST_TIMER_MS } from "./abortable.ts";
+import { LONGEST_TIMER_MS } from "../platform/abortable.ts";
 import { Access } from "./access.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection } from "./connection.ts";

@@ -1,6 +1,6 @@
 import type { Member as WireMember } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { onAbort } from "./abortable.ts";
+import { onAbort } from "../platform/abortable.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import { withJsonForm } from "./json-form.ts";
 import { idOfName } from "./member-names.ts";

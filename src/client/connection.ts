@@ -1,6 +1,7 @@
 import { isWithdrawal } from "../api/data-lost.ts";
 import { isReadOnly } from "../api/read-only.ts";
-import { pause } from "./abortable.ts";
+import { pause } from "../platform/abortable.ts";
+import { wallNow } from "../platform/timers.ts";
 import { backoffMs, beforeDeadline, LATE, retryWhile, waitForRetry } from "./attempts.ts";
 import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
 import { type Denials, isDenial, isFailedLogin, warnOfRetry } from "./denials.ts";
@@ -21,7 +22,6 @@ import {
   withMemberAddress,
 } from "./request-error.ts";
 import { type Queued, RequestQueue } from "./request-queue.ts";
-import { wallNow } from "./timers.ts";
 import { isAboutCertificate } from "./tls-causes.ts";
 
 export interface CallOptions {

@@ -1,5 +1,5 @@
+import { clearTimeout, setTimeout } from "../platform/timers.ts";
 import type { Connection } from "./connection.ts";
-import { clearTimeout, setTimeout } from "./timers.ts";
 
 /** A transaction's place in the queues of some keys. */
 export interface Ticket {

@@ -1,8 +1,8 @@
 /** Lets work that runs for long outlast a change of passwords or permissions, and reports the wait. */
-import { pause } from "./abortable.ts";
+import { pause } from "../platform/abortable.ts";
+import { steadyNow } from "../platform/timers.ts";
 import { isFunctionError } from "./option-function.ts";
 import { isDenied, RequestError } from "./request-error.ts";
-import { steadyNow } from "./timers.ts";
 
 /** Kubernetes can take two minutes to update the file of a secret. */
 const PATIENCE_MS = 300_000;

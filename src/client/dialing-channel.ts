@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { Channel, type ChannelCredentials, type ChannelOptions, type experimental } from "@grpc/grpc-js";
+import { setTimeout } from "../platform/timers.ts";
 import { inBackground } from "./background.ts";
 import { type ChannelSettings, NO_TUNNEL } from "./channel.ts";
 import { limitDialing, limitOpening } from "./opening-limit.ts";
 import { openTunnel } from "./proxy.ts";
-import { setTimeout } from "./timers.ts";
 
 /** The private parts of grpc-js through which it opens TCP connections. */
 interface Internals {

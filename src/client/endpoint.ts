@@ -1,7 +1,8 @@
 import { encode, Slabs } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { READS_REFUSALS } from "../api/errors.ts";
-import { onAbort } from "./abortable.ts";
+import { onAbort } from "../platform/abortable.ts";
+import { steadyNow, wallNow } from "../platform/timers.ts";
 import {
   type CallError,
   type CallHead,
@@ -14,7 +15,6 @@ import {
 } from "./channel.ts";
 import { Refusals } from "./refusals.ts";
 import { RequestError } from "./request-error.ts";
-import { steadyNow, wallNow } from "./timers.ts";
 
 export interface CallPlan extends CallHead {
   readonly signal?: AbortSignal | undefined;

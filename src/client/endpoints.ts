@@ -1,7 +1,7 @@
-import { LONGEST_TIMER_MS, onAbort } from "./abortable.ts";
+import { LONGEST_TIMER_MS, onAbort } from "../platform/abortable.ts";
+import { clearTimeout, setTimeout, wallNow } from "../platform/timers.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { clientClosed, RequestError, UnknownHostsError } from "./request-error.ts";
-import { clearTimeout, setTimeout, wallNow } from "./timers.ts";
 
 /**
  * The members that a client knows. All requests go to one of them until it fails. The first is chosen at random, so

@@ -2,11 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { inspect } from "node:util";
 import { rpcs } from "../../proto/generated/services.ts";
-import { settledWithin } from "./abortable.ts";
+import { settledWithin } from "../platform/abortable.ts";
+import { steadyNow } from "../platform/timers.ts";
 import type { CallKind, Connection } from "./connection.ts";
 import { warnOnce } from "./option-warnings.ts";
 import { RequestError } from "./request-error.ts";
-import { steadyNow } from "./timers.ts";
 
 /** The lease that a put needs before it is sent. */
 export interface Expiry {

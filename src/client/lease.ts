@@ -3,13 +3,13 @@ import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
-import { LONGEST_TIMER_MS, onAbort, pause, settledWithin } from "./abortable.ts";
+import { LONGEST_TIMER_MS, onAbort, pause, settledWithin } from "../platform/abortable.ts";
+import { clearTimeout, setTimeout, steadyNow, wallNow } from "../platform/timers.ts";
 import { inBackground } from "./background.ts";
 import type { CallKind, CallOptions, Connection, OpenStream } from "./connection.ts";
 import { warnOfRetry } from "./denials.ts";
 import { type HeldLease, heldLeases } from "./held-lease.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
-import { clearTimeout, setTimeout, steadyNow, wallNow } from "./timers.ts";
 
 /**
  * The program can no longer rely on a lease, lock or leadership, although its keys may still exist. This error is the

@@ -1,12 +1,12 @@
 import { rpcs } from "../../proto/generated/services.ts";
-import { pause } from "./abortable.ts";
+import { pause } from "../platform/abortable.ts";
+import { steadyNow, wallNow } from "../platform/timers.ts";
 import { inBackground } from "./background.ts";
 import type { Metadata } from "./channel.ts";
 import { isFailedLogin } from "./denials.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import { functionError, resultOf } from "./option-function.ts";
 import { type RequestError, requestErrorOf } from "./request-error.ts";
-import { steadyNow, wallNow } from "./timers.ts";
 
 export interface User {
   readonly name: string;

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import { clearTimeout, setImmediate, setTimeout } from "../platform/timers.ts";
 import type { ChannelSettings } from "./channel.ts";
-import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 
 /** As in gRPC for Go. A member that is not ready holds a connection for as long. */
 const OPENING_MS = 20_000;

@@ -1,8 +1,8 @@
 /** Calls the functions that a program has passed as `user` and `tls`. Their results are secret, so no error quotes them. */
-import { abortable } from "./abortable.ts";
+import { abortable } from "../platform/abortable.ts";
+import { clearTimeout, setTimeout } from "../platform/timers.ts";
 import { inBackground } from "./background.ts";
 import { RequestError } from "./request-error.ts";
-import { clearTimeout, setTimeout } from "./timers.ts";
 
 type OptionName = "user" | "tls";
 

@@ -2,12 +2,12 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { steadyNow } from "../platform/timers.ts";
 import type { Connection } from "./connection.ts";
 import { keyText } from "./key-range.ts";
 import { warnOnce } from "./option-warnings.ts";
 import { isDenied, RequestError } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
-import { steadyNow } from "./timers.ts";
 
 /** A lease id, as this library, etcd and etcd3 write it. */
 const CANDIDATE = /^-?[\da-f]+(-[\da-f]{8})?$/;

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import { compileFunction, runInThisContext } from "node:vm";
-import * as timers from "./timers.ts";
+import * as timers from "../platform/timers.ts";
 
 const GLOBALS = {
   setTimeout: timers.setTimeout,

@@ -1,7 +1,7 @@
 import { AsyncResource } from "node:async_hooks";
+import { clearInterval, setImmediate, setInterval, wallNow } from "../platform/timers.ts";
 import { isFailedLogin } from "./denials.ts";
 import { RequestError } from "./request-error.ts";
-import { clearInterval, setImmediate, setInterval, wallNow } from "./timers.ts";
 
 export interface QueueLimits {
   /** Requests that were started and have not ended. */

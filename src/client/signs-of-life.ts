@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { clearInterval, setInterval } from "./timers.ts";
+import { clearInterval, setInterval } from "../platform/timers.ts";
 
 interface Session {
   /** It opens no more streams, as after a GOAWAY. */

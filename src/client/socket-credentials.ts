@@ -2,12 +2,12 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import type { Address } from "../platform/network/address.ts";
+import { setImmediate } from "../platform/timers.ts";
 import { connectSecurely } from "../platform/tls/secure-connection.ts";
 import { TlsContext } from "../platform/tls/tls-context.ts";
 import type { ChannelSettings } from "./channel.ts";
 import { limitOpening } from "./opening-limit.ts";
 import { countBytesAsSignsOfLife } from "./signs-of-life.ts";
-import { setImmediate } from "./timers.ts";
 import { explainFailure } from "./tls-causes.ts";
 
 /**

@@ -1,9 +1,9 @@
-import { abortable, onAbort, pause } from "./abortable.ts";
+import { abortable, onAbort, pause } from "../platform/abortable.ts";
+import { steadyNow } from "../platform/timers.ts";
 import { Contention, type Ticket } from "./contention.ts";
 import { Draft } from "./draft.ts";
 import { clientClosed } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
-import { steadyNow } from "./timers.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 
 const LONGEST_PAUSE_MS = 500;

@@ -1,4 +1,4 @@
-import { settledWithin } from "./abortable.ts";
+import { settledWithin } from "../platform/abortable.ts";
 import { inBackground } from "./background.ts";
 import type { Condition } from "./conditions.ts";
 import { Lease, LeaseLostError } from "./lease.ts";

@@ -3,7 +3,7 @@ import { decode } from "../../proto/codec.ts";
 import type { RangeRequest, RangeResponse } from "../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { abortable, pause, settledWithin } from "./abortable.ts";
+import { abortable, pause, settledWithin } from "../platform/abortable.ts";
 import { type Condition, compare, isMissing } from "./conditions.ts";
 import { Denials, isDenial, outlastDenials } from "./denials.ts";
 import { type Key, keyBytes, keyText } from "./key-range.ts";

@@ -3,7 +3,8 @@ import "./dispose-symbols.ts";
 import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { onAbort } from "./abortable.ts";
+import { onAbort } from "../platform/abortable.ts";
+import { steadyNow } from "../platform/timers.ts";
 import { inBackground } from "./background.ts";
 import { type Change, changeOf, checkedResponse, reachedRevision, revisionOf } from "./change.ts";
 import type { OpenStream } from "./connection.ts";
@@ -13,7 +14,6 @@ import type { Endpoint } from "./endpoint.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
 import type { Scope } from "./scope.ts";
-import { steadyNow } from "./timers.ts";
 
 /** The progress of a watch. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
 export interface WatchPosition {

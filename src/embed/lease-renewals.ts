@@ -1,5 +1,5 @@
-import type { Member } from "../member/member.ts";
 import type { Env, Timer } from "../platform/env.ts";
+import type { Member } from "../server/member/member.ts";
 
 /** A third of the shortest time-to-live. */
 const CHECK_MS = 333;

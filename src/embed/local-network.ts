@@ -1,8 +1,10 @@
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
-import { decodeMessage, isForwarded, toWire } from "../peer/message-codec.ts";
-import { releaseFile } from "../peer/snapshot-upload.ts";
+import type { Env } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
+import { decodeMessage, isForwarded, toWire } from "../server/peer/message-codec.ts";
+import { releaseFile } from "../server/peer/snapshot-upload.ts";
 import {
   type OutgoingSnapshot,
   type PeerAddress,
@@ -12,9 +14,7 @@ import {
   type PeerRequest,
   type PeerResponse,
   type PeerTransport,
-} from "../peer/transport.ts";
-import type { Env } from "../platform/env.ts";
-import { microtask } from "../platform/microtask.ts";
+} from "../server/peer/transport.ts";
 
 const POLL_MS = 1;
 

@@ -1,11 +1,11 @@
 import type { Disk } from "../../storage/disk/disk.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
-import type { Config } from "../config/config.ts";
-import type { Member } from "../member/member.ts";
-import { createNodeHost, type NodeHost } from "../node-host.ts";
 import type { Env } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import type { Config } from "../server/config/config.ts";
+import type { Member } from "../server/member/member.ts";
+import { createNodeHost, type NodeHost } from "../server/node-host.ts";
 import type { LocalNetwork } from "./local-network.ts";
 import type { Majority, MemberState } from "./majority.ts";
 import { RunningMember } from "./running-member.ts";

@@ -1,6 +1,6 @@
 import { PATIENT } from "../api/call-limits.ts";
-import type { Member } from "../member/member.ts";
 import type { Env } from "../platform/env.ts";
+import type { Member } from "../server/member/member.ts";
 
 const POLL_MS = 2;
 

@@ -1,4 +1,4 @@
-// Made by scripts/generate/member-flags.ts from src/config/flags.ts. Do not edit.
+// Made by scripts/generate/member-flags.ts from src/server/config/flags.ts. Do not edit.
 
 /**
  * The flags of a member (docs/flags.md) in camel case. A duration is text such as "1m30s", or a number of milliseconds.

@@ -1,8 +1,8 @@
-import { type Config, parseConfig } from "../config/config.ts";
-import { ConfigError } from "../config/flag-values.ts";
-import { flagsByName } from "../config/flags.ts";
 import { MIN_MEMORY_BYTES } from "../platform/memory/shares.ts";
 import { memoryOfMachine } from "../platform/process/machine-memory.ts";
+import { type Config, parseConfig } from "../server/config/config.ts";
+import { ConfigError } from "../server/config/flag-values.ts";
+import { flagsByName } from "../server/config/flags.ts";
 import type { MemberFlags } from "./member-flags.ts";
 import { flagOfOption } from "./option-names.ts";
 import { LOG_FLAGS } from "./program-log.ts";

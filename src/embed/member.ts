@@ -1,7 +1,7 @@
 import { type Client, type ConnectOptions, connect } from "../client/client.ts";
-import { logStart } from "../member/lifecycle/runner.ts";
-import { createNodeHost } from "../node-host.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import { logStart } from "../server/member/lifecycle/runner.ts";
+import { createNodeHost } from "../server/node-host.ts";
 import type { MemberEnd } from "./member-end.ts";
 import type { MemberFlags } from "./member-flags.ts";
 import { configOf } from "./member-options.ts";

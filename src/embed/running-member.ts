@@ -1,8 +1,8 @@
-import type { Config } from "../config/config.ts";
-import { MemberRunner } from "../member/lifecycle/runner.ts";
-import type { Member } from "../member/member.ts";
-import type { NodeHost } from "../node-host.ts";
 import type { Logger } from "../platform/logging/log.ts";
+import type { Config } from "../server/config/config.ts";
+import { MemberRunner } from "../server/member/lifecycle/runner.ts";
+import type { Member } from "../server/member/member.ts";
+import type { NodeHost } from "../server/node-host.ts";
 import type { MemberEnd } from "./member-end.ts";
 
 /** A member within the process of another program. Whatever happens to it, the program continues. */

@@ -1,4 +1,4 @@
-import { createProcessMetrics, type ReadMetrics } from "../client-port/metrics/process-metrics.ts";
+import { createProcessMetrics, type ReadMetrics } from "../server/client-port/metrics/process-metrics.ts";
 
 let shared: ReadMetrics | undefined;
 

@@ -1,5 +1,5 @@
-import { clearInterval, setInterval } from "../client/timers.ts";
 import { type MemberState, stateText } from "../platform/member-state.ts";
+import { clearInterval, setInterval } from "../platform/timers.ts";
 
 /** Members that start together wait for each other for a few seconds, which is not worth a warning. */
 const CHECK_MS = 10_000;

@@ -17,7 +17,7 @@ export async function prepareCommand(words: readonly string[]): Promise<void> {
 
 export async function prepareMember(words: readonly string[]): Promise<void> {
   await loadOrExit(() => dataDirectoryOf(words));
-  const { memberEngine } = await import("../config/member-engine.ts");
+  const { memberEngine } = await import("../server/config/member-engine.ts");
   setUpEngine(await memberEngine(process.env.NODE_OPTIONS ?? "", words));
 }
 
@@ -35,7 +35,7 @@ function setUpEngine(engine: Engine): void {
 
 /** Prints the help or the error and exits if the flags ask for help or are wrong. That needs no native module. */
 async function dataDirectoryOf(words: readonly string[]): Promise<string[]> {
-  const { configOf } = await import("../config/command-line.ts");
+  const { configOf } = await import("../server/config/command-line.ts");
   // A pipe can be read only once, and that is for the member.
   const config = configOf(words, (path) => (statSync(path).isFIFO() ? Buffer.from("{}") : readFileSync(path)));
   return config === undefined ? process.exit() : [config.dataDir];

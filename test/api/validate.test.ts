@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated/etcdserverpb.ts";
 import { type ApiError, errors } from "../../src/api/errors.ts";
 import { validateAlarm, validateDeleteRange, validatePut, validateRange, validateTxn } from "../../src/api/validate.ts";
-import { op, putRequest } from "../state/harness.ts";
+import { op, putRequest } from "../server/state/harness.ts";
 
 function errorOf(run: () => void): ApiError | undefined {
   try {

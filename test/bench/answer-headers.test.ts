@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { AnswerHeadersReader } from "../../bench/answer-headers.ts";
 import { drawer } from "../../bench/values.ts";
-import { HpackDecoder } from "../../src/client-port/rpc/http2/hpack-decoder.ts";
+import { HpackDecoder } from "../../src/server/client-port/rpc/http2/hpack-decoder.ts";
 
 function text(word: string): number[] {
   return [word.length, ...Buffer.from(word, "latin1")];

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { RequestHeaders } from "../../bench/request-headers.ts";
-import { HpackDecoder } from "../../src/client-port/rpc/http2/hpack-decoder.ts";
+import { HpackDecoder } from "../../src/server/client-port/rpc/http2/hpack-decoder.ts";
 
 describe("headers of requests", () => {
   const expected = (path: string): string[] => [

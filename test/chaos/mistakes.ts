@@ -14,7 +14,7 @@ export const mistakes: readonly Mistake[] = [
   ofSimulator("apply-twice", "index-staged-before-its-effect"),
   {
     name: "expire-without-confirmation",
-    file: "src/member/leases/lease-keeper.ts",
+    file: "src/server/member/leases/lease-keeper.ts",
     from: `      confirmLeadership: () => replicator.confirmLeadership(),
       revoke: (ID, term) => replicator.propose({ leaseRevoke: { ID } }, leaseGuard(replicator, term, [ID])),`,
     to: `      confirmLeadership: () => Promise.resolve(),

@@ -24,11 +24,11 @@ export interface Program {
   readonly canHeal: boolean;
 }
 
-/** What src/node-host.ts gets in place of its imports. */
+/** What src/server/node-host.ts gets in place of its imports. */
 const FAULTY: Readonly<Record<string, string>> = {
-  "../storage/disk/node-disk.ts": "disk.ts",
-  "../storage/store/level-backend.ts": "disk.ts",
-  "./platform/node-env.ts": "env.ts",
+  "../../storage/disk/node-disk.ts": "disk.ts",
+  "../../storage/store/level-backend.ts": "disk.ts",
+  "../platform/node-env.ts": "env.ts",
 };
 
 export function programAt(...command: string[]): Program {
@@ -43,7 +43,7 @@ export async function buildTestProgram(mistake: Mistake | undefined): Promise<Pr
     name: "faults",
     setup(bundler) {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer }) => {
-        const faulty = importer === join(root, "src/node-host.ts") ? FAULTY[path] : undefined;
+        const faulty = importer === join(root, "src/server/node-host.ts") ? FAULTY[path] : undefined;
         return faulty === undefined ? undefined : { path: join(import.meta.dirname, "inside", faulty) };
       });
       bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {

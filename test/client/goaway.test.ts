@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
-import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
 import { Endpoint, encodeRequest } from "../../src/client/endpoint.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
+import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
 import { freePort } from "../support/ports.ts";
 
 const KEEPALIVE_MS = 50;

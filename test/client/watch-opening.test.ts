@@ -4,8 +4,6 @@ import { RangeResponse, ResponseHeader, WatchResponse } from "../../proto/genera
 import { rpcs } from "../../proto/generated/services.ts";
 import { noRoom } from "../../src/api/response-room.ts";
 import { stream, unary } from "../../src/api/rpc.ts";
-import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
-import { WatchStream } from "../../src/cli/etcdctl/watch-stream.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { Endpoint } from "../../src/client/endpoint.ts";
 import { Endpoints } from "../../src/client/endpoints.ts";
@@ -15,7 +13,9 @@ import { KeyPrefix } from "../../src/client/key-prefix.ts";
 import { Login } from "../../src/client/login.ts";
 import { bytes } from "../../src/client/value-codec.ts";
 import { WaitQueue } from "../../src/client/wait-queue.ts";
-import { openPort } from "../client-port/rpc/harness.ts";
+import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { WatchStream } from "../../src/tools/cli/etcdctl/watch-stream.ts";
+import { openPort } from "../server/client-port/rpc/harness.ts";
 import { scriptedMember } from "./scripted-member.ts";
 
 const TIMEOUT_MS = 30_000;

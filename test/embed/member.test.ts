@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { parseConfig } from "../../src/config/config.ts";
 import { type EmbeddedMember, type MemberOptions, startMember } from "../../src/embed/member.ts";
 import { configOf } from "../../src/embed/member-options.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
 import { memberOptions } from "./fixtures.ts";
 
 async function start(options: MemberOptions): Promise<EmbeddedMember> {

@@ -3,7 +3,7 @@ import { connect } from "../../src/client/client.ts";
 import { configOf } from "../../src/embed/member-options.ts";
 import { programLog } from "../../src/embed/program-log.ts";
 import { RunningMember } from "../../src/embed/running-member.ts";
-import { createNodeHost } from "../../src/node-host.ts";
+import { createNodeHost } from "../../src/server/node-host.ts";
 import { memberOptions } from "./fixtures.ts";
 
 test("a member whose store fails ends alone, and releases its addresses and files", async () => {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert, expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
-import { parseConfig } from "../../src/config/config.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 import { type Existing, startKubernetesApi } from "./lookup-api.ts";

@@ -1,7 +1,7 @@
 /** Wrong values, and changes that bypass Helm or come at a bad time. Each test continues with the cluster of the previous one. */
 import { describe, expect, test } from "vitest";
-import type { Diagnosis } from "../../src/doctor/diagnosis.ts";
 import { QUORATE_VERSION } from "../../src/platform/version.ts";
+import type { Diagnosis } from "../../src/tools/doctor/diagnosis.ts";
 import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { root } from "../support/cluster.ts";
 import { LAST_RELEASE } from "../support/released-version.ts";

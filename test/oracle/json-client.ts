@@ -4,9 +4,9 @@ import { WebSocket } from "ws";
 import { jsonMethods } from "../../proto/generated/json-fields.ts";
 import { must } from "../../raft/assert.ts";
 import type { Rpc } from "../../src/api/rpc.ts";
-import { gatewayRoutes } from "../../src/client-port/json/gateway-routes.ts";
-import { messageOf } from "../../src/client-port/json/json-to-message.ts";
-import { jsonOf } from "../../src/client-port/json/message-to-json.ts";
+import { gatewayRoutes } from "../../src/server/client-port/json/gateway-routes.ts";
+import { messageOf } from "../../src/server/client-port/json/json-to-message.ts";
+import { jsonOf } from "../../src/server/client-port/json/message-to-json.ts";
 import { ApiClient } from "../support/client.ts";
 
 type Method = Pick<Rpc<object, object>, "path" | "request">;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
 import { DueQueue, type Queued } from "../../src/platform/due-queue.ts";
-import { random } from "../watch/random.ts";
+import { random } from "../server/watch/random.ts";
 
 test("the first element is the one with the lowest time, through adds, moves and removals", () => {
   const next = random(7);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type FairItem, FairQueue } from "../../src/platform/fair-queue.ts";
-import { random } from "../watch/random.ts";
+import { random } from "../server/watch/random.ts";
 
 interface Item extends FairItem<Item> {
   readonly path: string;

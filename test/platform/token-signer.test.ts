@@ -1,7 +1,7 @@
 import { createHmac, generateKeyPairSync, type KeyPairKeyObjectResult } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { SIGN_METHODS } from "../../src/config/auth-token.ts";
 import { createTokenSigner, type TokenSigner } from "../../src/platform/token-signer.ts";
+import { SIGN_METHODS } from "../../src/server/config/auth-token.ts";
 
 const TTL_MS = 60_000;
 const CLAIMS = { username: "ann", revision: 7 };

@@ -236,7 +236,7 @@ export function give(cluster: Cluster, member: Member, input: Input): void {
   pump(cluster, member);
 }
 
-/** Proposes a command that `resubmit` may repeat. Both follow the rules of src/replication/proposals.ts. */
+/** Proposes a command that `resubmit` may repeat. Both follow the rules of src/server/replication/proposals.ts. */
 export function submit(cluster: Cluster, member: Member, command: string): void {
   const { raft, bound } = member;
   if (raft === undefined || !canPropose(raft)) return;

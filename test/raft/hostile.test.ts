@@ -10,7 +10,7 @@ import * as raftpb from "../../proto/generated/raftpb.ts";
 import { lastIndex, termAt } from "../../raft/log.ts";
 import { canPropose, type Raft, step, takeReady } from "../../raft/raft.ts";
 import type { ConfChange, Entry, HardState, Input, Message, NodeId, Persist } from "../../raft/types.ts";
-import { decodeMessage, fromWire, toWire } from "../../src/peer/message-codec.ts";
+import { decodeMessage, fromWire, toWire } from "../../src/server/peer/message-codec.ts";
 import { entryFault, hardStateFault, placeFault } from "../../storage/wal/wal-rules.ts";
 import { createRandom } from "../support/random.ts";
 import { newRaft } from "./setup.ts";

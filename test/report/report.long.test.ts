@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Round } from "../chaos/events.ts";
 import { writeChaosReport } from "../chaos/report.ts";
 import { KEY, put, Story } from "../chaos/story.ts";
-import { press } from "../console/pages.ts";
 import { launchChromium } from "../support/chromium.ts";
+import { press } from "../tools/console/pages.ts";
 import type { Operation } from "./model.ts";
 import { writePage } from "./page.ts";
 import { failingSeed } from "./planted.ts";

@@ -49,7 +49,7 @@ test("real clusters run on the Node that ships, and npm test needs no tool", asy
 
 test("chosen files get the tools of their suite, and flags alone choose the unit tests", async () => {
   expect((await last("quick", "test/raft", "-t", "console"))?.tools).toEqual([]);
-  expect((await last("quick", "test/console/keys"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
+  expect((await last("quick", "test/tools/console/keys"))?.tools).toEqual(expect.arrayContaining(["etcd", "chromium"]));
   expect((await last("quick", "--maxWorkers", "1"))?.name).toBe("unit");
   await expect(steps("quick", "./test/raft", "test/nope")).rejects.toThrow('no test file has "test/nope"');
 });
@@ -59,7 +59,7 @@ test.each([
   ["e2e/migration/mixed.ci", ["etcd"]],
   ["e2e/api/websocket.ci", ["newer etcd"]],
   ["kubernetes/chart.ci", ["helm"]],
-  ["archive/disaster.ci", ["etcd", "minio"]],
+  ["server/archive/disaster.ci", ["etcd", "minio"]],
 ])("%s gets only the slow tools that it or its helpers use", async (name, expected) => {
   for (const command of ["quick", "ci"] as const) {
     const step = await last(command, `test/${name}.test.ts`);
@@ -75,7 +75,7 @@ test("each slow tool of a suite reaches one of its files", () => {
 });
 
 test("a folder stands for its own unit tests, which need no tool", async () => {
-  for (const folder of ["storage", "cli", "console"]) {
+  for (const folder of ["storage", "tools/cli", "tools/console"]) {
     for (const word of [`test/${folder}`, `./test/${folder}/`]) {
       const step = await last("quick", word, "-t", "name");
       expect(step?.command.slice(3)).toEqual([...matching([`${folder}/*`]), "-t", "name"]);

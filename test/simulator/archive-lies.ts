@@ -1,5 +1,5 @@
 /** A store whose calls succeed, but whose answers are wrong. */
-import type { Page } from "../../src/archive/archive.ts";
+import type { Page } from "../../src/server/archive/archive.ts";
 import type { Counter } from "./collections.ts";
 import type { Random } from "./random.ts";
 

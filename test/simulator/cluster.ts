@@ -1,5 +1,5 @@
 import { memberIdOf } from "../../src/api/ids.ts";
-import type { Config } from "../../src/config/config.ts";
+import type { Config } from "../../src/server/config/config.ts";
 import type { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { getOrCreate } from "./collections.ts";
 import { Machine } from "./machine.ts";

@@ -4,8 +4,8 @@
  * world and checks of its own.
  */
 import { majority } from "../../raft/quorum.ts";
-import { HISTORY_FILE } from "../../src/datadir/history/history-file.ts";
-import { isHistoryId } from "../../src/peer/history-claim.ts";
+import { HISTORY_FILE } from "../../src/server/datadir/history/history-file.ts";
+import { isHistoryId } from "../../src/server/peer/history-claim.ts";
 import { Cluster } from "./cluster.ts";
 import { Counter } from "./collections.ts";
 import { History, type RunFacts } from "./history.ts";

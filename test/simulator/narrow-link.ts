@@ -1,5 +1,5 @@
-import { DEFAULT_PEER_LIMITS } from "../../src/peer/limits.ts";
 import type { Timer } from "../../src/platform/env.ts";
+import { DEFAULT_PEER_LIMITS } from "../../src/server/peer/limits.ts";
 import { getOrCreate } from "./collections.ts";
 import type { World } from "./world.ts";
 

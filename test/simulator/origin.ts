@@ -9,14 +9,14 @@
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { clusterIdOf } from "../../src/api/ids.ts";
-import { clusterAfter, NO_CLUSTER } from "../../src/datadir/etcd/adopted-cluster.ts";
-import { makeMember } from "../../src/datadir/recovery/new-member.ts";
-import { foundingOf } from "../../src/datadir/start/founding.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
+import { clusterAfter, NO_CLUSTER } from "../../src/server/datadir/etcd/adopted-cluster.ts";
+import { makeMember } from "../../src/server/datadir/recovery/new-member.ts";
+import { foundingOf } from "../../src/server/datadir/start/founding.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
-import { close, configWith, Machine, WAL_DIR, writeDatabase, writeSnapshot } from "../datadir/etcd-directory.ts";
+import { close, configWith, Machine, WAL_DIR, writeDatabase, writeSnapshot } from "../server/datadir/etcd-directory.ts";
 import { writeEtcdLog } from "../storage/etcd-log.ts";
 import { TOKEN } from "./cluster.ts";
 import type { PutRequest } from "./history.ts";

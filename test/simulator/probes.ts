@@ -1,7 +1,7 @@
 /** Observes a member from outside: its log, its state machine and its messages. */
 
 import type { Entry, Message } from "../../raft/types.ts";
-import type { Applied, StateMachine } from "../../src/state/machine.ts";
+import type { Applied, StateMachine } from "../../src/server/state/machine.ts";
 import { type RoleFlags, roleOf } from "../../storage/member-role.ts";
 import type { KeyEvent } from "../../storage/mvcc/mvcc.ts";
 import { memberJson } from "../../storage/stored-json.ts";

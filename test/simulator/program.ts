@@ -1,9 +1,9 @@
-import { type Config, parseConfig } from "../../src/config/config.ts";
-import type { Limits } from "../../src/config/limits.ts";
-import type { Host, RunnerEvents } from "../../src/member/lifecycle/host.ts";
-import { MemberRunner } from "../../src/member/lifecycle/runner.ts";
-import type { Member } from "../../src/member/member.ts";
-import { clientServices } from "../../src/services/client-services.ts";
+import { type Config, parseConfig } from "../../src/server/config/config.ts";
+import type { Limits } from "../../src/server/config/limits.ts";
+import type { Host, RunnerEvents } from "../../src/server/member/lifecycle/host.ts";
+import { MemberRunner } from "../../src/server/member/lifecycle/runner.ts";
+import type { Member } from "../../src/server/member/member.ts";
+import { clientServices } from "../../src/server/services/client-services.ts";
 import { PendingTimers } from "./pending-timers.ts";
 import { limitsOfPlan } from "./sim-limits.ts";
 import type { Plan } from "./swarm.ts";

@@ -2,7 +2,7 @@
 
 import { PATIENT } from "../../src/api/call-limits.ts";
 import { ApiError } from "../../src/api/errors.ts";
-import type { Membership } from "../../src/member/cluster/membership.ts";
+import type { Membership } from "../../src/server/member/cluster/membership.ts";
 import type { Outcome } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { membersOf } from "./probes.ts";

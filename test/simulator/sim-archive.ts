@@ -6,9 +6,9 @@ import {
   ENCRYPTED,
   type Page,
   type Stored,
-} from "../../src/archive/archive.ts";
-import type { ReplayRoom } from "../../src/archive/member/context.ts";
-import { type Base, basesOf, type LogObject, logsOf } from "../../src/archive/objects.ts";
+} from "../../src/server/archive/archive.ts";
+import type { ReplayRoom } from "../../src/server/archive/member/context.ts";
+import { type Base, basesOf, type LogObject, logsOf } from "../../src/server/archive/objects.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { Lie } from "./archive-lies.ts";

@@ -1,5 +1,5 @@
-import { DEFAULT_LIMITS, type Limits } from "../../src/config/limits.ts";
 import { TURN_WORK } from "../../src/platform/scheduling/scheduler.ts";
+import { DEFAULT_LIMITS, type Limits } from "../../src/server/config/limits.ts";
 import { distanceMsOf, type Plan } from "./swarm.ts";
 
 /** With a slower store, the few entries that SLOW_APPLY allows at a time would block the cluster for good. */

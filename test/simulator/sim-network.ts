@@ -1,6 +1,7 @@
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
+import type { Env } from "../../src/platform/env.ts";
 import {
   claimHeaders,
   HISTORY_MISMATCH,
@@ -9,8 +10,8 @@ import {
   JOIN_PATH,
   refusesRequest,
   refusesResponse,
-} from "../../src/peer/history-claim.ts";
-import { decodeMessage, isForwarded, toWire } from "../../src/peer/message-codec.ts";
+} from "../../src/server/peer/history-claim.ts";
+import { decodeMessage, isForwarded, toWire } from "../../src/server/peer/message-codec.ts";
 import {
   type OutgoingSnapshot,
   type PeerCallbacks,
@@ -20,9 +21,8 @@ import {
   type PeerRequest,
   type PeerResponse,
   type PeerTransport,
-} from "../../src/peer/transport.ts";
-import type { Env } from "../../src/platform/env.ts";
-import { SNAPSHOT_FORMAT } from "../../src/replication/snapshots/snapshot-format.ts";
+} from "../../src/server/peer/transport.ts";
+import { SNAPSHOT_FORMAT } from "../../src/server/replication/snapshots/snapshot-format.ts";
 import { append, type Counter } from "./collections.ts";
 import { type LinkLimits, type Load, NarrowLink } from "./narrow-link.ts";
 import type { Random } from "./random.ts";

@@ -1,4 +1,4 @@
-import { PeerCallError } from "../../src/peer/transport.ts";
+import { PeerCallError } from "../../src/server/peer/transport.ts";
 import type { NarrowLink } from "./narrow-link.ts";
 import type { Owner, World } from "./world.ts";
 
@@ -111,7 +111,7 @@ export class Transfer {
   }
 
   /**
-   * As in src/peer/snapshot-upload.ts, the sender waits for the response as long as the receiver is active. A sender that gave up would
+   * As in src/server/peer/snapshot-upload.ts, the sender waits for the response as long as the receiver is active. A sender that gave up would
    * release its log, and a receiver with a slow store would need one snapshot after another.
    */
   #mayStillAnswer(): boolean {

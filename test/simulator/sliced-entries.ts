@@ -1,5 +1,5 @@
 /** Plans in which entries are applied in tiny slices, and the check that no reader sees a part of an entry. */
-import type { StateMachine } from "../../src/state/machine.ts";
+import type { StateMachine } from "../../src/server/state/machine.ts";
 import type { Life } from "./member-life.ts";
 import { Random } from "./random.ts";
 import type { Plan } from "./swarm.ts";

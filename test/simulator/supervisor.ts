@@ -1,6 +1,6 @@
-import { ConfigError } from "../../src/config/flag-values.ts";
-import { isDamage } from "../../src/datadir/repair/damaged-data.ts";
-import type { MemberData } from "../../src/datadir/start/member-data.ts";
+import { ConfigError } from "../../src/server/config/flag-values.ts";
+import { isDamage } from "../../src/server/datadir/repair/damaged-data.ts";
+import type { MemberData } from "../../src/server/datadir/start/member-data.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Faults } from "./faults/faults.ts";
 import type { Machine } from "./machine.ts";

@@ -8,7 +8,7 @@ import type * as pb from "../../proto/generated/etcdserverpb.ts";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue as StoredKeyValue } from "../../proto/generated/mvccpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../raft/types.ts";
-import { hasOnlyNestedPuts, withOuterPut } from "../../src/state/nested-puts.ts";
+import { hasOnlyNestedPuts, withOuterPut } from "../../src/server/state/nested-puts.ts";
 import type {
   Command,
   Compare,

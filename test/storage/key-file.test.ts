@@ -11,7 +11,7 @@ import { slices } from "../../storage/row-slices.ts";
 import { revisionKey, tombstoneKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
-import { gate } from "../member/fakes.ts";
+import { gate } from "../server/member/fakes.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { noise } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk } from "./store-workload.ts";

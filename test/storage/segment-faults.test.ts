@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { waitingForRoom } from "../../src/datadir/files/full-disk.ts";
+import { waitingForRoom } from "../../src/server/datadir/files/full-disk.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";

@@ -1,7 +1,7 @@
 /** The limits for the measurements. */
 
-import { rpcDefaults } from "../../src/client-port/rpc/call-rules.ts";
-import { DEFAULT_LIMITS } from "../../src/config/limits.ts";
+import { rpcDefaults } from "../../src/server/client-port/rpc/call-rules.ts";
+import { DEFAULT_LIMITS } from "../../src/server/config/limits.ts";
 import type { Spread } from "./figures.ts";
 import { mib, spread } from "./report.ts";
 

@@ -7,7 +7,7 @@ import { ShownCertificate } from "../../src/platform/tls/shown-certificate.ts";
 import { pemCertificates, systemAuthorities } from "../../src/platform/tls/system-authorities.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
 import { commonNameOf, TlsGate } from "../../src/platform/tls/tls-gate.ts";
-import { recordingLogger } from "../client-port/rpc/harness.ts";
+import { recordingLogger } from "../server/client-port/rpc/harness.ts";
 import { CertificateFiles } from "../support/certificates.ts";
 import {
   authority,

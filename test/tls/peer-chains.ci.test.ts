@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { connectSecurely } from "../../src/platform/tls/secure-connection.ts";
 import { TlsFiles } from "../../src/platform/tls/tls-files.ts";
 import { TlsGate } from "../../src/platform/tls/tls-gate.ts";
-import { recordingLogger } from "../client-port/rpc/harness.ts";
+import { recordingLogger } from "../server/client-port/rpc/harness.ts";
 import { CertificateFiles } from "../support/certificates.ts";
 import { authority, type Crafted, craft, der, extension, places, revocationList, uses } from "../support/crafted.ts";
 import { FakeEnv } from "../support/fake-env.ts";

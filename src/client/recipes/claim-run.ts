@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { inspect, types } from "node:util";
+import { abortable } from "../../platform/abortable.ts";
 import { parseAs } from "../../platform/json-shape.ts";
-import { abortable } from "../abortable.ts";
 import { compareValue, isMissing } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import { Keys } from "../keys.ts";

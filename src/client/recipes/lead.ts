@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
-import { onAbort, pause, settledWithin } from "../abortable.ts";
+import { onAbort, pause, settledWithin } from "../../platform/abortable.ts";
+import { clearTimeout, setTimeout, steadyNow } from "../../platform/timers.ts";
 import type { Condition } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import { Denials, denialIn, withCauses } from "../denials.ts";
@@ -7,7 +8,6 @@ import { Lease, LeaseLostError } from "../lease.ts";
 import type { Pair } from "../pair.ts";
 import { writesEnded } from "../pending-writes.ts";
 import { throwBusyAsUnavailable } from "../request-error.ts";
-import { clearTimeout, setTimeout, steadyNow } from "../timers.ts";
 import { retryWhileUnavailable } from "../wait-queue.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
 import { isCurable, PROBE_MS, Retries } from "./retries.ts";

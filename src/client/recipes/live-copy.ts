@@ -1,6 +1,6 @@
 import "../dispose-symbols.ts";
 import { isDeepStrictEqual } from "node:util";
-import { pause } from "../abortable.ts";
+import { pause } from "../../platform/abortable.ts";
 import { warnIfRejected } from "../async-callbacks.ts";
 import type { Change } from "../change.ts";
 import { withJsonForm } from "../json-form.ts";

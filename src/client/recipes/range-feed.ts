@@ -1,7 +1,7 @@
 /** Reads a range from one member, and then gets its changes over the same connection. */
 import { WatchCreateRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { onAbort, pause } from "../abortable.ts";
+import { onAbort, pause } from "../../platform/abortable.ts";
 import { type Change, changeOf, checkedResponse } from "../change.ts";
 import type { Connection } from "../connection.ts";
 import type { Endpoint } from "../endpoint.ts";

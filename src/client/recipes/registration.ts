@@ -1,4 +1,4 @@
-import { onAbort, pause, settledWithin } from "../abortable.ts";
+import { onAbort, pause, settledWithin } from "../../platform/abortable.ts";
 import type { Key } from "../key-range.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import { isAboveMessageLimit, RequestError } from "../request-error.ts";

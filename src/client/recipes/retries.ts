@@ -1,5 +1,6 @@
 /** What the recipes share: which errors an outage explains, and the loop that waits for its end. */
-import { onAbort, pause } from "../abortable.ts";
+import { onAbort, pause } from "../../platform/abortable.ts";
+import { steadyNow } from "../../platform/timers.ts";
 import { warnIfRejected } from "../async-callbacks.ts";
 import { inBackground } from "../background.ts";
 import type { Connection } from "../connection.ts";
@@ -14,7 +15,6 @@ import {
   type Reason,
   RequestError,
 } from "../request-error.ts";
-import { steadyNow } from "../timers.ts";
 
 export interface RetryOptions {
   /** Ends the work and the retries. */

@@ -25,7 +25,7 @@ const mib = (small: number, most: number, requests = 0): Share => ({ small: smal
 const SHARES = {
   /** A process that may open only a few files accepts fewer (open-files.ts). */
   clientConnections: count(2_500, 10_000),
-  /** The cost of all open calls, in KiB (src/client-port/rpc/stream-share.ts). */
+  /** The cost of all open calls, in KiB (src/server/client-port/rpc/stream-share.ts). */
   memberStreams: count(32_768, 5_000_000),
   /** Incomplete messages, and the headers and requests of running calls: of one connection, and of all. */
   connectionReceivingBytes: mib(24, 512, 6),

@@ -1,4 +1,4 @@
-/** Takes the place of the real disk and state store in src/node-host.ts. Without an order, all calls pass through. */
+/** Takes the place of the real disk and state store in src/server/node-host.ts. Without an order, all calls pass through. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Disk, DiskFile } from "../../../storage/disk/disk.ts";
 import { DiskError, nodeDisk as realDisk } from "../../../storage/disk/node-disk.ts";

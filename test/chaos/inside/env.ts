@@ -1,4 +1,4 @@
-/** Takes the place of the real clocks in src/node-host.ts, and blocks the event loop on order. */
+/** Takes the place of the real clocks in src/server/node-host.ts, and blocks the event loop on order. */
 import type { Env } from "../../../src/platform/env.ts";
 import { createNodeEnv as createRealEnv } from "../../../src/platform/node-env.ts";
 import { obey, onOrders, receiveOrders } from "./orders.ts";

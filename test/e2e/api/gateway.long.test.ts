@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { ReadableStream } from "node:stream/web";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { gatewayRoutes } from "../../../src/client-port/json/gateway-routes.ts";
+import { gatewayRoutes } from "../../../src/server/client-port/json/gateway-routes.ts";
 import { type Cluster, startCluster } from "../../support/cluster.ts";
 import { etcdBinary, newerEtcdBinary } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";

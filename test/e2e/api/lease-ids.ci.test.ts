@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { typed } from "../../cli/terminal.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";
 import { CommandSession, patient, run } from "../../support/etcdctl.ts";
+import { typed } from "../../tools/cli/terminal.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {

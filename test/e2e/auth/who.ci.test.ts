@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { DeleteRangeRequest, PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { StoredLine } from "../../../src/cli/audit/search.ts";
-import type { UsageSummary } from "../../../src/cli/usage/summary.ts";
-import { doctor } from "../../doctor/visit.ts";
+import type { StoredLine } from "../../../src/tools/cli/audit/search.ts";
+import type { UsageSummary } from "../../../src/tools/cli/usage/summary.ts";
 import { ApiClient } from "../../support/client.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";
 import { etcdBinary, patient, run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
 import { until } from "../../support/until.ts";
 import { startWatch } from "../../support/watching.ts";
+import { doctor } from "../../tools/doctor/visit.ts";
 
 const PATIENT = { timeout: 60_000 };
 const address = expect.stringMatching(/^127\.0\.0\.1:\d+$/);

@@ -3,16 +3,16 @@ import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { readImportFile } from "../../../src/cli/key-files/import-file.ts";
-import { SeenPrefix } from "../../../src/cli/key-files/seen-prefix.ts";
 import type { Connection } from "../../../src/client/connection.ts";
 import { wireRange } from "../../../src/client/key-range.ts";
-import { LossyRelay } from "../../console/lossy-relay.ts";
-import { describePrograms, oneMember } from "../../console/servers.ts";
+import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
+import { SeenPrefix } from "../../../src/tools/cli/key-files/seen-prefix.ts";
 import { block, runRecorded, testThatBlocksRan } from "../../manual/blocks.ts";
 import { quorate } from "../../support/cluster.ts";
 import { CommandSession, patient, run } from "../../support/etcdctl.ts";
 import { directoryForTest } from "../../support/fixtures.ts";
+import { LossyRelay } from "../../tools/console/lossy-relay.ts";
+import { describePrograms, oneMember } from "../../tools/console/servers.ts";
 
 /** Keys and values have one character for each byte. */
 type Pairs = Readonly<Record<string, string>>;

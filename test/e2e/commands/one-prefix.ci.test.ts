@@ -1,11 +1,11 @@
 /** Every command for keys works for a user who may read and write only one prefix, on a real member of each program. */
 import { dirname } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { TASKS } from "../../../src/cli/etcdctl/catalog.ts";
-import { addUsers, describePrograms, oneMember } from "../../console/servers.ts";
+import { TASKS } from "../../../src/tools/cli/etcdctl/catalog.ts";
 import { quorate } from "../../support/cluster.ts";
 import { CommandSession, run } from "../../support/etcdctl.ts";
 import { directoryForTest } from "../../support/fixtures.ts";
+import { addUsers, describePrograms, oneMember } from "../../tools/console/servers.ts";
 
 const NEW_LEASE = "id=$(quorate lease grant 600 | cut -d' ' -f2); quorate put /app/leased 1 --lease=$id";
 

@@ -1,4 +1,4 @@
-/** `quorate hashkv`, `status` and `defrag` with the data of a real member. test/cli/data-commands.test.ts has the details. */
+/** `quorate hashkv`, `status` and `defrag` with the data of a real member. test/tools/cli/data-commands.test.ts has the details. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WatchCreateRequest, WatchRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST } from "../../../src/api/data-lost.ts";
-import { type Copy, lastCopies } from "../../../src/cli/etcdctl/last-copy.ts";
-import { finds, setFlags, start } from "../../doctor/visit.ts";
+import { type Copy, lastCopies } from "../../../src/tools/cli/etcdctl/last-copy.ts";
 import { type Cluster, createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { patient, run } from "../../support/etcdctl.ts";
+import { finds, setFlags, start } from "../../tools/doctor/visit.ts";
 
 const LOGGED = "the data directory was deleted, moved or replaced";
 const remove = (path: string) => rm(path, { recursive: true, maxRetries: 20 });

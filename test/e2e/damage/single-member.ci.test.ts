@@ -3,10 +3,10 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { supersededMark } from "../../../src/datadir/files/markers.ts";
-import { readHistoryFile } from "../../../src/datadir/history/history-file.ts";
+import { supersededMark } from "../../../src/server/datadir/files/markers.ts";
+import { readHistoryFile } from "../../../src/server/datadir/history/history-file.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
-import { archived } from "../../archive/disaster.ts";
+import { archived } from "../../server/archive/disaster.ts";
 import { type MemberProcess, quorate } from "../../support/cluster.ts";
 import { directoryForTest, startForTest } from "../../support/fixtures.ts";
 

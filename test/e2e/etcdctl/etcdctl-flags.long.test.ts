@@ -1,12 +1,12 @@
 /** Compares the command lines of Quorate with those of each etcdctl and etcdutl. No command reaches a cluster. */
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { commands, offlineCommands } from "../../../src/cli/etcdctl/commands.ts";
-import { findCommand } from "../../../src/cli/etcdctl/find-command.ts";
-import { type Flag, fallbackOf, parseFlags } from "../../../src/cli/etcdctl/flags.ts";
-import { flagsOf } from "../../../src/cli/etcdctl/global-flags.ts";
-import { failed, typed } from "../../cli/terminal.ts";
+import { commands, offlineCommands } from "../../../src/tools/cli/etcdctl/commands.ts";
+import { findCommand } from "../../../src/tools/cli/etcdctl/find-command.ts";
+import { type Flag, fallbackOf, parseFlags } from "../../../src/tools/cli/etcdctl/flags.ts";
+import { flagsOf } from "../../../src/tools/cli/etcdctl/global-flags.ts";
 import { newerEtcdBinary, newestEtcdBinary, pathOf } from "../../support/etcdctl.ts";
+import { failed, typed } from "../../tools/cli/terminal.ts";
 import { commandsOf, type TheirCommand, type TheirFlag } from "./help-pages.ts";
 
 // docs/command-line.md has the reasons for these differences.

@@ -2,11 +2,11 @@
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { type Typed, typed } from "../../cli/terminal.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";
 import { CommandSession, etcdctl, newestEtcdBinary, patient, run } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";
 import { until } from "../../support/until.ts";
+import { type Typed, typed } from "../../tools/cli/terminal.ts";
 
 let etcd: Cluster;
 beforeAll(async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { DnsServer } from "../../datadir/discovery/dns-server.ts";
+import { DnsServer } from "../../server/datadir/discovery/dns-server.ts";
 import { CertificateFiles, createAuthority } from "../../support/certificates.ts";
 import { type Cluster, type MemberProcess, type Place, quorate, startAll } from "../../support/cluster.ts";
 import { etcdBinary, newerEtcdBinary } from "../../support/etcdctl.ts";

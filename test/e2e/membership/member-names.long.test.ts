@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { connect } from "../../../src/client/client.ts";
-import { typed } from "../../cli/terminal.ts";
 import { quorate } from "../../support/cluster.ts";
 import { etcdBinary, patient } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";
 import { NOT_STRICT } from "../../support/reconfigure.ts";
+import { typed } from "../../tools/cli/terminal.ts";
 
 test.each([
   ["Quorate", quorate],

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { addedMemberIdOf } from "../../../src/api/ids.ts";
-import { call } from "../../peer/harness.ts";
+import { call } from "../../server/peer/harness.ts";
 import type { ApiClient, Rpc, ServiceError } from "../../support/client.ts";
 import {
   type Cluster,

@@ -79,8 +79,8 @@ describe("/metrics of three members", () => {
     for (const { of, expr } of [...alertQueries(), ...dashboardQueries()]) {
       const used = usedIn(expr);
       expect([of, used.length > 0]).toEqual([of, true]);
-      // test/tls/expiry.test.ts has members with certificates, test/doctor/restart.long.test.ts some with obstacles,
-      // test/console/replicas.long.test.ts a replica, and test/archive/disaster.ts some with an archive.
+      // test/tls/expiry.test.ts has members with certificates, test/tools/doctor/restart.long.test.ts some with obstacles,
+      // test/tools/console/replicas.long.test.ts a replica, and test/server/archive/disaster.ts some with an archive.
       for (const { name, labels } of used.filter(
         (metric) => !/^up$|^quorate_(archive|certificate|replica|restart)_/.test(metric.name),
       )) {

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import { pipeline } from "node:stream";
 import { parseAddress, placeOf } from "../../../src/platform/network/address.ts";
-import { DnsServer } from "../../datadir/discovery/dns-server.ts";
+import { DnsServer } from "../../server/datadir/discovery/dns-server.ts";
 
 const [tunnelFile, records] = process.argv.slice(2) as [string, string];
 

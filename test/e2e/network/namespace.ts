@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ServiceRecord } from "../../datadir/discovery/dns-server.ts";
+import type { ServiceRecord } from "../../server/datadir/discovery/dns-server.ts";
 import { MemberProcess, root } from "../../support/cluster.ts";
 import { type CommandResult, run } from "../../support/etcdctl.ts";
 

@@ -17,13 +17,13 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sizeFlags, thisEngine } from "../../../src/platform/process/engine-flags.ts";
-import { startConsole } from "../../console/running-console.ts";
 import { type Cluster, createCluster, quorate, root, startCluster } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
 import { freePort } from "../../support/ports.ts";
 import { SHORT_LOG } from "../../support/reconfigure.ts";
 import { until } from "../../support/until.ts";
+import { startConsole } from "../../tools/console/running-console.ts";
 import { segmentsOf } from "../replication/log-cuts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-executable-"));

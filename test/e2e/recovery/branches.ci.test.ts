@@ -3,10 +3,10 @@ import { cp, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { OTHER_BRANCH } from "../../../src/api/data-lost.ts";
-import { start } from "../../doctor/visit.ts";
 import { createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { patient, run } from "../../support/etcdctl.ts";
 import { releasedCommand } from "../../support/released-version.ts";
+import { start } from "../../tools/doctor/visit.ts";
 
 // That release sends no digests.
 test.for(["this version", "b888c1cc"] as const)(

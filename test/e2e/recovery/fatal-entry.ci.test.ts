@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { typed } from "../../cli/terminal.ts";
 import { createCluster, quorate } from "../../support/cluster.ts";
+import { typed } from "../../tools/cli/terminal.ts";
 import { continueBeforeFatalEntry, dyingBy } from "./fatal-entry.ts";
 
 test("after two exceptions in one entry, a member names it, and its command continues before it", async () => {

@@ -7,7 +7,7 @@ import { ConfChange, ConfChangeType } from "../../../proto/generated/raftpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { must } from "../../../raft/assert.ts";
 import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, type Proposal } from "../../../raft/types.ts";
-import { encodeCommand } from "../../../src/state/entry.ts";
+import { encodeCommand } from "../../../src/server/state/entry.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
 import { openWal } from "../../../storage/wal/wal-log.ts";
 import { NOTHING_APPLIED, range } from "../../storage/wal-fixtures.ts";

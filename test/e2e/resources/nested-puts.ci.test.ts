@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType, TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { op } from "../../state/harness.ts";
+import { op } from "../../server/state/harness.ts";
 import { quorate } from "../../support/cluster.ts";
 import { etcdBinary } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";

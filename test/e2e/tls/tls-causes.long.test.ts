@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect, type TlsOptions } from "../../../src/client/exports.ts";
-import { typed } from "../../cli/terminal.ts";
 import { createAuthority } from "../../support/certificates.ts";
 import { type Cluster, quorate, root, startAll } from "../../support/cluster.ts";
 import { etcdBinary, patient, run } from "../../support/etcdctl.ts";
 import { Certificates, createSecureCluster } from "../../support/secure-cluster.ts";
+import { typed } from "../../tools/cli/terminal.ts";
 
 const certificates = new Certificates();
 const { authority, client, files, path } = certificates;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createMissingCertificate } from "../../../src/platform/tls/self-signed.ts";
 import type { TlsConfig } from "../../../src/platform/tls/tls-config.ts";
-import { recordingLogger } from "../../client-port/rpc/harness.ts";
+import { recordingLogger } from "../../server/client-port/rpc/harness.ts";
 import { createAuthority } from "../../support/certificates.ts";
 import { tlsConfigOf } from "../../support/secured.ts";
 

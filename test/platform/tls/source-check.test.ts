@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { ShownCertificate } from "../../../src/platform/tls/shown-certificate.ts";
 import { type HostLookup, sourceRefusal } from "../../../src/platform/tls/source-check.ts";
-import { config } from "../../config/parse.ts";
+import { config } from "../../server/config/parse.ts";
 import { createAuthority } from "../../support/certificates.ts";
 
 const { cert } = createAuthority().issue("member", "both", 30, { names: ["*.db.svc"], addresses: [] });

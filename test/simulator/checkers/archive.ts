@@ -10,16 +10,16 @@
  */
 import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
-import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/archive/catalog.ts";
-import { REGISTER } from "../../../src/archive/lineage.ts";
-import { LogReader } from "../../../src/archive/log-object.ts";
-import { CLOCK_TOLERANCE_MS } from "../../../src/archive/marks.ts";
-import { basesOf, logsOf, type Point } from "../../../src/archive/objects.ts";
-import { readOverview } from "../../../src/archive/overview.ts";
-import { byAnyRoute, replay } from "../../../src/archive/replay.ts";
-import type { Config } from "../../../src/config/config.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
-import type { StateMachine } from "../../../src/state/machine.ts";
+import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/server/archive/catalog.ts";
+import { REGISTER } from "../../../src/server/archive/lineage.ts";
+import { LogReader } from "../../../src/server/archive/log-object.ts";
+import { CLOCK_TOLERANCE_MS } from "../../../src/server/archive/marks.ts";
+import { basesOf, logsOf, type Point } from "../../../src/server/archive/objects.ts";
+import { readOverview } from "../../../src/server/archive/overview.ts";
+import { byAnyRoute, replay } from "../../../src/server/archive/replay.ts";
+import type { Config } from "../../../src/server/config/config.ts";
+import type { StateMachine } from "../../../src/server/state/machine.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import type { Counter } from "../collections.ts";

@@ -1,6 +1,6 @@
 /** The faults that aim at the state store. */
 
-import type { Server } from "../../../src/member/server.ts";
+import type { Server } from "../../../src/server/member/server.ts";
 import { isError } from "../../../storage/is-error.ts";
 import type { Life } from "../member-life.ts";
 import { currentProgram } from "../program.ts";

@@ -1,4 +1,4 @@
-import { BROKEN_INVARIANT } from "../../../src/archive/member/steps/attempt.ts";
+import { BROKEN_INVARIANT } from "../../../src/server/archive/member/steps/attempt.ts";
 import { isAboutBranches } from "../checkers/branches.ts";
 import type { Machine } from "../machine.ts";
 import type { Ledger } from "./ledger.ts";

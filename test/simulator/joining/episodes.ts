@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
-import type { Config } from "../../../src/config/config.ts";
+import type { Config } from "../../../src/server/config/config.ts";
 import { Machine } from "../machine.ts";
 import { peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";

@@ -1,5 +1,5 @@
-import { type Config, parseConfig } from "../../../src/config/config.ts";
-import { DRILL_MARK } from "../../../src/config/drill.ts";
+import { type Config, parseConfig } from "../../../src/server/config/config.ts";
+import { DRILL_MARK } from "../../../src/server/config/drill.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { Machine } from "../machine.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";

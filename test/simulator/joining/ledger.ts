@@ -1,7 +1,7 @@
 import { PutRequest, type PutResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
-import type { Server } from "../../../src/member/server.ts";
+import type { Server } from "../../../src/server/member/server.ts";
 import type { Process } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import { SeenRevisions } from "./seen-revisions.ts";

@@ -8,7 +8,7 @@ const archive = (retentionMs: number): Plan["archive"] => ({ intervalMs: 300, re
 export const archiveMutants: readonly Mutant[] = [
   {
     name: "an-uncommitted-entry-is-shipped",
-    file: "src/archive/member/steps/upload.ts",
+    file: "src/server/archive/member/steps/upload.ts",
     from: `const { index, revision, latest: time } = must(marks.at(-1), "the last applied entry has a mark");`,
     to: `const { index, revision, latest: time } = Object.assign(must(marks.at(-1), ""), { index: tools.replicator.wal.lastIndex });`,
     why: "The leader ships the end of its log, which the next leader may replace.",
@@ -18,7 +18,7 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "a-new-leader-ships-from-its-own-position",
-    file: "src/archive/member/steps/position.ts",
+    file: "src/server/archive/member/steps/position.ts",
     from: `leadership.position = newPosition(place, now);`,
     to: `const end = tip?.end && { ...tip.end, seal: undefined, index: replicator.machine.appliedIndex };
   leadership.position = { ...newPosition(place, now), end };`,
@@ -29,22 +29,28 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "a-needed-base-is-pruned",
-    file: "src/archive/what-to-prune.ts",
+    file: "src/server/archive/what-to-prune.ts",
     from: `? undefined : base;`,
     to: `? undefined : bases[bases.indexOf(base) + 1];`,
     why: "The oldest moments of the retention need the last base before it.",
     seenBy: ["archive"],
-    scenario: ["archive/catalog", "pruning keeps the base before the retention, the newest state, and other histories"],
+    scenario: [
+      "server/archive/catalog",
+      "pruning keeps the base before the retention, the newest state, and other histories",
+    ],
     direct: only([], { archive: archive(4_000) }),
   },
   {
     name: "the-archive-is-pruned-up-to-the-next-base",
-    file: "src/archive/what-to-prune.ts",
+    file: "src/server/archive/what-to-prune.ts",
     from: `if (index > kept.index) break;`,
     to: `if (index > (bases.at(-1) as Base).index) break;`,
     why: "The base that stays is useless without the log after it.",
     seenBy: ["archive"],
-    scenario: ["archive/catalog", "pruning keeps the base before the retention, the newest state, and other histories"],
+    scenario: [
+      "server/archive/catalog",
+      "pruning keeps the base before the retention, the newest state, and other histories",
+    ],
     direct: only([], { archive: archive(4_000) }),
   },
 ];

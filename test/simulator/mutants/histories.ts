@@ -9,7 +9,7 @@ function losingMajority(plan: Plan): Plan {
 export const historyMutants: readonly Mutant[] = [
   {
     name: "histories-mix",
-    file: "src/peer/history-claim.ts",
+    file: "src/server/peer/history-claim.ts",
     from: `other === undefined || own === other;`,
     to: `other === undefined || isClaim(other);`,
     why: "A member with its old data follows the leader of members that have founded the cluster again, or leads them.",
@@ -19,7 +19,7 @@ export const historyMutants: readonly Mutant[] = [
   },
   {
     name: "old-data-takes-any-history-id",
-    file: "src/member/lifecycle/history/history-keeper.ts",
+    file: "src/server/member/lifecycle/history/history-keeper.ts",
     from: `isOpen && isSameHistory(own, report)`,
     to: `isOpen && report.claim !== NEW`,
     why: "A member whose data is older than history ids joins a cluster that was founded again.",

@@ -16,7 +16,7 @@ export const lastingMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-link",
-    file: "src/member/cluster/resignation.ts",
+    file: "src/server/member/cluster/resignation.ts",
     from: "if (echoMs === undefined) return false;",
     to: "if (echoMs === undefined || echoMs >= 0) return false;",
     why: "A leader whose heartbeats arrive stays in office, although its entries do not arrive.",
@@ -26,7 +26,7 @@ export const lastingMutants: readonly Mutant[] = [
   },
   {
     name: "follower-ready-without-entries",
-    file: "src/member/service/read-probe.ts",
+    file: "src/server/member/service/read-probe.ts",
     from: "(this.#isReading && !isApplying)",
     to: "(this.#isReading && isApplying)",
     why: "A follower that gets only heartbeats says that it is ready, and fails all requests.",

@@ -330,7 +330,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "promises-sent-with-the-write",
-    file: "src/replication/node.ts",
+    file: "src/server/replication/node.ts",
     from: `const { hardState, entries, mustSync, snapshot } = persist;`,
     to: `const { hardState, entries, mustSync, snapshot } = persist;\nthis.#send(persist.thenSend);`,
     why: "Votes and acknowledgements are sent while their data is still being written.",

@@ -23,21 +23,21 @@ const mistakes: readonly Mutant[] = [
   },
   {
     name: "finished-entry-stays-unfinished",
-    file: "src/state/apply.ts",
+    file: "src/server/state/apply.ts",
     from: `      this.#backend.unfinishedRevision = undefined;\n`,
     to: "",
     why: "Flushes and snapshots have the index of an entry, but not its rows.",
     seenBy: ["store", "member"],
-    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
+    scenario: ["server/state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
   {
     name: "lease-shows-half-an-entry",
-    file: "src/state/lessor.ts",
+    file: "src/server/state/lessor.ts",
     from: `this.#drafts.set(record, draft);`,
     to: `record.keys = draft;`,
     why: "A client that asks for the keys of a lease sees some changes of an unfinished entry.",
     seenBy: ["slices"],
-    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
+    scenario: ["server/state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
   {
     name: "key-count-shows-half-an-entry",
@@ -46,7 +46,7 @@ const mistakes: readonly Mutant[] = [
     to: `this.keyCount--;`,
     why: "The number of keys falls before the delete has its revision.",
     seenBy: ["slices"],
-    scenario: ["state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
+    scenario: ["server/state/unfinished-entry", "a delete in slices shows nothing before its last slice"],
   },
 ];
 

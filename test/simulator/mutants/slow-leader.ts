@@ -6,7 +6,7 @@ import type { Mutant } from "./mutant.ts";
 export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-log",
-    file: "src/replication/node.ts",
+    file: "src/server/replication/node.ts",
     from: "const starts = [this.#appendsSince[0], flushingSince,",
     to: "const starts = [flushingSince,",
     why: "A leader whose log hangs stays in office, and applies nothing.",
@@ -16,7 +16,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-store",
-    file: "src/replication/node.ts",
+    file: "src/server/replication/node.ts",
     from: "const starts = [this.#appendsSince[0], flushingSince,",
     to: "const starts = [this.#appendsSince[0],",
     why: "A leader whose store hangs stays in office, although its stage is full and it applies nothing.",
@@ -26,17 +26,20 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-resignation-for-the-loop",
-    file: "src/replication/stall-detector.ts",
+    file: "src/server/replication/stall-detector.ts",
     from: "const loopMs = this.#loopMs();",
     to: "const loopMs = 0;",
     why: "A leader that hardly gets a processor stays in office, and delays every request.",
     seenBy: ["slow leader"],
-    scenario: ["replication/stall-detector", "repeated blocks are trouble when they have taken two election timeouts"],
+    scenario: [
+      "server/replication/stall-detector",
+      "repeated blocks are trouble when they have taken two election timeouts",
+    ],
     direct: playing(3, "loop is blocked"),
   },
   {
     name: "resignation-although-nobody-is-better",
-    file: "src/member/cluster/resignation.ts",
+    file: "src/server/member/cluster/resignation.ts",
     from: "const BETTER_SHARE = 0.25;",
     to: "const BETTER_SHARE = 25;",
     why: "If all disks are slow, each leader starts an election, which is slow, too.",
@@ -46,7 +49,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "resignation-for-a-minority",
-    file: "src/member/cluster/resignation.ts",
+    file: "src/server/member/cluster/resignation.ts",
     from: "better.length >= majority(voters.length)",
     to: "better.length + 1 >= majority(voters.length)",
     why: "The leader counts itself. Its successor cannot be elected without the disk that hangs.",
@@ -56,7 +59,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "no-step-down-after-a-failed-transfer",
-    file: "src/member/cluster/resignation.ts",
+    file: "src/server/member/cluster/resignation.ts",
     from: `    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });\n`,
     to: "",
     why: "A slow leader whose successor does not campaign stays in office.",
@@ -76,17 +79,20 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "lease-expires-while-its-renewal-waits",
-    file: "src/member/leases/lease-clock.ts",
+    file: "src/server/member/leases/lease-clock.ts",
     from: "const held = this.#hold(id);\n    const confirmed",
     to: "const held = undefined;\n    const confirmed",
     why: "A renewal arrives in time, and the lease expires while the leader waits for its quorum.",
     seenBy: ["slow leader"],
-    scenario: ["member/leases/lease-clock", "extends the lease by the whole time-to-live, counted from the answer"],
+    scenario: [
+      "server/member/leases/lease-clock",
+      "extends the lease by the whole time-to-live, counted from the answer",
+    ],
     direct: playing(3, "quorum is late"),
   },
   {
     name: "lease-clock-runs-while-nothing-is-applied",
-    file: "src/member/leases/lease-keeper.ts",
+    file: "src/server/member/leases/lease-keeper.ts",
     from: "    if (machine.appliedIndex < this.#awaitedIndex) return;\n",
     to: "",
     why: "The leader answers no renewal. It never sees those that a client sends only after a response, and ends their leases.",
@@ -96,7 +102,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "lease-clock-runs-during-a-pause",
-    file: "src/member/leases/lease-keeper.ts",
+    file: "src/server/member/leases/lease-keeper.ts",
     from: "env: this.#workingTime,\n      expiryNow: () => this.#workingTime.expiryNow(),",
     to: "env: clock,\n      expiryNow: () => clock.now(),",
     why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
@@ -106,7 +112,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "lease-clock-runs-during-blocks",
-    file: "src/member/leases/lease-keeper.ts",
+    file: "src/server/member/leases/lease-keeper.ts",
     from: "const LATE_ELECTIONS = 0.1;",
     to: "const LATE_ELECTIONS = 0.6;",
     why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait for earlier responses.",

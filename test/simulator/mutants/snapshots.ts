@@ -6,7 +6,7 @@ import { lagging, only } from "./plans.ts";
 export const snapshotMutants: readonly Mutant[] = [
   {
     name: "new-member-gets-the-log-from-its-beginning",
-    file: "src/replication/node.ts",
+    file: "src/server/replication/node.ts",
     from: `const FIRST_SENT = 2;`,
     to: `const FIRST_SENT = 1;`,
     why: "The log of restored data begins with the members, so a new member that applies it has none of the data.",
@@ -16,12 +16,12 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "log-cut-to-what-is-applied",
-    file: "src/replication/snapshots/log-cutter.ts",
+    file: "src/server/replication/snapshots/log-cutter.ts",
     from: `Math.min(through, windowStart(), held)`,
     to: `Math.max(through, windowStart(), this.#deps.point().index)`,
     why: "A power failure removes entries that were applied and not flushed, and the log starts after them.",
     seenBy: ["member", "durability"],
-    scenario: ["replication/snapshots/log-cutter", "the log keeps the entries of the last flush"],
+    scenario: ["server/replication/snapshots/log-cutter", "the log keeps the entries of the last flush"],
     // Segments fill within seconds, while the store is flushed rarely.
     direct: (plan) => ({
       ...plan,
@@ -33,12 +33,12 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "cut-log-not-told-of-after-a-restart",
-    file: "src/replication/snapshots/log-cutter.ts",
+    file: "src/server/replication/snapshots/log-cutter.ts",
     from: `if (this.#deps.wal.firstIndex > 1) this.offer();`,
     to: `if (this.#stopped) this.offer();`,
     why: "A leader that starts with a cut log knows no snapshot to send, so members that are behind stay behind.",
     seenBy: ["liveness", "progress"],
-    scenario: ["replication/snapshots/log-cutter", "a member that starts with a cut log"],
+    scenario: ["server/replication/snapshots/log-cutter", "a member that starts with a cut log"],
     direct: (plan) =>
       growingFrom("adopted", only(["transfer"], { keepSegments: 0, workload: { thinkMs: 2_000 } })(plan)),
   },
@@ -54,33 +54,33 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "state-put-in-place-undecided",
-    file: "src/datadir/files/install.ts",
+    file: "src/server/datadir/files/install.ts",
     from: `const decided = start && received.find((name) => name === nameOf(start));`,
     to: `const decided = start && received.at(-1);`,
     why: "After a crash before the log starts from the snapshot, the state is ahead of its log.",
     seenBy: ["member", "durability"],
-    scenario: ["datadir/files/install", "survives a crash or a full disk at any operation"],
+    scenario: ["server/datadir/files/install", "survives a crash or a full disk at any operation"],
     // Members often need a snapshot, and crash while they take it.
     direct: (plan) => ({ ...lagging(plan), syncMs: 12, faults: ["farBehind", "crashAtBoundary"] }),
   },
   {
     name: "state-removed-that-was-decided-for",
-    file: "src/replication/snapshots/snapshot-receiver.ts",
+    file: "src/server/replication/snapshots/snapshot-receiver.ts",
     from: `this.#isAccepted = await onReceived(`,
     to: `await onReceived(`,
     why: "The log starts from a state that does not exist.",
     seenBy: ["member", "durability"],
-    scenario: ["replication/snapshots/snapshot-receiver", "Raft gets the position of the received state"],
+    scenario: ["server/replication/snapshots/snapshot-receiver", "Raft gets the position of the received state"],
     direct: lagging,
   },
   {
     name: "old-state-under-the-new-log",
-    file: "src/replication/node.ts",
+    file: "src/server/replication/node.ts",
     from: `if (snapshot === undefined) this.enqueue({ kind: "persisted", seq });`,
     to: `if (snapshot === undefined || seq > 0) this.enqueue({ kind: "persisted", seq });`,
     why: "The member continues instead of restarting, and applies the entries after the snapshot to the old state.",
     seenBy: ["state-hash", "member"],
-    scenario: ["replication/node", "earlier entries are applied while the record of a snapshot is written"],
+    scenario: ["server/replication/node", "earlier entries are applied while the record of a snapshot is written"],
     direct: lagging,
   },
   {
@@ -95,12 +95,15 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "failed-snapshot-not-reported",
-    file: "src/replication/snapshots/snapshot-sender.ts",
+    file: "src/server/replication/snapshots/snapshot-sender.ts",
     from: `    else this.#failed(to);`,
     to: ``,
     why: "Raft waits forever for a failed snapshot, and sends nothing to the follower.",
     seenBy: ["liveness", "progress"],
-    scenario: ["replication/snapshots/snapshot-sender", "does not send a store that is found to be corrupt while its"],
+    scenario: [
+      "server/replication/snapshots/snapshot-sender",
+      "does not send a store that is found to be corrupt while its",
+    ],
     direct: only(["farBehind", "crashAtBoundary"], {
       keepSegments: 1,
       segmentBytes: 4_096,

@@ -247,14 +247,14 @@ export const storageMutants: readonly Mutant[] = [
   // The state store.
   {
     name: "index-staged-before-its-effect",
-    file: "src/state/apply.ts",
+    file: "src/server/state/apply.ts",
     from: `this.#backend.putAppliedIndex(entry.index);`,
     to: `this.#backend.putAppliedIndex(entry.index - 1);`,
     why:
       "The batch contains the effect of an entry and the index of the previous one. A restart applies the entry " +
       "twice.",
     seenBy: ["state-hash", "revisions", "member", "durability"],
-    scenario: ["state/entries", "index and term are staged with every entry, whatever its content and result"],
+    scenario: ["server/state/entries", "index and term are staged with every entry, whatever its content and result"],
   },
 
   // Keys and revisions.
@@ -294,7 +294,7 @@ export const storageMutants: readonly Mutant[] = [
     to: `newGeneration(main, sub, index.createRevision, 1,`,
     why: "A key that was deleted and put again keeps its old create revision.",
     seenBy: ["linearizability"],
-    scenario: ["state/lock-conditions", "a key that is created again"],
+    scenario: ["server/state/lock-conditions", "a key that is created again"],
   },
   {
     name: "range-includes-its-end",
@@ -303,16 +303,16 @@ export const storageMutants: readonly Mutant[] = [
     to: `leaf.lowerBound(to + "\\0"));`,
     why: "A range or a delete includes the key at its end.",
     seenBy: ["linearizability", "revisions", "state-hash"],
-    scenario: ["state/range", "the end is excluded"],
+    scenario: ["server/state/range", "the end is excluded"],
   },
   {
     name: "read-at-the-compact-revision-refused",
-    file: "src/state/range.ts",
+    file: "src/server/state/range.ts",
     from: `if (revision < mvcc.compactRevision) return { kind: "error", error: errors.compacted };`,
     to: `if (revision <= mvcc.compactRevision) return { kind: "error", error: errors.compacted };`,
     why: "The compact revision itself must be readable (C-1). If it is the current one, nothing can be read any more.",
     seenBy: ["linearizability", "serializable"],
-    scenario: ["state/range", "revisions before the compact revision and after the current one are errors"],
+    scenario: ["server/state/range", "revisions before the compact revision and after the current one are errors"],
   },
   {
     name: "history-forgets-the-last-change",
@@ -334,12 +334,12 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: "pinned-too-high",
-    file: "src/services/sliced-reader.ts",
+    file: "src/server/services/sliced-reader.ts",
     from: `#pinned(revision, context, async (job, share) => {`,
     to: `#pinned(this.#mvcc.currentRevision, context, async (job, share) => {`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
-    scenario: ["services/old-range", "keeps its old revision from a compaction"],
+    scenario: ["server/services/old-range", "keeps its old revision from a compaction"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,

@@ -28,7 +28,7 @@ test("the source files with the mutants pass the type check", async () => {
       const include = ["proto", "raft", "storage", "src"];
       await writeFile(
         join(tree, "tsconfig.json"),
-        JSON.stringify({ compilerOptions, include, exclude: ["src/console/page"] }),
+        JSON.stringify({ compilerOptions, include, exclude: ["src/tools/console/page"] }),
       );
       const answer = await run(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", tree]).catch(
         (error: unknown) => error,

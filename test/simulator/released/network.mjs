@@ -2,7 +2,7 @@ import { decodeMessage } from "released:src/peer/message-codec.ts";
 import { PeerCallError } from "released:src/peer/transport.ts";
 import { encode } from "../../../proto/codec.ts";
 import { Message } from "../../../proto/generated/raftpb.ts";
-import { toWire } from "../../../src/peer/message-codec.ts";
+import { toWire } from "../../../src/server/peer/message-codec.ts";
 
 /** The network of a host, with the error class and the decoder of the release. */
 export function networkOf(host) {

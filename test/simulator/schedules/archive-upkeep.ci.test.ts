@@ -1,8 +1,8 @@
 /** Schedules in which the archive must look after itself, and must not delete too much on the way. */
 import { expect, test } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
-import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
+import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, startAll } from "./steps.ts";

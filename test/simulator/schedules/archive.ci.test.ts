@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { ENCRYPTED } from "../../../src/archive/archive.ts";
-import { readCatalogs } from "../../../src/archive/catalog.ts";
-import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { ENCRYPTED } from "../../../src/server/archive/archive.ts";
+import { readCatalogs } from "../../../src/server/archive/catalog.ts";
+import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { restored } from "../checkers/archive.ts";
 import { RECIPIENT } from "../joining/fleet.ts";

@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STALLS } from "../../../src/member/cluster/resignation.ts";
-import { ECHO, LINKS } from "../../../src/member/service/service-questions.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { ECHO, LINKS } from "../../../src/server/member/service/service-questions.ts";
+import { FOUNDERS, type Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
 import type { LinkLimits } from "../narrow-link.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { promised } from "../../../src/api/waiter.ts";
-import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { joining, startAll, tryPut } from "./steps.ts";
 
 const LEASE = { ID: 7n, TTL: 60 };

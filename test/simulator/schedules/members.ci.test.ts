@@ -2,10 +2,10 @@
 import { expect, test, vi } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
-import { HISTORY_FILE } from "../../../src/datadir/history/history-file.ts";
-import type { Membership } from "../../../src/member/cluster/membership.ts";
-import { FOUNDERS, type Host, play } from "../../member/lifecycle/history/branch-scene.ts";
-import { configOf } from "../../member/lone-member.ts";
+import { HISTORY_FILE } from "../../../src/server/datadir/history/history-file.ts";
+import type { Membership } from "../../../src/server/member/cluster/membership.ts";
+import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { configOf } from "../../server/member/lone-member.ts";
 import { expectRefusal, TWIN_HOST } from "../joining/episodes.ts";
 import { Pod } from "../joining/fleet.ts";
 import { Process } from "../joining/process.ts";

@@ -1,9 +1,9 @@
 /** A promotion beside a site that may still run, and with an archive that is ahead of the replicas. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
-import { type Archive, WrongKeyError } from "../../../src/archive/archive.ts";
-import type { Recovery } from "../../../src/member/lifecycle/joining/recovery.ts";
-import { playOnStage } from "../../member/lifecycle/history/branch-scene.ts";
+import { type Archive, WrongKeyError } from "../../../src/server/archive/archive.ts";
+import type { Recovery } from "../../../src/server/member/lifecycle/joining/recovery.ts";
+import { playOnStage } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { forceNewCluster } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";

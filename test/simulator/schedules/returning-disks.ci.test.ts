@@ -1,8 +1,8 @@
 /** Schedules in which members start with disks of an earlier time. */
 import { describe, expect, test, vi } from "vitest";
-import { addRecord, endOfHistory } from "../../../src/archive/lineage.ts";
-import { readOverview } from "../../../src/archive/overview.ts";
-import { FOUNDERS, Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { addRecord, endOfHistory } from "../../../src/server/archive/lineage.ts";
+import { readOverview } from "../../../src/server/archive/overview.ts";
+import { FOUNDERS, Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";

@@ -1,12 +1,12 @@
 /** Recoveries after which clients must not see a revision again. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
-import { NEWEST, readCatalogs } from "../../../src/archive/catalog.ts";
-import { restoreArchive } from "../../../src/archive/restore.ts";
-import { chooseHistory } from "../../../src/archive/which-history-to-restore.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
-import { configWith, Machine } from "../../datadir/machine.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
+import { restoreArchive } from "../../../src/server/archive/restore.ts";
+import { chooseHistory } from "../../../src/server/archive/which-history-to-restore.ts";
+import { configWith, Machine } from "../../server/datadir/machine.ts";
+import { FOUNDERS, type Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
 import { forceNewCluster } from "../joining/commands.ts";
 import { SeenRevisions } from "../joining/seen-revisions.ts";

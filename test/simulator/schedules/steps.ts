@@ -3,9 +3,9 @@ import { PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
-import type { PeerHttpAnswer } from "../../../src/peer/transport.ts";
+import type { PeerHttpAnswer } from "../../../src/server/peer/transport.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
-import type { Host, Hosts } from "../../member/lifecycle/history/branch-scene.ts";
+import type { Host, Hosts } from "../../server/member/lifecycle/history/branch-scene.ts";
 import type { Stage } from "../joining/stage.ts";
 import { peerUrl } from "../sim-network.ts";
 

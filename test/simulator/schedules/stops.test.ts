@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { Scrubber } from "../../../src/member/lifecycle/healing/scrubber.ts";
-import { FOUNDERS, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { Scrubber } from "../../../src/server/member/lifecycle/healing/scrubber.ts";
+import { FOUNDERS, play } from "../../server/member/lifecycle/history/branch-scene.ts";
 import { until } from "../joining/stage.ts";
 import { startAll } from "./steps.ts";
 

@@ -1,4 +1,4 @@
-# Made by scripts/generate/chart-files.ts from src/config/. Do not edit.
+# Made by scripts/generate/chart-files.ts from src/server/config/. Do not edit.
 - adopt-etcd
 - advertise-client-urls
 - archive

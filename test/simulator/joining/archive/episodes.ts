@@ -2,9 +2,9 @@
 import { must } from "../../../../raft/assert.ts";
 import { PATIENT } from "../../../../src/api/call-limits.ts";
 import { ApiError } from "../../../../src/api/errors.ts";
-import { NEWEST, readCatalogs } from "../../../../src/archive/catalog.ts";
-import { addRecord, endOfHistory, readRegister } from "../../../../src/archive/lineage.ts";
-import { readPulse } from "../../../../src/archive/pulse.ts";
+import { NEWEST, readCatalogs } from "../../../../src/server/archive/catalog.ts";
+import { addRecord, endOfHistory, readRegister } from "../../../../src/server/archive/lineage.ts";
+import { readPulse } from "../../../../src/server/archive/pulse.ts";
 import { Lie } from "../../archive-lies.ts";
 import { historyAt } from "../../sim-archive.ts";
 import type { Episode } from "../episodes.ts";

@@ -2,11 +2,11 @@
  * Follows all clusters that use the archive, and restores it while they run. A restore gives a state that a cluster really had, and
  * the newest archived one if none was named, or it fails with the reason.
  */
-import { ENCRYPTED } from "../../../../src/archive/archive.ts";
-import { type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../../src/archive/catalog.ts";
-import { chooseHistory } from "../../../../src/archive/which-history-to-restore.ts";
-import type { Config } from "../../../../src/config/config.ts";
-import type { StateMachine } from "../../../../src/state/machine.ts";
+import { ENCRYPTED } from "../../../../src/server/archive/archive.ts";
+import { type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../../src/server/archive/catalog.ts";
+import { chooseHistory } from "../../../../src/server/archive/which-history-to-restore.ts";
+import type { Config } from "../../../../src/server/config/config.ts";
+import type { StateMachine } from "../../../../src/server/state/machine.ts";
 import { Lie } from "../../archive-lies.ts";
 import { restored } from "../../checkers/archive.ts";
 import type { Random } from "../../random.ts";

@@ -1,6 +1,6 @@
 /** Losses and mistakes at replicas. None of them may change a role. */
 import { must } from "../../../../raft/assert.ts";
-import { HISTORY_FILE } from "../../../../src/datadir/history/history-file.ts";
+import { HISTORY_FILE } from "../../../../src/server/datadir/history/history-file.ts";
 import { changeAddress, type Episode, expectRefusal, remove } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";
 import { snapshot } from "../mistakes.ts";

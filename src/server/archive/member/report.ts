@@ -1,0 +1,166 @@
+/** What members tell each other about the archive. Followers ask the leader in each round. */
+
+import { type Check, count, flag, list, optional, parseAs, shape } from "../../../platform/json-shape.ts";
+import type { HistoryPoint } from "../../datadir/history/descent.ts";
+import { answerIn, ask, type Question } from "../../peer/question.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { ClusterMember } from "../../state/machine.ts";
+import { isHistoryPoint } from "../lineage.ts";
+import type { ArchiveStatus } from "../status.ts";
+
+/** Identifies a committed entry, with `Point.fingerprint` and `Seal.digest`. */
+export type EntryId = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
+export const isEntryId = shape<EntryId>({ index: count, fingerprint: count, digest: count });
+
+/** A verification that the leader has asked for. */
+export interface Task {
+  readonly id: string;
+  readonly verifier: string;
+  /** The objects after this index have not been verified yet. */
+  readonly after: number;
+  readonly through: HistoryPoint;
+  /** The path of the base before which the leader wants to prune. */
+  readonly kept?: string | undefined;
+}
+
+export interface Outcome {
+  readonly isReplayed: boolean;
+  readonly failure?: string | undefined;
+  /** Without a failure, the newest objects cannot be verified, because they have no seal. */
+  readonly neededBase?: "plain" | "after damage" | undefined;
+  /** Why the base `Task.kept` is useless. */
+  readonly keptFailure?: string | undefined;
+  /** The base `Task.kept` can be restored, although the verification has not passed. 0.4.0 never says so. */
+  readonly isKeptIntact?: boolean | undefined;
+  /** `isKeptIntact` comes from a replay, and not only from a checksum. */
+  readonly isKeptReplayed?: boolean | undefined;
+  /** Whether a replay has found a fault that checksums do not show. 0.4.0 does not tell. */
+  readonly hasReplayFailed?: boolean | undefined;
+}
+
+/** A fault that only a replay can find. decisions/which-outcome-counts.ts says what follows from it. */
+export interface FailedReplay {
+  /** The path of the newest base at that time. */
+  readonly newestBase: string;
+  readonly failure: string;
+  readonly neededBase: NonNullable<Outcome["neededBase"]>;
+  /** A new base has been verified since. That makes the newest state safe, but not the moments before that base. */
+  readonly isReplaced: boolean;
+}
+
+export interface Report {
+  /** The wall clock of the member, without a correction. Only members before 0.6 use it. */
+  readonly time: number;
+  /** Its --archive-retention. Only members of 0.5 use it. */
+  readonly retentionMs?: number | undefined;
+  readonly archiveId?: string | undefined;
+  readonly shipped?: HistoryPoint | undefined;
+  /** Only from the leader: the end of the archive, if it has a seal. */
+  readonly sealed?: HistoryPoint | undefined;
+  readonly ageMs: number;
+  /** The recent writers of this cluster. */
+  readonly writers: readonly string[];
+  /** The entries of this cluster with which the archive may end. 0.4.0 does not report them. */
+  readonly entries?: readonly EntryId[] | undefined;
+  readonly content: ArchiveStatus["content"];
+  readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: HistoryPoint }) | undefined;
+  /** The problems that concern the whole cluster. */
+  readonly rival?: string | undefined;
+  readonly verification?: string | undefined;
+  readonly failedReplay?: FailedReplay | undefined;
+  readonly task?: Task | undefined;
+  /** Whether this member can use the archive, and has private keys. */
+  readonly isFit: boolean;
+  readonly hasKeys: boolean;
+  /** The task that this member has taken. */
+  readonly job?: { readonly id: string; readonly outcome?: Outcome | undefined } | undefined;
+}
+
+const text: Check = (value) => typeof value === "string" && value.length <= 10_000;
+const time: Check = (value) => count(value) && !Number.isNaN(new Date(2 * Number(value)).getTime());
+const kindOfBase: Check = (value) => value === "plain" || value === "after damage";
+
+export const isFailedReplay = shape<FailedReplay>({
+  newestBase: text,
+  failure: text,
+  neededBase: kindOfBase,
+  isReplaced: flag,
+});
+
+const isReport = shape<Report>({
+  time,
+  retentionMs: optional((value) => count(value) && Number(value) > 0),
+  archiveId: optional(text),
+  shipped: optional(isHistoryPoint),
+  sealed: optional(isHistoryPoint),
+  ageMs: count,
+  writers: list(text),
+  entries: optional(list(isEntryId)),
+  content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
+  verified: optional(
+    shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isHistoryPoint }),
+  ),
+  rival: optional(text),
+  verification: optional(text),
+  failedReplay: optional(isFailedReplay),
+  task: optional(
+    shape<Task>({ id: text, verifier: text, after: count, through: isHistoryPoint, kept: optional(text) }),
+  ),
+  isFit: flag,
+  hasKeys: flag,
+  job: optional(
+    shape<NonNullable<Report["job"]>>({
+      id: text,
+      outcome: optional(
+        shape<Outcome>({
+          isReplayed: flag,
+          failure: optional(text),
+          neededBase: optional(kindOfBase),
+          keptFailure: optional(text),
+          isKeptIntact: optional(flag),
+          isKeptReplayed: optional(flag),
+          hasReplayFailed: optional(flag),
+        }),
+      ),
+    }),
+  ),
+});
+
+export const ARCHIVE_REPORT: Question<Report> = {
+  method: "GET",
+  path: "/quorate/archive/report",
+  timeoutMs: (electionMs) => electionMs,
+  read: ({ body }) => parseAs(isReport, body),
+};
+
+/** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
+export const ARCHIVED_INDEX: Question<number> = {
+  method: "GET",
+  path: "/quorate/archive",
+  timeoutMs: (electionMs) => electionMs,
+  read: ({ body }) => parseAs((value): value is number => count(value), body),
+};
+
+interface Asker {
+  readonly replicator: Replicator;
+  readonly signal: AbortSignal;
+}
+
+/** A missing answer is not logged. The lag and the age of the verification show a lasting silence. */
+export function askPeer<Answer>({ replicator, signal }: Asker, peer: bigint, question: Question<Answer>) {
+  const { transport, electionMs } = replicator;
+  // The archiver outlives the scope of the replicator, for its last upload.
+  return ask({ transport, electionMs, scope: { signal } }, peer, question);
+}
+
+export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer, ARCHIVE_REPORT).then(answerIn);
+
+/** Returns the reports of all peers that answer. */
+export async function reportsOfPeers(context: Asker) {
+  const { machine, memberId } = context.replicator;
+  const one = async ({ id, role }: ClusterMember) => {
+    const report = id === memberId ? undefined : await reportOf(context, id);
+    return report ? [{ ...report, id, role }] : [];
+  };
+  return (await Promise.all(machine.cluster.members().map(one))).flat();
+}

@@ -1,0 +1,64 @@
+import type { ConnectionChoice } from "../../api/rpc.ts";
+import type { Env, Timer } from "../../platform/env.ts";
+import { parseAddress } from "../../platform/network/address.ts";
+import type { Server } from "../member/server.ts";
+import type { ClientListener } from "./client-listener.ts";
+
+/** A balancer needs some seconds to notice that a member is not ready, so a client can come back. The pause before its next move doubles. */
+const PAUSE_MS = { first: 300, longest: 10_000 };
+/** So soon after a member got stuck, a balancer still accepts connections, even if all members are stuck. */
+const SAFE_MS = 1_000;
+
+interface Options {
+  readonly env: Env;
+  readonly stopping: AbortSignal;
+}
+
+/**
+ * While the member is stuck, the clients that have come through a balancer get a new connection for their next calls. Running calls and
+ * streams go on.
+ *
+ * A balancer without a ready member refuses connections, and a client would then be worse off than on its old one. So unless a peer says
+ * that it serves, the member moves only clients that connect again at once, and only within SAFE_MS.
+ */
+export function moveBalancedClients(
+  { service, state }: Pick<Server, "service" | "state">,
+  clients: Pick<ClientListener, "renewConnections">,
+  { env, stopping }: Options,
+): void {
+  let timer: Timer | undefined;
+  const renew = (stuckAt: number, pauseMs: number): void => {
+    timer?.cancel();
+    const { absence } = service;
+    if (!absence?.isStuck || stopping.aborted) return;
+    const isBalanced = balancedAmong(state.cluster.members().map(({ clientURLs }) => clientURLs));
+    if (absence.hasServingPeer) clients.renewConnections(isBalanced);
+    else if (env.now() - stuckAt <= SAFE_MS)
+      clients.renewConnections((socket, first) => connectsAtOnce(first?.userAgent) && isBalanced(socket, first));
+    timer = env.setTimer(() => renew(stuckAt, Math.min(2 * pauseMs, PAUSE_MS.longest)), pauseMs);
+  };
+  service.onSendAway(() => renew(env.now(), PAUSE_MS.first));
+  stopping.addEventListener("abort", () => timer?.cancel());
+}
+
+/** etcd's clients for Go and Java keep a connection to each endpoint. Other clients connect for their next call. */
+const connectsAtOnce = (userAgent = ""): boolean => /grpc-(go|java)/.test(userAgent);
+
+/**
+ * Chooses the clients for which a new connection may lead to another member. That is not so if the client has dialed the address of the
+ * socket, or a name that only one member advertises. This can be another member, because older Go clients name their first endpoint on
+ * all connections.
+ */
+export function balancedAmong(clientUrls: readonly (readonly string[])[]): ConnectionChoice {
+  const members = clientUrls.map((urls) => urls.map(parseAddress).filter((address) => address?.kind === "tcp"));
+  return ({ localAddress, localPort }, first) => {
+    const authority = first?.authority;
+    if (authority === undefined || localAddress === undefined) return false;
+    const dialed = parseAddress(`http://${authority}`);
+    if (dialed?.kind !== "tcp") return true;
+    const isDialed = (host: string, port: number | undefined): boolean =>
+      host === dialed.host && (port === dialed.port || !/:\d+$/.test(authority));
+    if (isDialed(localAddress.replace(/^::ffff:/, ""), localPort) || isDialed("localhost", localPort)) return false;
+    return members.filter((addresses) => addresses.some(({ host, port }) => isDialed(host, port))).length !== 1;
+  };
+}

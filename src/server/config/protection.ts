@@ -1,0 +1,232 @@
+/**
+ * Finds settings that ask for a protection which the member does not give. Such a member founds no cluster. In an existing
+ * cluster it runs, because a refusal could cost the majority, and reports them. A member also founds no cluster beside data that
+ * it was probably meant to serve.
+ */
+import { isLocal, isSecureUrl } from "../../platform/network/address.ts";
+import { dataOfVariables, isYes, unreadConfigFile, unusedClientUrls, withMeantPath } from "./bitnami-settings.ts";
+import type { FlagReader } from "./flag-reader.ts";
+import { ConfigError } from "./flag-values.ts";
+import { dataOnOtherVolumes, isInImage, thisContainer } from "./image-volumes.ts";
+import { isMisspelling } from "./misspelling.ts";
+import { isRunByBitnami } from "./root-password.ts";
+import { type Ignored, labelOf, type Settings } from "./settings.ts";
+import { type Environment, variableOf } from "./sources.ts";
+import { TLS_FLAGS } from "./tls.ts";
+
+export interface ProtectionGap {
+  /** Names the setting and the remedy. It appears in the metrics, so it quotes no secret. */
+  readonly reason: string;
+  /** The gap exists only while authentication is off. */
+  readonly isClosedByLogins?: boolean;
+  /** A new cluster closes the gap by itself. */
+  readonly allowsFounding?: boolean;
+  /** A new cluster would lack data. This is no gap of an existing cluster. */
+  readonly isAboutData?: boolean;
+}
+
+export interface ProtectionSource {
+  readonly flags: FlagReader;
+  readonly env: Environment;
+  /** Includes the settings with empty values. */
+  readonly given: Settings;
+  readonly ignored: readonly Ignored[];
+}
+
+type Endpoint = keyof typeof TLS_FLAGS;
+const ENDPOINTS = ["client", "peer"] as const;
+const ALLOWS_NONE = "ALLOW_NONE_AUTHENTICATION";
+const ENABLE = "add the user root with the role root, and run `quorate auth enable`";
+
+export function protectionGaps(source: ProtectionSource, openContainer = thisContainer): readonly ProtectionGap[] {
+  const { flags, env, given, ignored } = source;
+  const container = isInImage(env) ? openContainer() : undefined;
+  const archives = flags.isSet("archive") && !flags.bool("archive-read-only");
+  const recipient = archives ? emptySetting(source, "archive-recipient") : undefined;
+  const reasons = [
+    ...ENDPOINTS.flatMap((endpoint) => tlsGap(source, endpoint) ?? []),
+    ...(recipient ? [`${recipient} is empty, so the archive is not encrypted: set a key, or remove the setting`] : []),
+    ...unusedClientUrls(flags, ignored),
+    ...(container ? unreadConfigFile(container, given) : []),
+  ];
+  const unusedData = [
+    ...(container ? dataOnOtherVolumes(container, flags.text("data-dir"), flags.text("name")) : []),
+    ...dataOfVariables(flags, env, ignored),
+  ];
+  return [
+    ...unusedData.map((reason) => ({ reason, isAboutData: true })),
+    ...[...ignored.map(withMeantPath), ...strayVariables(env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
+    ...reasons.map((reason) => ({ reason })),
+    ...[loginGap(source) ?? []].flat(),
+  ];
+}
+
+/** Variables with a prefix that is meant for a member, but that no member reads. */
+function strayVariables(env: Environment): Ignored[] {
+  return Object.entries(env).flatMap(([label, value = ""]) => {
+    const [, prefix, name] = /^(etcd|ectd|etdc|tecd|etc|quorate)_(.+)$/i.exec(label) ?? [];
+    if (name === undefined || prefix === "ETCD") return [];
+    return { path: [name], value, label, why: "variables begin with ETCD_" };
+  });
+}
+
+/** The reasons of the gaps that a running member has. */
+export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean): string[] {
+  return gaps
+    .filter(({ isClosedByLogins, isAboutData }) => !isAboutData && !(isClosedByLogins && isAuthEnabled))
+    .map(({ reason }) => reason);
+}
+
+/** Throws ConfigError. */
+export function refuseUnprotectedFounding(gaps: readonly ProtectionGap[]): void {
+  const refusals = gaps.filter(({ allowsFounding }) => !allowsFounding);
+  const clause = (lack: string, isAboutData: boolean): string[] => {
+    const reasons = refusals.filter((gap) => Boolean(gap.isAboutData) === isAboutData).map(({ reason }) => reason);
+    return reasons.length === 0 ? [] : [`a new cluster would lack ${lack}: ${reasons.join("; ")}`];
+  };
+  const clauses = [...clause("existing data", true), ...clause("protection that its settings ask for", false)];
+  if (clauses.length > 0) throw new ConfigError(clauses.join(". Also, "));
+}
+
+/** Returns the name of a setting that is there without a value, as a template leaves it if its input is missing. */
+function emptySetting({ flags, given, env }: ProtectionSource, flag: string): string | undefined {
+  if (flags.isSet(flag)) return undefined;
+  const setting = given.get(flag);
+  const variable = variableOf(flag);
+  return setting ? labelOf(setting) : env[variable] === "" ? variable : undefined;
+}
+
+function passwordSetting({ given, env }: ProtectionSource): string | undefined {
+  const file = given.get("root-password-file");
+  return file?.value ? labelOf(file) : ["ETCD_ROOT_PASSWORD_FILE", "ETCD_ROOT_PASSWORD"].find((name) => env[name]);
+}
+
+function loginGap(source: ProtectionSource): ProtectionGap | undefined {
+  const { env } = source;
+  const unmet = (setting: string): ProtectionGap => ({
+    reason: `${setting} asks for authentication, which is off: ${ENABLE}, or remove the setting`,
+    isClosedByLogins: true,
+    allowsFounding: true,
+  });
+  const password = passwordSetting(source);
+  if (password !== undefined) return unmet(password);
+  const allowsNone = env[ALLOWS_NONE];
+  if (isYes(allowsNone)) return undefined;
+  // The scripts have checked the password, and may hide it from the member.
+  if (isRunByBitnami(env) && allowsNone !== undefined) return unmet(ALLOWS_NONE);
+  const empty = env["ETCD_ROOT_PASSWORD"] === "" ? "ETCD_ROOT_PASSWORD" : emptySetting(source, "root-password-file");
+  const isDemanded = Object.entries(env).some(
+    ([name, value]) => isMisspelling(name, ALLOWS_NONE) && value !== undefined && !isYes(value),
+  );
+  if (empty === undefined && !isDemanded) return undefined;
+  const slip = empty ? `${empty} is empty` : "ALLOW_NONE_AUTHENTICATION is not yes, but ETCD_ROOT_PASSWORD is not set";
+  const remedy = `give a new cluster a password (in an existing one, ${ENABLE}), or set ALLOW_NONE_AUTHENTICATION=yes`;
+  return { reason: `${slip}, so authentication is off: ${remedy}`, isClosedByLogins: true };
+}
+
+/** Values that turn a protection off, or are its default, ask for nothing. */
+const asks = (value: string): boolean => !/^(|0|f|false|n|no|off|\*|TLS1\.2)$/i.test(value);
+
+function listenUrlsOf(flags: FlagReader, endpoint: Endpoint): readonly string[] {
+  const names = endpoint === "peer" ? ["listen-peer-urls"] : ["listen-client-urls", "listen-client-http-urls"];
+  return names.flatMap((name) => (flags.text(name) === "" ? [] : flags.urls(name)));
+}
+
+function tlsGap({ flags, given }: ProtectionSource, endpoint: Endpoint): string | undefined {
+  const { cert, auto, certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[endpoint];
+  const firstOf = (...names: string[]): string | undefined =>
+    names
+      .flatMap((name) => given.get(name) ?? [])
+      .filter(({ value }) => asks(value))
+      .map(labelOf)[0];
+  const urls = listenUrlsOf(flags, endpoint);
+  const [check, filter] = [firstOf(certAuth, trustedCa), firstOf(crl, allowedNames, allowedHostnames)];
+  if (!urls.some(isSecureUrl)) {
+    // The files may be meant for the metrics, or for connections to other members.
+    const others =
+      endpoint === "peer" ? ["initial-cluster", "join", "initial-advertise-peer-urls"] : ["listen-metrics-urls"];
+    const hasOtherUse = others.some((name) => /(https|unixs):/i.test(flags.text(name)));
+    const setting = hasOtherUse ? firstOf(certAuth) : (check ?? filter ?? firstOf(cert, auto));
+    return setting && `${setting} needs TLS: use https in --listen-${endpoint}-urls, or remove the setting`;
+  }
+  if (check === undefined) {
+    return filter && `${filter} keeps nobody out, because no certificate is required: set --${trustedCa}`;
+  }
+  // A plain port for the member's own machine is common beside a guarded one.
+  const open = urls.find((url) => !isSecureUrl(url) && !isLocal(url));
+  return open && `${check} asks for certificates, but ${open} needs none: use https or a loopback address there`;
+}
+
+interface Protection {
+  readonly flag: string;
+  /** What users call it besides `flag`. */
+  readonly otherNames?: readonly string[];
+  readonly endpoint?: Endpoint;
+  readonly isGiven: boolean;
+}
+
+function protectionsOf(source: ProtectionSource): Protection[] {
+  const { flags } = source;
+  const has = (flag: string): boolean => asks(flags.text(flag));
+  const hasTls = (endpoint: Endpoint): boolean => listenUrlsOf(flags, endpoint).some(isSecureUrl);
+  const ofEndpoint = (endpoint: Endpoint): Protection[] => {
+    const { cert, auto, certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[endpoint];
+    return [
+      { flag: cert, otherNames: ["cert-file"], isGiven: hasTls(endpoint) },
+      { flag: auto, otherNames: ["auto-tls"], isGiven: hasTls(endpoint) },
+      {
+        flag: certAuth,
+        otherNames: ["client-cert-auth", "cert-auth", "client-auth", `${endpoint}-cert-auth`],
+        isGiven: has(certAuth) || has(trustedCa),
+      },
+      {
+        flag: trustedCa,
+        otherNames: ["trusted-ca-file", "trusted-ca", "ca-file", `${endpoint}-ca-file`, `${endpoint}-trusted-ca-file`],
+        isGiven: has(trustedCa),
+      },
+      { flag: crl, otherNames: ["crl-file", "client-crl-file"], isGiven: has(crl) },
+      { flag: allowedNames, otherNames: ["allowed-cn", "cert-allowed-cn"], isGiven: has(allowedNames) },
+      {
+        flag: allowedHostnames,
+        otherNames: ["allowed-hostname", "cert-allowed-hostname"],
+        isGiven: has(allowedHostnames),
+      },
+    ].map((protection) => ({ ...protection, endpoint }));
+  };
+  return [
+    ...ENDPOINTS.flatMap(ofEndpoint),
+    ...["tls-min-version", "cipher-suites"].map((flag) => ({ flag, isGiven: has(flag) || !ENDPOINTS.some(hasTls) })),
+    ...["audit-log", "host-whitelist", "cors"].map((flag) => ({ flag, isGiven: has(flag) })),
+    {
+      flag: "archive-recipient",
+      isGiven: has("archive-recipient") || !flags.isSet("archive") || has("archive-read-only"),
+    },
+    { flag: "archive-read-only", isGiven: has("archive-read-only") || !flags.isSet("archive") },
+    { flag: "root-password-file", otherNames: ["root-password"], isGiven: passwordSetting(source) !== undefined },
+  ];
+}
+
+/** An ignored setting does no harm if another one gives the same protection. */
+function ignoredGap(
+  source: ProtectionSource,
+  { path: written, value, label, why }: Ignored,
+): ProtectionGap | undefined {
+  if (!asks(value)) return undefined;
+  // A key may be written like a variable, or like a value of a Helm chart.
+  const path = written.flatMap((key) => key.replace(/^etcd[-_]/i, "").split("."));
+  const name = path.at(-1) ?? "";
+  const similar = protectionsOf(source).filter(({ flag, otherNames = [] }) =>
+    [flag, ...otherNames].some((known) => isMisspelling(name, known)),
+  );
+  const isFlag = path.length === 1 && similar.some(({ flag }) => isMisspelling(name, flag));
+  // A map with another name, such as one that only holds an anchor, may be meant for either endpoint.
+  const named = /peer/i.test(path.join()) ? "peer" : isFlag || /client/i.test(path[0] ?? "") ? "client" : undefined;
+  const fitting = similar.filter(({ endpoint }) => endpoint === named);
+  const meant = fitting.length > 0 ? fitting : similar;
+  const flag = meant[0]?.flag;
+  if (flag === undefined || meant.some(({ isGiven }) => isGiven)) return undefined;
+  return {
+    reason: `${label} is ignored, because ${why}, so --${flag} is not in effect: correct or remove the setting`,
+    isClosedByLogins: flag === "root-password-file",
+  };
+}

@@ -1,0 +1,64 @@
+import { errors } from "../../../api/errors.ts";
+import type { Env } from "../../../platform/env.ts";
+import { Job } from "../../../platform/scheduling/job.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Scope } from "../../replication/scope.ts";
+import type { LeaseClock } from "./lease-clock.ts";
+import { leaseGuard } from "./lease-guard.ts";
+
+/**
+ * Stores the remaining time of long leases now and then, so that a new leader does not count it from the start (L-10).
+ */
+export class LeaseCheckpoints {
+  readonly #replicator: Replicator;
+  readonly #clock: LeaseClock;
+  readonly #env: Env;
+
+  constructor(replicator: Replicator, clock: LeaseClock, env: Env) {
+    this.#replicator = replicator;
+    this.#clock = clock;
+    this.#env = env;
+  }
+
+  lead(term: Scope): void {
+    const { config, log } = this.#replicator;
+    term.child(this.#env).every(config.limits.leaseCheckpointScanMs, () =>
+      this.#store(term).catch((error: unknown) => {
+        if (error === errors.notLeader || error === errors.stopped) return;
+        log.warn({ error: String(error) }, "failed to store the remaining time of leases");
+      }),
+    );
+  }
+
+  async #store(term: Scope): Promise<void> {
+    const { config, machine } = this.#replicator;
+    // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
+    // have, and would not remove it for a renewal.
+    if (!machine.cluster.isAtLeast(3, 6)) return;
+    const { leaseCheckpointSeconds, leaseCheckpointsPerEntry } = config.limits;
+    const ids: bigint[] = [];
+    const job = new Job(this.#env.scheduler.lanes.leases);
+    for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds, job)) {
+      if (id === undefined) await job.nextSlice();
+      else ids.push(id);
+      if (term.hasEnded) return;
+      if (ids.length >= leaseCheckpointsPerEntry) await this.#propose(ids.splice(0));
+    }
+    await this.#propose(ids);
+  }
+
+  async #propose(ids: readonly bigint[]): Promise<void> {
+    const { config, role } = this.#replicator;
+    const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
+    if (checkpoints.length === 0) return;
+    const guard = leaseGuard(
+      this.#replicator,
+      role.term,
+      checkpoints.map(({ ID }) => ID),
+    );
+    await this.#replicator.propose({ leaseCheckpoint: { checkpoints } }, guard).catch((error: unknown) => {
+      // One of the leases was replaced. The next scan finds the others again.
+      if (error !== errors.leaseNotFound) throw error;
+    });
+  }
+}

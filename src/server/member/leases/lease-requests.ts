@@ -1,0 +1,145 @@
+import { encode } from "../../../../proto/codec.ts";
+import { LeaseTimeToLiveRequest } from "../../../../proto/generated/etcdserverpb.ts";
+import { LeaseInternalRequest } from "../../../../proto/generated/leasepb.ts";
+import type { CallLimits } from "../../../api/call-limits.ts";
+import { errors } from "../../../api/errors.ts";
+import { promised, type Waiter } from "../../../api/waiter.ts";
+import type { HttpHeaders } from "../../peer/transport.ts";
+import { waitUntilApplied } from "../../replication/applied-wait.ts";
+import type { Scope } from "../../replication/scope.ts";
+import type { Leases } from "../../state/machine.ts";
+import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
+import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
+import { TIME_TO_LIVE } from "./lease-questions.ts";
+import { ASK_AGAIN } from "./renewal-batch.ts";
+
+export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
+  readonly leases: Leases;
+  readonly confirmLeadership: () => Promise<void>;
+  readonly commitIndex: () => number;
+}
+
+export interface LeaseTime {
+  readonly remainingSeconds: number;
+  readonly grantedSeconds: number;
+  /** In ascending order. */
+  readonly keys: readonly string[];
+}
+
+/** Renewals in batches of followers that wait for a confirmation. Each takes about 50 bytes. */
+const MAX_UNCONFIRMED = 200_000;
+
+/** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
+export class LeaseRequests {
+  readonly #deps: LeaseRequestsDeps;
+  readonly #calls: LeaderCalls;
+  readonly #renewals: ClientRenewals;
+  readonly #pauses: Scope;
+  #unconfirmed = 0;
+
+  constructor(deps: LeaseRequestsDeps) {
+    this.#deps = deps;
+    this.#calls = new LeaderCalls(deps);
+    this.#renewals = new ClientRenewals(deps, this.#calls);
+    this.#pauses = deps.scope.child();
+  }
+
+  /** `waiter` receives the time-to-live in seconds, or 0 if the lease is unknown or has expired. */
+  keepAlive(id: bigint, limits: CallLimits, waiter: Waiter<number>): void {
+    this.#renewals.add(id, limits, waiter);
+  }
+
+  timeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined> {
+    const end = this.#calls.endOf(limits);
+    return this.#ask(
+      limits,
+      end,
+      () => this.timeToLiveHere(id, withKeys),
+      async () => {
+        const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID: id, keys: withKeys });
+        const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
+        const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, body, end));
+        if (found === "unknown lease") return undefined;
+        // A leader of etcd sends the keys in any order.
+        return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
+      },
+    );
+  }
+
+  /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
+  leaderChanged(): void {
+    this.#calls.leaderChanged();
+    this.#renewals.leaderChanged();
+    this.#pauses.wake();
+  }
+
+  /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
+  async renewAllHere(ids: readonly bigint[], headers: HttpHeaders): Promise<number[]> {
+    const { clock, changeIndex, appliedIndex } = this.#deps;
+    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);
+    if (!clock.leading) throw errors.notLeader;
+    return ids.map((id) => {
+      clock.extend(id);
+      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (clock.answerNow(id) ?? ASK_AGAIN);
+    });
+  }
+
+  async #confirmFor(ids: readonly bigint[]): Promise<void> {
+    if (this.#unconfirmed + ids.length > MAX_UNCONFIRMED) throw errors.tooManyRequests;
+    this.#unconfirmed += ids.length;
+    try {
+      await this.#deps.clock.keptDuring(ids, this.#deps.confirmLeadership());
+    } finally {
+      this.#unconfirmed -= ids.length;
+    }
+  }
+
+  /** Serves a renewal that a follower forwards by itself. Rejects with errors.notLeader if this member does not lead. */
+  async renewHere(id: bigint, headers: HttpHeaders): Promise<number> {
+    const { clock, changeIndex } = this.#deps;
+    const isConfirmed = this.#calls.confirms(headers);
+    await clock.keptDuring([id], this.#ready(changeIndex(id)));
+    return await promised((waiter) => (isConfirmed ? clock.renewConfirmed(id, waiter) : clock.renew(id, waiter)));
+  }
+
+  /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
+  async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
+    const { clock, leases, commitIndex, changeIndex } = this.#deps;
+    const isConfirmed = this.#calls.confirms(headers);
+    await this.#ready(withKeys ? commitIndex() : changeIndex(id));
+    if (!isConfirmed) await this.#deps.confirmLeadership();
+    const lease = leases.get(id);
+    if (lease === undefined) return undefined;
+    const remainingSeconds = clock.remainingSeconds(id);
+    if (remainingSeconds === undefined) throw errors.notLeader;
+    const keys = withKeys ? lease.keys.toArray() : [];
+    return { remainingSeconds, grantedSeconds: clock.ttlSeconds(lease), keys };
+  }
+
+  /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */
+  async #ready(index: number): Promise<void> {
+    const { clock, appliedIndex } = this.#deps;
+    if (!clock.leading) throw errors.notLeader;
+    await waitUntilApplied(this.#deps, index, appliedIndex);
+  }
+
+  /** Asks the current leader until one answers or the time is over. */
+  async #ask<T>(limits: CallLimits, end: number, here: () => Promise<T>, there: () => Promise<T>): Promise<T> {
+    let [asked, pauseMs] = [0n, RETRY_MS];
+    for (;;) {
+      if (limits.aborted) throw errors.canceled;
+      const { role, leader } = this.#deps.softState();
+      pauseMs = leader === asked ? Math.min(RETRY_MS, 2 * pauseMs) : FIRST_RETRY_MS;
+      asked = leader;
+      try {
+        if (role === "leader") return await here();
+        if (leader !== 0n) return await there();
+      } catch (error) {
+        if (isFinal(error)) throw error;
+      }
+      const reason = this.#calls.reasonToGiveUp(limits, end);
+      if (reason !== undefined) throw reason;
+      await this.#pauses.sleepOrThrow(pauseMs);
+    }
+  }
+}

@@ -1,0 +1,120 @@
+/** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
+import { type MemberRecord, roleVersion } from "../../../../../storage/stored-json.ts";
+import { hexId } from "../../../../api/ids.ts";
+import { asHistory } from "../../../datadir/history/history-file.ts";
+import { HEAL_ADVICE } from "../../../datadir/repair/damaged-data.ts";
+import type { Intact } from "../inspect.ts";
+import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";
+import type { MemberList, Survey } from "../survey.ts";
+import { type Action, refuse, type Situation, waitFor } from "./actions.ts";
+import { isSupersededBy } from "./follow-or-retire.ts";
+
+export function withData(situation: Situation, data: Intact): Action {
+  const objection =
+    refuseClone(situation, data) ??
+    refuseDataOfOtherCluster(situation, data) ??
+    stopOutdatedOnlyVoter(situation, data) ??
+    holdReplacedHistory(situation, data) ??
+    listenBeforeLeadingAlone(situation, data);
+  return objection ?? { kind: "run", isBehind: isLeftBehind(situation, data) };
+}
+
+/** Two processes with one member id could vote twice. A member also must not take the name of another one that runs. */
+function refuseClone({ config, join }: Situation, data: Intact): Action | undefined {
+  const hasNewName = config.name !== ownRecord(data)?.name;
+  const original = presencesIn(join?.answers).find(({ view, name }) => {
+    if (view === undefined || !isSameCluster(view, clusterOf(data))) return false;
+    return view.memberId === hexId(data.ids.nodeID) || (hasNewName && name === config.name);
+  });
+  return original && refuse(twinRefusal(original));
+}
+
+/** The founders run another cluster, which has a member at this address. Its clients must not get the data of a wrong disk here. */
+function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Action | undefined {
+  const listed = ownRecord(data);
+  const hasMoved = listed !== undefined && !isAt({ urls: listed.peerURLs }, config.advertisePeerUrls);
+  const couldServe = data.isOnlyVoter || hasMoved;
+  if (!couldServe) return undefined;
+  const founders = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
+  const other = founders.find(({ view }) => {
+    if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
+    // The old site may still run after a promotion. It stops when it meets this member.
+    if (
+      data.promotion !== undefined &&
+      isSupersededBy({ ...view, promotion: asHistory(view.promotion) }, data.promotion)
+    )
+      return false;
+    return view.records.some((record) => isAt(record, config.advertisePeerUrls));
+  });
+  if (other === undefined) return undefined;
+  const what = data.isOnlyVoter ? "is a cluster of its own" : `is that of the member at ${listed?.peerURLs.join()}`;
+  return refuse(
+    `the data in ${config.dataDir} ${what}, but ${other.name} at ${other.urls.join()} runs another cluster with a member ` +
+      "at this peer URL: to join that cluster, move the data of this member away; to keep the data, stop that cluster; " +
+      "nothing was changed",
+  );
+}
+
+/** A cluster cannot grow without its only voter. If it has grown, this member's log once had that change, so its disk was set back. */
+function stopOutdatedOnlyVoter({ config, mayHeal, survey }: Situation, data: Intact): Action | undefined {
+  const grown = grownLists(survey, data);
+  const peer = grown.find(({ lacksLog }) => lacksLog) ?? grown[0];
+  if (!data.isOnlyVoter || peer === undefined) return undefined;
+  const reason = `the data in ${config.dataDir} is an older copy: it has only one voter, but the cluster has grown, as ${peer.url} shows`;
+  if (peer.lacksLog === undefined) return waitFor(reason);
+  // The copy has taken writes since it was set back, and no other member has them.
+  if (peer.lacksLog) return { kind: "run", isBehind: true, withdrawal: reason };
+  if (mayHeal) return { kind: "distrust", reason };
+  return refuse(`${reason}. Give this member its newest data back, or ${HEAL_ADVICE}; nothing was changed`);
+}
+
+/** The cluster was restored while this disk was away. Its clients have seen later writes and higher revisions than this data has. */
+function holdReplacedHistory({ config, join, succession }: Situation, { historyId }: Intact): Action | undefined {
+  if (historyId === undefined || succession === undefined || succession.kind === "none") return undefined;
+  // Peers that have also started unchecked are about to stop, so they prove nothing.
+  const isLate = succession.kind === "replaced" && succession.isLate;
+  const isStillServed =
+    !isLate &&
+    presencesIn(join?.answers).some(({ phase, view }) => phase === "running" && view?.historyId === historyId);
+  if (isStillServed) return undefined;
+  if (succession.kind !== "replaced") return { kind: "checkSuccessor", historyId };
+  const { successor, archiveUrl } = succession;
+  const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
+  const reason =
+    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another history was ` +
+    `chosen. It has continued as history ${successor}. If that history is of a staging copy with the same peer URLs, give that copy ` +
+    `--archive-read-only, and run \`quorate archive choose ${archiveUrl} --history ${historyId}\`. This gives up the writes of ` +
+    `${successor}, and this member then starts by itself. If this member is the copy, give it --archive-read-only. To keep the writes of ` +
+    `${successor}, stop this member, and move its data away. Then put the data of that history in its place, or ${restore}` +
+    (isLate
+      ? ". Keep the outdated data: it has run while the archive was away, and the archive lacks the writes of that time"
+      : "");
+  return { kind: "checkSuccessor", historyId, reason };
+}
+
+/** An only voter elects itself at once. So it first gives its peers the time to show that the cluster has grown. */
+function listenBeforeLeadingAlone({ survey, join }: Situation, { isOnlyVoter }: Intact): Action | undefined {
+  if (!isOnlyVoter) return undefined;
+  if (survey.isPeerOpening)
+    return waitFor("it is the only voter in its data, and a peer that is starting may know more");
+  if (join?.hasListened === false) return waitFor("it listens for members that its data may not have", "opening");
+  return undefined;
+}
+
+/** The cluster has grown or was forced without this member. Such members may be a majority of their old list, and must elect no leader. */
+function isLeftBehind({ survey }: Situation, data: Intact): boolean {
+  const isForcedOut = !data.isOnlyVoter && survey.lists.some(({ hasForcedOut }) => hasForcedOut);
+  return isForcedOut || grownLists(survey, data).length > 0;
+}
+
+/** The member lists of the same history that show an addition or a change of a role which this member's log lacks. */
+function grownLists({ lists }: Survey, { historyId, latestMembers, removedIds }: Intact): MemberList[] {
+  const isNew = (listed: MemberRecord): boolean => {
+    const known = latestMembers.find(({ id }) => id === listed.id);
+    return known === undefined ? !removedIds.includes(listed.id) : roleVersion(listed) > roleVersion(known);
+  };
+  return lists.filter(({ claim, members }) => historyId && claim === historyId && members.some(isNew));
+}
+
+const ownRecord = ({ members, ids }: Intact) => members.find(({ id }) => id === ids.nodeID);
+const clusterOf = ({ ids, historyId }: Intact) => ({ clusterId: hexId(ids.clusterID), historyId });

@@ -1,0 +1,480 @@
+/** The one loop of the life cycle: inspect the disk, survey the peers, decide, and execute the action. See README.md. */
+import { assert, must } from "../../../../raft/assert.ts";
+import { hexId } from "../../../api/ids.ts";
+import type { Logger } from "../../../platform/logging/log.ts";
+import { CurrentState, type StateName, stateText } from "../../../platform/member-state.ts";
+import { QUORATE_COMMIT, QUORATE_VERSION } from "../../../platform/version.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { refuseUnprotectedFounding } from "../../config/protection.ts";
+import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
+import { MARKS, setMark } from "../../datadir/files/markers.ts";
+import { memberDirOf } from "../../datadir/files/state-files.ts";
+import type { History } from "../../datadir/history/history-file.ts";
+import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
+import { setRemovedAside } from "../../datadir/repair/damaged-data.ts";
+import type { Source } from "../../datadir/start/bootstrap.ts";
+import { refuseOldFounders, refuseOtherVersions } from "../../datadir/start/join.ts";
+import { release } from "../../datadir/start/member-data.ts";
+import { JOIN_PATH } from "../../peer/history-claim.ts";
+import type { Member } from "../member.ts";
+import { decide, dependsOnPeers } from "./decide.ts";
+import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
+import { decideFromDisk } from "./decisions/from-disk.ts";
+import { assertInvariants } from "./decisions/invariants.ts";
+import { Healing } from "./healing/healing.ts";
+import { SuccessorCheck } from "./history/successor-check.ts";
+import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
+import { Incarnation, type RunOptions } from "./incarnation.ts";
+import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
+import { ArchivedCluster } from "./joining/archived-cluster.ts";
+import { memberUrlsOf } from "./joining/channel.ts";
+import { JoinEndpoint } from "./joining/endpoint.ts";
+import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
+import { appendArchived } from "./sites/archived-writes.ts";
+import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
+import { Waiting } from "./waiting.ts";
+
+/** The time for running client calls when the member stops, and when it restarts within its process. */
+const STOP_GRACE_MS = 5_000;
+const RESTART_GRACE_MS = 500;
+/** A repair of damaged parts may uncover more damage. This many can precede one incarnation. */
+const MAX_REPAIRS = 3;
+
+export function logStart(config: Config, log: Logger): void {
+  for (const warning of config.warnings) log.warn({}, warning);
+  log.info(
+    {
+      ...config.settings,
+      "data-dir": config.dataDir,
+      "wal-dir": config.walDir,
+      "initial-cluster": config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(),
+      "quota-backend-bytes": config.reportedQuotaBytes,
+      "memory-limit": config.memoryBytes,
+      "quorate-version": QUORATE_VERSION,
+      "git-sha": QUORATE_COMMIT,
+      "etcd-version": config.etcdVersion ?? "that of the cluster",
+    },
+    "starting etcd server",
+  );
+}
+
+/** An incarnation, and what the loop remembers on the way to its start. */
+interface Attempt {
+  readonly incarnation: Incarnation;
+  readonly surveyor: Surveyor;
+  readonly waiting: Waiting;
+  forceOrder: ForceOrder | undefined;
+  follow: Follow | undefined;
+  hasTriedForce: boolean;
+  repairs: number;
+  hasNewStore: boolean;
+}
+
+export class MemberRunner {
+  readonly #stopping = new AbortController();
+  readonly #archived: ArchivedCluster | undefined;
+  readonly #successorCheck: SuccessorCheck | undefined;
+  readonly #state: CurrentState;
+  #deps: LoopDeps;
+  #endpoint: JoinEndpoint | undefined;
+  #loop: Promise<void> | undefined;
+  #onServing = (): void => undefined;
+  #hasRestarted = false;
+  /** Undefined when the disk must be read, and while an incarnation has the data. */
+  #inspection: Inspection | undefined;
+  #healing: Healing | undefined;
+  /** The data cannot be a copy, because this process has created it or has run with it. */
+  #isOriginal = false;
+  #current: Attempt;
+
+  constructor(config: Config, host: Host, events: RunnerEvents) {
+    this.#state = host.state ?? new CurrentState();
+    this.#deps = {
+      ...host,
+      ...events,
+      config,
+      state: this.#state,
+      stopSignal: this.#stopping.signal,
+      setState: this.#setState,
+    };
+    this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
+    if (host.archive && !config.archive?.isReadOnly)
+      this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
+    this.#current = this.#prepare();
+    host.answerPeers?.(async (_method, path, body, _headers, address) => {
+      const name = this.#state.name;
+      if (path === JOIN_PATH && !config.join) return undefined;
+      // For the others, a member that has withdrawn is down.
+      const endpoint = path === JOIN_PATH && name !== "withdrawn" ? this.#endpoint : undefined;
+      return endpoint?.answer(body, address) ?? { status: 503, body: `${stateText({ name })}\n` };
+    });
+  }
+
+  /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
+  start(): Promise<void> {
+    const progress = () => ({
+      finding: this.#inspection?.finding,
+      autopilot: this.#current.incarnation.autopilot,
+      archive: this.#archived?.finding,
+      archived: this.#archived?.content,
+    });
+    this.#endpoint = this.#deps.config.join && new JoinEndpoint(this.#deps, progress);
+    return new Promise((resolve, reject) => {
+      this.#onServing = resolve;
+      const fail = (error: unknown): void => (this.#hasRestarted ? this.#deps.onFatal(error) : reject(error));
+      this.#loop = this.#runUntil(() => false, this.#deps.openPorts)
+        .catch(fail)
+        .then(resolve);
+    });
+  }
+
+  /** `quorate heal`: repairs the data once, and starts no incarnation. Data without visible damage is replaced as a whole. */
+  async heal(): Promise<void> {
+    this.#inspection = await this.#salvage("quorate heal was called", true);
+    await this.#runUntil(() => this.#inspection === undefined);
+  }
+
+  /** Undefined unless an incarnation runs. */
+  get member(): Member | undefined {
+    return this.#current.incarnation.member;
+  }
+
+  /**
+   * Waits until the other members can take over, sends the clients on, transfers the leadership if possible, and stops. Resolves when
+   * all data is on disk. Rejects if the disk hangs.
+   */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    const signalAt = this.#deps.env.now();
+    await this.#current.incarnation.autopilot?.waitForTurn();
+    await this.member?.awaitReconnections(signalAt);
+    this.#setState("stopping");
+    await this.#deps.sendClientsOn?.();
+    await this.member?.handOver();
+    await this.kill(STOP_GRACE_MS);
+  }
+
+  /** Like `stop`, but keeps the leadership until the end, and breaks off the calls of clients. */
+  async kill(graceMs = 0): Promise<void> {
+    this.#stopping.abort();
+    this.#setState("stopping");
+    await this.#current.incarnation.end(graceMs);
+  }
+
+  /** Resolves when an action that a stop has interrupted no longer uses the data. `stop` does not wait for that. */
+  async settled(): Promise<void> {
+    await this.#loop;
+  }
+
+  async #runUntil(isDone: () => boolean, openPorts?: Host["openPorts"]): Promise<void> {
+    const { signal } = this.#stopping;
+    // If a port is in use, the data directory often gives a better error, such as which process runs this member already.
+    await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
+    try {
+      while (!signal.aborted && !isDone()) {
+        this.#inspection ??= { finding: await this.#inspect() };
+        const { finding } = this.#inspection;
+        if (dependsOnPeers(this.#diskSituation(finding)) && !signal.aborted) await openPorts?.();
+        const situation = await this.#survey(finding);
+        if (signal.aborted) break;
+        const action = decide(situation);
+        assertInvariants(action, situation);
+        this.#current.follow = undefined;
+        await this.#execute(this.#healing?.unfinished ?? action, situation);
+      }
+    } catch (error) {
+      if (!signal.aborted || error !== signal.reason) throw error;
+    } finally {
+      await this.#closeData();
+    }
+  }
+
+  async #inspect(): Promise<Finding> {
+    if (this.#state.name !== "joining") this.#setState("opening");
+    await this.#closeHealing();
+    return await inspect(this.#deps.disk, this.#deps.config);
+  }
+
+  #diskSituation(finding: Finding): DiskSituation {
+    const { forceOrder, follow, hasTriedForce } = this.#current;
+    return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
+  }
+
+  readonly #salvage = async (cause: string, isRequested = false, newHistory?: History): Promise<Inspection> => {
+    const { surveyor, waiting } = this.#current;
+    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested, newHistory });
+    return { finding: await this.#healing.open() };
+  };
+
+  async #survey(finding: Finding): Promise<Situation> {
+    const { config } = this.#deps;
+    const known = { ...this.#diskSituation(finding), isHealing: this.#state.name === "healing" };
+    if (!dependsOnPeers(known) || (finding.kind === "intact" && this.#isOriginal)) {
+      return { ...known, survey: NO_SURVEY, join: undefined };
+    }
+    if (isFollowing(finding)) {
+      return { ...known, survey: await this.#current.surveyor.survey(config, { finding }), join: undefined };
+    }
+    const [survey, join] = await Promise.all([
+      this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
+      this.#endpoint?.survey(finding),
+    ]);
+    return { ...known, survey, join, succession: this.#successorCheck?.finding };
+  }
+
+  async #execute(action: Action, situation: Situation): Promise<void> {
+    const { config, disk, log, discover } = this.#deps;
+    const archived = this.#archived;
+    const { finding } = situation;
+    if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
+    if (action.kind !== "fetch") await this.#healing?.disconnect();
+    switch (action.kind) {
+      case "open":
+        // A crash may have come just before the last step of an adoption.
+        if (config.adoptEtcd) await keepOutEtcd(disk, memberDirOf(config));
+        return await this.#open({});
+      case "salvage":
+        await this.#closeData();
+        this.#inspection = await this.#salvage(action.cause);
+        return;
+      case "force":
+        return await this.#force(action.order);
+      case "run":
+        warnOfOtherClusters(situation, log);
+        return await this.#run(action);
+      case "retire":
+        return await this.#run({ retire: action });
+      case "follow":
+        return await this.#follow(action);
+      case "reopen":
+        await this.#wait(this.#state.name === "removed" ? "removed" : "waiting", action.reason);
+        return await this.#closeData();
+      case "found":
+        refuseUnprotectedFounding(config.protectionGaps);
+        if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
+        else await refuseOldFounders(situation.survey.lists, this.#deps);
+        return await this.#create({ start: action.start });
+      case "enter":
+        await refuseOtherVersions(config, action.start, this.#deps);
+        this.#setState("joining");
+        return await this.#create({ start: action.start });
+      case "adopt": {
+        const adoption = must(this.#deps.adoption, "the host can adopt an etcd");
+        return await this.#create({ adopted: await adoptEtcd(config, { ...this.#deps, adoption }) });
+      }
+      case "discover": {
+        // A member can register only once.
+        if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
+        const found = await must(discover, "the host can search")(config, this.#stopping.signal);
+        return this.#configure({ ...found, isDiscovered: true });
+      }
+      case "apply": {
+        const refusal = await this.#endpoint?.apply(action.url);
+        if (refusal !== undefined) await this.#wait(finding.kind === "removed" ? "removed" : "waiting", refusal);
+        return;
+      }
+      case "setAside": {
+        await this.#closeData();
+        const aside = await setRemovedAside(disk, config);
+        const fields = { "former-id": hexId(finding.ids?.nodeID ?? 0n), "former-data": aside };
+        return log.warn(fields, "set the data of a removed member aside");
+      }
+      case "distrust": {
+        const advice = "if it has served clients since, their writes are only in the data that now moves to damaged-N";
+        log.error({ reason: action.reason, advice }, "the data of this member was set back");
+        await setMark(disk, config, MARKS.lostEntries);
+        return await this.#closeData();
+      }
+      case "fetch":
+        return await this.#fetch(action, finding);
+      case "restore":
+        return await this.#restore(must(archived, "an archive"), finding);
+      case "readArchive":
+        return await this.#wait(action.state, (await archived?.look()) ?? action.reason);
+      case "checkSuccessor":
+        if (action.reason !== undefined) await this.#wait("waiting", action.reason);
+        return await must(this.#successorCheck, "an archive").look(action.historyId);
+      case "wait":
+        return await this.#wait(action.state, action.reason);
+      case "refuse":
+        throw action.error;
+    }
+  }
+
+  async #open(source: Source): Promise<void> {
+    assert(this.#inspection?.data === undefined && this.#healing === undefined, "the data is open already");
+    const opening = await this.#current.incarnation.open(source).catch(blockedByDamage);
+    this.#inspection =
+      opening.kind === "open" ? inspectOpenData(this.#deps.config, opening.data) : { finding: opening };
+  }
+
+  /** The member may have waited for days since its inspection, and an operator may have put data on the disk. So it looks again. */
+  async #create(source: Source): Promise<void> {
+    const finding = await this.#inspect();
+    if (decideFromDisk(this.#diskSituation(finding))?.kind !== "open") {
+      this.#inspection = { finding };
+      return;
+    }
+    await this.#open(source);
+    const data = this.#inspection?.data;
+    const isNew = source.start !== undefined && data !== undefined && data.history.history === undefined;
+    this.#isOriginal ||= isNew;
+  }
+
+  async #force(order: ForceOrder | undefined): Promise<void> {
+    const { config, log } = this.#deps;
+    const data = must(this.#inspection?.data, "open data");
+    this.#current.hasTriedForce = true;
+    try {
+      if (order?.archived !== undefined) {
+        await appendArchived(this.#deps, data, order.archived).finally(() => this.#closeData());
+        // The next rounds open the longer log, and follow the rest of the order.
+        this.#current.forceOrder = { ...order, archived: undefined };
+        this.#current.hasTriedForce = false;
+        return;
+      }
+      this.#inspection = inspectOpenData(config, await forceNewCluster(config, this.#deps, data, order));
+    } catch (error) {
+      // If the order of the command is refused, the member runs on as before. A start with the flag fails instead.
+      if (order === undefined || !(error instanceof ConfigError)) throw error;
+      log.error({ reason: error.message }, "this member does not continue alone");
+      this.#endpoint?.refuseForce(error.message);
+    }
+  }
+
+  async #follow({ successor, member }: Follow): Promise<void> {
+    await this.#closeData();
+    this.#endpoint?.forget();
+    this.#endpoint?.hear(member);
+    this.#current.surveyor.learn(this.#deps.config, [...member.urls, ...memberUrlsOf(member)]);
+    const advice =
+      "its data moves to removed-N. Keep that until you know that the new cluster lacks none of its writes";
+    this.#deps.log.warn({ "history-id": successor.id, advice }, "this replica follows the promoted cluster");
+    this.#inspection = await this.#salvage("it follows the promoted cluster", false, successor);
+  }
+
+  /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
+  async #run(options: RunOptions): Promise<void> {
+    const { incarnation, hasNewStore } = this.#current;
+    const data = must(this.#inspection?.data, "open data");
+    this.#inspection = undefined;
+    this.#isOriginal = true;
+    this.#endpoint?.forget();
+    if (this.#state.name !== "joining") this.#setState("starting");
+    const successorCheck = this.#successorCheck;
+    const restart = await incarnation.run(data, { ...options, hasNewStore, successorCheck }, this.#endpoint?.channel);
+    if (restart === undefined || this.#stopping.signal.aborted) return;
+    this.#deps.log.info({}, `restarting ${restart.why}`);
+    this.#hasRestarted = true;
+    if (restart.isOutdated) this.#isOriginal = false;
+    if (this.#state.name !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
+    await incarnation.end(RESTART_GRACE_MS, true);
+    // The flag applies only to the first incarnation.
+    this.#configure({ forceNewCluster: false });
+    this.#current = this.#prepare(restart.forceOrder, restart.follow);
+    this.#inspection = restart.finding && { finding: restart.finding };
+    if (restart.finding?.kind === "removed" && restart.finding.wasRunning) this.#deps.onRemovedWithJoin?.();
+  }
+
+  async #fetch(action: Fetch, { kind }: Finding): Promise<void> {
+    const found = this.#healing ?? (await this.#salvage("it has run before, and has no data"));
+    // The operator has put the data back since the inspection.
+    if (kind === "empty" && found.finding.ids !== undefined) return await this.#closeData();
+    const healing = must(this.#healing, "a healing");
+    if (this.#state.name !== action.state) this.#setState(action.state);
+    const outcome = await healing.attempt(action);
+    if (outcome === undefined) {
+      if (kind === "damaged") this.#inspection = { finding: healing.finding };
+      return;
+    }
+    // Another repair of a store that was just replaced or kept would have the same result.
+    this.#current.repairs = outcome === "patched" ? this.#current.repairs + 1 : MAX_REPAIRS;
+    this.#current.hasNewStore = outcome === "replaced";
+    this.#isOriginal ||= kind === "empty";
+    await this.#closeData();
+  }
+
+  /** A restore takes long, and other founders may get their disks back meanwhile. So the decision must still hold at its end. */
+  async #restore(archived: ArchivedCluster, finding: Finding): Promise<void> {
+    const confirm = async (): Promise<void> => {
+      const { join, ...rest } = await this.#survey(finding);
+      const [returned] = runningMembers(join?.answers);
+      if (returned !== undefined) throw new Error(`${returned.name} has returned with its data`);
+      // The others do not read the archive while this founder restores it.
+      const own = join && ({ ...join.own, phase: "empty", archived: undefined } as const);
+      const action = decide({ ...rest, join: own && { ...join, own } });
+      if (action.kind !== "restore")
+        await this.#wait(
+          "restoring",
+          action.kind === "wait" || action.kind === "readArchive" ? action.reason : action.kind,
+        ).then(confirm);
+    };
+    await this.#closeHealing();
+    const failure = await archived.restore(confirm);
+    if (failure !== undefined) return await this.#wait("waiting", failure);
+    this.#isOriginal = true;
+    await this.#closeData();
+  }
+
+  #wait(state: StateName, reason: string): Promise<void> {
+    const { waiting } = this.#current;
+    this.#setState(state, reason);
+    const finding = this.#inspection?.finding;
+    if (state === "healing" || finding?.ids || finding?.members?.length) this.#healing?.announce();
+    const isToHeal = state === "healing" || (!this.#deps.config.join && finding?.kind === "empty");
+    return isToHeal ? waiting.forPeers(reason, "witness") : waiting.toJoin(reason);
+  }
+
+  #configure(changes: Partial<Config>): void {
+    this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
+  }
+
+  #prepare(forceOrder?: ForceOrder, follow?: Follow): Attempt {
+    const deps = this.#deps;
+    return {
+      incarnation: new Incarnation(deps),
+      surveyor: new Surveyor(deps),
+      waiting: new Waiting(deps),
+      forceOrder,
+      follow,
+      hasTriedForce: false,
+      repairs: 0,
+      hasNewStore: false,
+    };
+  }
+
+  readonly #setState = (name: StateName, reason?: string): void => {
+    const former = this.#state.name;
+    if (former === "stopping") return;
+    // The probes of a member that heals without --join have a fixed text.
+    this.#state.enter(name, name === "healing" && !this.#deps.config.join ? undefined : reason);
+    if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");
+    if (name === "serving") this.#onServing();
+  };
+
+  get #mayHeal(): boolean {
+    return this.#current.incarnation.heals && this.#current.repairs < MAX_REPAIRS;
+  }
+
+  async #closeData(): Promise<void> {
+    const data = this.#inspection?.data;
+    this.#inspection = undefined;
+    await (data === undefined ? this.#closeHealing() : release(data));
+  }
+
+  async #closeHealing(): Promise<void> {
+    const healing = this.#healing;
+    this.#healing = undefined;
+    await healing?.close();
+  }
+}
+
+function warnOfOtherClusters({ finding: { ids, historyId }, join }: Situation, log: Logger): void {
+  const own = { clusterId: hexId(ids?.clusterID ?? 0n), historyId };
+  const advice = "to join that cluster, move the data of this member away";
+  for (const { name, urls, view } of runningMembers(join?.answers)) {
+    if (isSameCluster(view, own) || !isAt({ urls }, join?.own.founders ?? [])) continue;
+    log.error({ name, urls, advice }, "a member of --join has another cluster or history than this one");
+  }
+}

@@ -1,0 +1,25 @@
+import { entriesFrom } from "../../../raft/entry-list.ts";
+import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
+import type { MemberData } from "../datadir/start/member-data.ts";
+import { decodeCommand } from "../state/entry.ts";
+
+/**
+ * Returns a function that says whether the state is as recent as before the start, so that it may decide who gets the status.
+ * A crash can lose the last commit index. So an entry after it counts, too, if it takes access away. A member that joins must
+ * have applied its own addition.
+ */
+export function replayCheck({ restored, machine, memberId }: MemberData): () => boolean {
+  const { commit } = restored.hardState;
+  let needed = commit;
+  for (const entry of entriesFrom(restored.entries, commit - restored.before.index)) {
+    if (isRestriction(entry)) needed = entry.index;
+  }
+  return () => machine.appliedIndex >= needed && machine.cluster.member(memberId) !== undefined;
+}
+
+function isRestriction({ type, data }: Entry): boolean {
+  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  if (command?.kind !== "command") return false;
+  const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = command.request;
+  return (authEnable ?? authUserDelete ?? authUserChangePassword ?? authUserRevokeRole ?? authRoleDelete) !== undefined;
+}

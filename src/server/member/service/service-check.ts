@@ -1,0 +1,324 @@
+import { hasSilentLeader } from "../../../../raft/election.ts";
+import { NONE, type SoftState } from "../../../../raft/types.ts";
+import { hasRun } from "../../../../storage/stored-json.ts";
+import type { CallLimits } from "../../../api/call-limits.ts";
+import type { Hindrance, HindranceCause } from "../../../api/condition.ts";
+import { DATA_LOST } from "../../../api/data-lost.ts";
+import { CannotServe, errors, SentAway } from "../../../api/errors.ts";
+import { hexId } from "../../../api/ids.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Trouble } from "../../replication/stall-detector.ts";
+import { type Reach, testReach } from "../lifecycle/sites/link-check.ts";
+import { OtherVoters } from "./other-voters.ts";
+import { ReadProbe } from "./read-probe.ts";
+import { ReplicationWatch } from "./replication-watch.ts";
+import { echoes, type LinksAnswer, majorityEchoMs, type ServiceAnswer } from "./service-questions.ts";
+
+// All times are in election timeouts.
+
+/** After such a wait, the member asks its peers how they fare. */
+const DOUBTFUL = 1;
+/** Longer than an ordinary election, and shorter than the time after which watches fail with "no leader" (leader-guard.ts). */
+const HINDERED = 2.5;
+/** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
+const SETTLED = 0.5;
+/** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
+const RELAPSE = 5;
+/** Waiting for the apply counts half. The load that slows this member down may do the same to the next one. */
+const BACKLOG_WEIGHT = 0.5;
+/** A tick counts for at most this many heartbeat intervals. During a pause of the process, the answers may have arrived. */
+const LONGEST_TICK = 3;
+
+const TEXTS: Record<HindranceCause, string> = {
+  "no leader": "no leader",
+  disk: "the disk of this member is too slow",
+  behind: "this member hears its leader, but does not get its entries or answers in time",
+  backlog: "this member applies entries more slowly than they arrive",
+  link: "the link between this member and its leader drops large packets",
+  "no commit": "this leader commits nothing, although its followers answer heartbeats",
+};
+
+const NO_LEADER = new SentAway(errors.noLeader.code, errors.noLeader.message);
+const NO_PROGRESS = new SentAway(errors.noProgress.code, errors.noProgress.message);
+
+/** The time in which a member sends away the clients that can move. All other clients wait, as with etcd. */
+export interface Absence {
+  /** The answer to the calls of those clients. */
+  readonly error: SentAway;
+  /** False if the peers are silent. All members may then have lost each other. */
+  readonly hasServingPeer: boolean;
+  /** False while the member recovers. It could serve calls then, but may soon be stuck again. */
+  readonly isStuck: boolean;
+  /** A follower needs neither its disk nor its state to forward a renewal. */
+  readonly forwardsRenewals: boolean;
+}
+
+/**
+ * Decides whether this member can do the work of its clients. It judges by progress, because heartbeats also cross a link that
+ * carries nothing else. /readyz, the doctor, the resignation and the refusal of calls all follow this decision.
+ */
+export class ServiceCheck implements Part {
+  /** The answer to all calls that need the cluster, if the member has withdrawn or is a replica that starts during a partition. */
+  refusal: CannotServe | undefined;
+  absence: Absence | undefined;
+  /** What keeps this member from doing the work of a leader. */
+  trouble: Trouble | undefined;
+  /** Defined while this member leads. */
+  replication: ReplicationWatch | undefined;
+  readonly #probe: ReadProbe;
+  readonly #replicator: Replicator;
+  readonly #listeners = new Set<(refusal: CannotServe) => void>();
+  readonly #awayListeners = new Set<(refusal: SentAway) => void>();
+  #isReady = false;
+  #tickedAt: number;
+  #doubtedAt = Number.NEGATIVE_INFINITY;
+  #othersServedAt = Number.NEGATIVE_INFINITY;
+  #others: OtherVoters | undefined;
+  /** Why the member sends clients away. */
+  #cause: HindranceCause | undefined;
+  #recoveredAt = Number.NEGATIVE_INFINITY;
+  #isRelapse = false;
+  #stuckAt = Number.NEGATIVE_INFINITY;
+  #isTestingLink = false;
+  #majorityEcho: Promise<number | undefined> | undefined;
+
+  constructor(replicator: Replicator) {
+    this.#replicator = replicator;
+    this.#probe = new ReadProbe(replicator);
+    this.#tickedAt = replicator.env.now();
+    replicator.withdrawn.addEventListener("abort", () => this.#withdrawn());
+  }
+
+  /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
+  get hindrance(): Hindrance | undefined {
+    if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
+    const cause = this.#causeAfter(HINDERED) ?? this.#cause;
+    return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
+  }
+
+  /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
+  get stalledPeers(): string[] | undefined {
+    return this.replication?.stalledFor(HINDERED * this.#replicator.config.electionMs).map(hexId);
+  }
+
+  /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
+  get whyUnready(): string | undefined {
+    const { hindrance } = this;
+    const isUnready = this.absence !== undefined || hindrance?.cause === "no leader" || this.#failsCalls;
+    return isUnready ? hindrance?.text : undefined;
+  }
+
+  /** Whether the member is a replica that is not ready, but answers the calls that need only its state. */
+  get servesOwnState(): boolean {
+    return this.refusal !== undefined && !this.#replicator.withdrawn.aborted;
+  }
+
+  get replicaLagMs(): number | undefined {
+    return this.#replicator.hasReplicaRole ? this.#probe.lagMs : undefined;
+  }
+
+  /** Calls `listener` whenever this member begins to refuse all calls, until the returned function is called. */
+  onRefusal(listener: (refusal: CannotServe) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Calls `listener` whenever this member gets stuck or stops forwarding renewals, until the returned function is called. */
+  onSendAway(listener: (refusal: SentAway) => void): () => void {
+    this.#awayListeners.add(listener);
+    return () => this.#awayListeners.delete(listener);
+  }
+
+  /** Called when the member begins to serve clients. It has just applied a new entry then. */
+  ready(): void {
+    this.#isReady = true;
+    this.#probe.waitedMs = 0;
+    this.#probe.backlogMs = 0;
+    if (!this.servesOwnState) return;
+    this.refusal = undefined;
+    this.#serveAgain();
+  }
+
+  roleChanged({ role }: SoftState): void {
+    const { raft, config } = this.#replicator;
+    this.replication = role === "leader" ? new ReplicationWatch(raft, config.electionMs) : undefined;
+    this.#probe.leaderChanged();
+  }
+
+  ticked(stall: Trouble | undefined): void {
+    const { env, config, raft, role, hasReplicaRole, enqueue, isStopping } = this.#replicator;
+    // A voter notices the loss of its leader by campaigning. The clients of a replica must learn of it too.
+    if (hasReplicaRole && hasSilentLeader(raft)) enqueue({ kind: "gone", node: role.leader });
+    const elapsedMs = Math.min(env.now() - this.#tickedAt, LONGEST_TICK * config.heartbeatMs);
+    this.#tickedAt = env.now();
+    this.#probe.ticked(elapsedMs);
+    this.replication?.ticked(elapsedMs);
+    const ms = this.replication?.waitedMs ?? 0;
+    this.trouble = stall ?? (ms >= DOUBTFUL * config.electionMs ? { cause: "link", ms } : undefined);
+    if (isStopping) return;
+    if (this.#isReady) this.#decide();
+    else if (hasReplicaRole) this.#decideAtStartOfReplica();
+  }
+
+  /** Serves SERVICE. */
+  answer(): ServiceAnswer {
+    const { env, config, memberId, stalls } = this.#replicator;
+    const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
+    const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
+    // Between two slow writes, a disk seems sound.
+    const isPrompt = stalls.worstMs < HINDERED * config.electionMs;
+    const isPresent = this.#isReady && this.refusal === undefined && this.absence === undefined;
+    return { member: hexId(memberId), serves: isPresent && isSettled && commits && isPrompt };
+  }
+
+  /** Serves LINKS. Questions that overlap share one test. */
+  async testLinks(): Promise<LinksAnswer> {
+    const { memberId, stalls } = this.#replicator;
+    this.#majorityEcho ??= majorityEchoMs(this.#replicator).finally(() => {
+      this.#majorityEcho = undefined;
+    });
+    const echoMs = await this.#majorityEcho;
+    return { member: hexId(memberId), delayMs: Math.round(Math.max(stalls.worstMs, this.#probe.applyingMs)), echoMs };
+  }
+
+  testReach(request: Buffer): Promise<Reach> {
+    return testReach(this.#replicator, request);
+  }
+
+  /** What this member has been waiting for since that many election timeouts. */
+  #causeAfter(electionTimeouts: number): HindranceCause | undefined {
+    const { config, role, stalls } = this.#replicator;
+    const limitMs = electionTimeouts * config.electionMs;
+    const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
+    if (waitedMs < limitMs) return BACKLOG_WEIGHT * this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
+    if (stalls.diskMs >= DOUBTFUL * config.electionMs) return "disk";
+    if (this.replication !== undefined && this.replication.waitedMs >= DOUBTFUL * config.electionMs) return "no commit";
+    // A new leader needs some time to answer.
+    return role.leader === NONE || this.#probe.leaderKnownMs < DOUBTFUL * config.electionMs ? "no leader" : "behind";
+  }
+
+  /** Whether the member waits for so long that its calls time out. */
+  get #failsCalls(): boolean {
+    const { config, stalls } = this.#replicator;
+    const readMs = this.#probe.waitedMs + this.#probe.backlogMs;
+    return Math.max(readMs, stalls.diskMs, this.replication?.waitedMs ?? 0) >= requestTimeoutMs(config);
+  }
+
+  /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
+  get #isStuck(): boolean {
+    const { unansweredMs, standstillMs } = this.#probe;
+    return Math.max(unansweredMs, standstillMs) >= HINDERED * this.#replicator.config.electionMs || this.#failsCalls;
+  }
+
+  #peersBehind(cause: HindranceCause): readonly bigint[] {
+    const { role, memberId } = this.#replicator;
+    if (cause === "disk" || cause === "backlog") return [];
+    if (cause === "no commit") return this.replication?.lateVoters ?? [];
+    if (cause === "no leader") return this.#others?.silent ?? [];
+    return [role.leader].filter((id) => id !== NONE && id !== memberId);
+  }
+
+  /** A replica that restarts while it is cut off continues as before the restart. A new one has no state to offer. */
+  #decideAtStartOfReplica(): void {
+    const { machine, memberId, role } = this.#replicator;
+    const isCutOff = role.leader === NONE && this.#causeAfter(HINDERED) === "no leader";
+    if (!isCutOff || this.refusal !== undefined || !hasRun(machine.cluster.member(memberId))) return;
+    this.#leave("no leader");
+    this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
+  }
+
+  #decide(): void {
+    const { env, config, role, withdrawn } = this.#replicator;
+    if (withdrawn.aborted) return;
+    const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
+    if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
+    if (!isDoubtful && this.absence === undefined) {
+      this.#others = undefined;
+      return;
+    }
+    this.#others ??= new OtherVoters(this.#replicator);
+    this.#others.poll();
+    const cause = this.#isStuck ? this.#causeAfter(HINDERED) : undefined;
+    // Under a load that overwhelms all members, their silence means nothing.
+    const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
+    if (haveBetter) this.#othersServedAt = env.now();
+    // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
+    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= HINDERED * config.electionMs;
+    // After an outage, some members serve a moment before the others.
+    const hasNewLeader = cause === "no leader" && role.leader !== NONE;
+    if (isFutile) this.#serveAgain();
+    else if (cause === undefined) void this.#recover();
+    else if (haveBetter && !(hasNewLeader && this.absence === undefined)) this.#sendClientsAway(cause);
+  }
+
+  #sendClientsAway(cause: HindranceCause): void {
+    const { env, role, isLeader, proposals, reads } = this.#replicator;
+    const before = this.absence;
+    const error = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
+    const hasServingPeer = this.#others?.doServe === true;
+    const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others?.answers(role.leader) === true;
+    this.absence = { error, hasServingPeer, isStuck: true, forwardsRenewals };
+    this.#stuckAt = env.now();
+    this.#leave(cause);
+    const isWorse = before?.isStuck !== true || (before.forwardsRenewals && !forwardsRenewals);
+    if (!isWorse) return;
+    const isMovable = (limits: CallLimits): boolean => limits.isMovable === true;
+    proposals.refuseHeld(error, isMovable);
+    reads.refuseWaiting(error, isMovable);
+    for (const listener of [...this.#awayListeners]) listener(error);
+  }
+
+  #leave(cause: HindranceCause): void {
+    const { env, config, log } = this.#replicator;
+    const isNew = this.#cause === undefined;
+    this.#cause = cause;
+    if (!isNew) return;
+    this.#isRelapse = env.now() - this.#recoveredAt < RELAPSE * config.electionMs;
+    const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
+    log.warn(fields, "this member cannot serve, and sends its clients to the other members");
+  }
+
+  /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */
+  async #recover(): Promise<void> {
+    const { env, config, isLeader, role } = this.#replicator;
+    if (this.absence === undefined) return;
+    if (this.absence.isStuck)
+      this.absence = { ...this.absence, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
+    const { absence } = this;
+    const mustWait =
+      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
+    if (mustWait || this.#isTestingLink) return;
+    this.#isTestingLink = true;
+    const isSound = isLeader || (await echoes(this.#replicator, role.leader, HINDERED));
+    this.#isTestingLink = false;
+    if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
+    if (isSound) {
+      this.#recoveredAt = env.now();
+      this.#serveAgain();
+    } else if (role.leader !== NONE) this.#cause = "link";
+  }
+
+  #serveAgain(): void {
+    if (this.#cause === undefined) return;
+    this.#cause = undefined;
+    this.absence = undefined;
+    this.#replicator.log.info({}, "this member no longer sends its clients away");
+  }
+
+  #withdrawn(): void {
+    const { withdrawn, machine } = this.#replicator;
+    this.absence = undefined;
+    // The only member of a cluster has nowhere to send its clients, and they must see the reason.
+    if (withdrawn.reason === DATA_LOST && machine.cluster.members().length === 1) return;
+    this.#refuse(new CannotServe(withdrawn.reason.code, withdrawn.reason.message));
+  }
+
+  #refuse(refusal: CannotServe): void {
+    this.refusal = refusal;
+    this.#replicator.proposals.refuseHeld(refusal, () => true);
+    this.#replicator.reads.refuseWaiting(refusal, () => true);
+    for (const listener of [...this.#listeners]) listener(refusal);
+  }
+}

@@ -1,0 +1,46 @@
+import type { ErrorKind, Trouble } from "../../api/condition.ts";
+import { errors } from "../../api/errors.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import type { Resignation } from "./cluster/resignation.ts";
+import type { Upkeep } from "./upkeep/upkeep.ts";
+
+/** What the RPC Status tells about this member, under the same names. src/server/services/maintenance.ts adds versions and alarms. */
+export interface MemberStatus {
+  readonly leader: bigint;
+  readonly isLearner: boolean;
+  readonly raftTerm: number;
+  readonly raftIndex: number;
+  readonly raftAppliedIndex: number;
+  readonly dbSize: number;
+  readonly dbSizeInUse: number;
+  readonly dbSizeQuota: number;
+  readonly errors: readonly string[];
+}
+
+export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Resignation): MemberStatus {
+  const { leader, term, commit } = replicator.status();
+  const { config, machine, memberId, backend } = replicator;
+  const size = backend.size();
+  return {
+    leader,
+    isLearner: (machine.cluster.member(memberId)?.role ?? "voter") !== "voter",
+    raftTerm: term,
+    raftIndex: commit,
+    raftAppliedIndex: machine.appliedIndex,
+    dbSize: size.total,
+    dbSizeInUse: size.inUse,
+    dbSizeQuota: config.reportedQuotaBytes,
+    errors: [
+      ...(replicator.withdrawn.aborted ? [replicator.withdrawn.reason.message] : []),
+      ...(leader === 0n ? [errors.noLeader.message] : []),
+      ...troublesOf(upkeep, resignation).map(({ text }) => `etcdserver: ${text}`),
+    ],
+  };
+}
+
+export function troublesOf({ quota: { memoryShortage } }: Upkeep, { reason }: Resignation): Trouble<ErrorKind>[] {
+  const troubles: Trouble<ErrorKind>[] = [];
+  if (memoryShortage !== undefined) troubles.push({ kind: "out-of-memory", text: memoryShortage });
+  if (reason !== undefined) troubles.push({ kind: "resigned", text: reason });
+  return troubles;
+}

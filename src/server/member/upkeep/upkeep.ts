@@ -1,0 +1,263 @@
+import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
+import { hashCompaction, hashKv, hashStore } from "../../../../storage/mvcc-walk.ts";
+import type { Env } from "../../../platform/env.ts";
+import type { Distribution } from "../../../platform/metrics/distribution.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
+import type { NospaceNote } from "../../datadir/files/markers.ts";
+import type { Part } from "../../replication/part.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import { Databases } from "../../replication/snapshots/databases.ts";
+import { alarmProposal } from "../../state/alarms.ts";
+import type { Command } from "../../state/command.ts";
+import { AutoCompaction } from "./auto-compaction.ts";
+import { Compactor } from "./compactor.ts";
+import { CorruptionAlarm } from "./corruption-alarm.ts";
+import { CorruptionCheck } from "./corruption-check.ts";
+import { Defragmenter } from "./defragmenter.ts";
+import { HistoryLimit } from "./history-limit.ts";
+import { KvHashes } from "./kv-hashes.ts";
+import { MemoryQuota } from "./memory-quota.ts";
+import { NospaceAlarm } from "./nospace-alarm.ts";
+import { Quota } from "./quota.ts";
+import { positionOf } from "./store-comparison.ts";
+
+export interface UpkeepDeps {
+  /** The clock of automatic compaction. */
+  readonly clock: Env;
+  /** Heap limit of this process. */
+  readonly heapBytes: number;
+  readonly nospaceNote: NospaceNote;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** Maintains the store: quotas, compaction, comparison with other members, and backups. */
+export class Upkeep implements Part {
+  readonly corruptionAlarm: CorruptionAlarm;
+  readonly defragmenter: Defragmenter;
+  readonly hashes: KvHashes;
+  readonly databases: Databases;
+  readonly memory: MemoryQuota;
+  readonly historyLimit: HistoryLimit;
+  readonly quota: Quota;
+  readonly corruptionCheck: CorruptionCheck;
+  readonly #replicator: Replicator;
+  readonly #nospaceAlarm: NospaceAlarm;
+  readonly #compactor: Compactor;
+  readonly #autoCompaction: AutoCompaction;
+  #compactRevision: number;
+
+  constructor(replicator: Replicator, { clock, heapBytes, nospaceNote, onFatal }: UpkeepDeps) {
+    const { config, log, memberId, machine, backend, proposals } = replicator;
+    const { mvcc, alarms, leases } = machine;
+    const common = commonDeps(replicator);
+    this.#replicator = replicator;
+    this.#compactRevision = mvcc.compactRevision;
+    this.corruptionAlarm = new CorruptionAlarm(log, memberId, alarms);
+    this.databases = new Databases({ ...common, machine });
+    this.hashes = createHashes(replicator);
+    this.defragmenter = createDefragmenter(replicator, () => this.#compactor.finished());
+    this.#compactor = this.#createCompactor(onFatal);
+    const stateBytes = (): number => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes;
+    const knownBytes = (): number => backend.inUseBytes + backend.stagedBytes;
+    this.memory = new MemoryQuota(heapBytes, { stateBytes, pendingBytes: () => proposals.heapBytes });
+    this.#nospaceAlarm = new NospaceAlarm({ ...common, note: nospaceNote, autoDisarm: config.autoDisarmNospace });
+    this.historyLimit = this.#createHistoryLimit(knownBytes, stateBytes);
+    this.quota = new Quota({
+      ...common,
+      alarm: this.#nospaceAlarm,
+      memory: this.memory,
+      knownBytes,
+      pendingBytes: () => proposals.bytes + proposals.copiedBytes,
+      history: mvcc,
+      historyLimit: this.historyLimit,
+      defragmenter: this.defragmenter,
+    });
+    this.#autoCompaction = new AutoCompaction({
+      ...common,
+      env: clock,
+      scope: replicator.scope.child(clock),
+      config: config.autoCompaction,
+      currentRevision: () => mvcc.currentRevision,
+      compactRevision: () => mvcc.compactRevision,
+    });
+    this.corruptionCheck = new CorruptionCheck({
+      ...common,
+      electionMs: replicator.electionMs,
+      position: () => positionOf(machine),
+      finishedCompaction: () =>
+        mvcc.compactRevision > 0 && mvcc.pendingCompaction === undefined ? mvcc.compactRevision : undefined,
+      hashKv: (revision, isFresh) => this.hashes.ask(revision, isFresh),
+      storedHashes: () => this.hashes.stored,
+      checkMs: config.corruptCheckMs,
+      compactionCheckMs: config.compactHashCheckMs,
+    });
+  }
+
+  #createHistoryLimit(knownBytes: () => number, stateBytes: () => number): HistoryLimit {
+    const { config, memberId, machine, backend } = this.#replicator;
+    return new HistoryLimit({
+      ...commonDeps(this.#replicator),
+      isEnabled: config.compactsBeforeQuota,
+      quotas: { disk: config.quotaBytes ?? Number.POSITIVE_INFINITY, memory: this.memory.quotaBytes },
+      usedBytes: (quota) => (quota === "disk" ? knownBytes() : stateBytes()),
+      droppedBytes: () => backend.droppedBytes,
+      mvcc: machine.mvcc,
+      mayCompact: () =>
+        machine.cluster.member(memberId)?.role !== "replica" && !machine.alarms.isActive(AlarmType.CORRUPT, memberId),
+      hasOwnAlarm: () => this.#nospaceAlarm.mayClearOwn,
+      isRemoving: () => this.#compactor.isRemoving,
+    });
+  }
+
+  #createCompactor(onFatal: UpkeepDeps["onFatal"]): Compactor {
+    const { config, env, scope, log, observer, machine } = this.#replicator;
+    return new Compactor({
+      env,
+      scope,
+      mvcc: machine.mvcc,
+      batchKeys: config.compactionBatchKeys,
+      pauseMs: config.compactionPauseMs,
+      storeHash: (target, previous) => this.hashes.store(target, previous),
+      onStaged: (ms) => {
+        observer.compactionSlices.observe(ms);
+        this.#replicator.staged();
+      },
+      onFinished: (revision, ms) => {
+        observer.compactions.observe(ms);
+        observer.compactedAt = env.wallClock();
+        log.info({ "compact-revision": revision, took: `${Math.round(ms)}ms` }, "finished scheduled compaction");
+        this.defragmenter.consider();
+      },
+      onFatal,
+    });
+  }
+
+  start(): void {
+    this.#compactor.resume();
+    this.defragmenter.consider();
+    this.quota.observe();
+    this.historyLimit.observe();
+    this.#autoCompaction.start();
+    this.corruptionCheck.start();
+  }
+
+  applied(): void {
+    const { compactRevision } = this.#replicator.machine.mvcc;
+    if (compactRevision !== this.#compactRevision) {
+      this.#compactor.accepted(compactRevision, this.#compactRevision);
+      this.#compactRevision = compactRevision;
+    }
+    this.memory.check();
+    this.corruptionAlarm.applied();
+    this.quota.observe();
+    this.historyLimit.observe();
+  }
+
+  /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */
+  get holdsApply(): boolean {
+    return this.#compactor.isRemoving && this.memory.share > this.#replicator.config.limits.holdApplyShare;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([
+      this.#nospaceAlarm.settled(),
+      this.hashes.settled(),
+      this.databases.stop(),
+      this.#compactor.stop(),
+    ]);
+  }
+
+  /** Stops the removal of compacted revisions, which continues after the next start. */
+  stopCompacting(): void {
+    // Not awaited, because the compactor may wait for a hash. The end of the scope aborts that hash.
+    void this.#compactor.stop();
+  }
+
+  /** Whether a command of this cost may be proposed at once. */
+  hasRoom(costBytes: number): boolean {
+    return costBytes === 0 || this.quota.hasRoom(costBytes);
+  }
+
+  /** Called before the caller of an applied command gets its response. Rejects if the store is full. */
+  acceptance(costBytes: number): Promise<void> | undefined {
+    return costBytes === 0 || this.quota.isWithin ? undefined : this.quota.applied();
+  }
+
+  /**
+   * Resolves when compactions have removed their rows from the disk. If the store is full, also waits until new writes
+   * can use their space.
+   */
+  async compacted(): Promise<void> {
+    await this.#compactor.finished();
+    await this.#replicator.flushed();
+    if (!this.quota.isWithin) await this.defragmenter.idle();
+  }
+}
+
+/** What several components need of the replicator. */
+function commonDeps(replicator: Replicator) {
+  const { config, env, log, observer, memberId, machine, backend, transport } = replicator;
+  return {
+    env,
+    scope: replicator.scope,
+    log,
+    observer,
+    memberId,
+    backend,
+    transport,
+    alarms: machine.alarms,
+    cluster: machine.cluster,
+    limits: config.limits,
+    quotaBytes: config.quotaBytes,
+    requestTimeoutMs: requestTimeoutMs(config),
+    isLeader: () => replicator.isLeader,
+    flushed: () => replicator.flushed(),
+    caughtUp: () => replicator.reads.sharedBarrier(),
+    propose: (command: Command) =>
+      replicator.propose(command.alarm ? { alarm: alarmProposal(command.alarm, machine.cluster) } : command),
+  };
+}
+
+function createHashes({ config, env, scope, machine, backend, observer }: Replicator): KvHashes {
+  const { mvcc } = machine;
+  const timed = async (times: Distribution, hash: () => Promise<number>): Promise<number> => {
+    const startedAt = env.now();
+    const result = await hash();
+    times.observe((env.now() - startedAt) / 1_000);
+    return result;
+  };
+  return new KvHashes({
+    scope,
+    mvcc,
+    hash: (revision, compactRevision, signal) =>
+      timed(observer.revisionHashes, () => hashKv(backend, mvcc, revision, compactRevision, signal)),
+    hashCompaction: (target, previous, signal) => hashCompaction(backend, mvcc, target, previous, signal),
+    hashStore: async (signal) => {
+      const rows = backend.snapshot();
+      return await timed(observer.storeHashes, () => hashStore(rows, signal)).finally(() => rows.close());
+    },
+    maxPending: config.limits.pendingHashes,
+  });
+}
+
+function createDefragmenter(replicator: Replicator, removed: () => Promise<void>): Defragmenter {
+  const { env, machine, backend, observer } = replicator;
+  return new Defragmenter({
+    ...commonDeps(replicator),
+    size: () => backend.size(),
+    hasSnapshots: () => backend.hasSnapshots,
+    droppedBytes: () => backend.droppedBytes,
+    isNospace: () => machine.alarms.isActive(AlarmType.NOSPACE, replicator.memberId),
+    removed,
+    defragment: async (minShare) => {
+      const startedAt = env.now();
+      observer.runningDefragmentations++;
+      try {
+        await backend.defragment({ minShare, flushed: () => replicator.flushed() });
+        observer.defragmentations.observe((env.now() - startedAt) / 1_000);
+      } finally {
+        observer.runningDefragmentations--;
+      }
+    },
+  });
+}

@@ -1,0 +1,184 @@
+import type { RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../proto/generated/services.ts";
+import { GO_CLIENT_VERSION, READS_REFUSALS, stoppedBeforeStart } from "../../api/errors.ts";
+import type { AnyHandler, CallContext, Rpc, StreamHandler, UnaryHandler } from "../../api/rpc.ts";
+import type { Server } from "../member/server.ts";
+import { requiresLeader } from "./leader-guard.ts";
+import type { ServiceOptions } from "./options.ts";
+import { RepeatedCalls } from "./repeated-calls.ts";
+import { needsCluster } from "./service-guard.ts";
+import { refuseStream, StreamLife } from "./stream-call.ts";
+
+/** How often a client sends a call that is refused. Quorate's library goes on until its deadline. */
+const ATTEMPTS = { go: 100, grpc: 2 };
+/**
+ * The longest pause of a client before its next attempt, with a round trip to another continent. The Go client's keep-alive streams come
+ * back later, and so always count as new.
+ */
+const GAP_MS = { go: 450, library: 1_350 };
+/** gRPC for Go does not keep a larger request for a second attempt. */
+const REPEATED_BYTES = 250_000;
+/** A client that brings a call back for so long has no other member. */
+const STRANDED_MS = 1_500;
+
+/** A call that arrives during an absence. */
+interface Arrival {
+  readonly context: CallContext;
+  readonly rpc: Rpc<unknown, unknown>;
+  readonly request: unknown;
+  serve(): void;
+  fail(error: unknown): void;
+}
+
+const isGoClient = (context: CallContext): boolean => context.metadata(GO_CLIENT_VERSION) !== undefined;
+
+/** Whether the client repeats refused calls and resumes ended streams, without an error for its program. */
+const repeatsOften = (context: CallContext): boolean =>
+  isGoClient(context) || context.metadata(READS_REFUSALS) !== undefined;
+
+/** Whether only gRPC itself repeats the call, at the next member. That is so for jetcd, etcd's gRPC proxy and the Go client's range streams. */
+const repeatsOnce = (context: CallContext, { path }: Rpc<unknown, unknown>): boolean =>
+  isGoClient(context) ? path === rpcs.KVRangeStream.path : /grpc-(go|java)/.test(context.metadata("user-agent") ?? "");
+
+/**
+ * While the member is stuck (service-check.ts), it sends away the calls that their clients repeat. All other calls wait, as with etcd.
+ *
+ * The member cannot know whether another member serves the client, so a refusal must not harm a client without one:
+ * - The connection stays open.
+ * - A call waits before its refusal, so that all its attempts together last about as long as it would have waited. A call with many attempts
+ *   waits only when it comes back.
+ * - A watch that keeps coming back is served for a request timeout. So is a call that requires a leader, because it must learn if there is none (W-15).
+ * - As soon as the member makes progress again, it serves every call that waits or comes back.
+ */
+export function guardAbsence(
+  { service, access }: Pick<Server, "service" | "access">,
+  { env, stopping, requestTimeoutMs }: ServiceOptions,
+  handlers: readonly AnyHandler[],
+): AnyHandler[] {
+  const repeats = { go: new RepeatedCalls(env, GAP_MS.go), library: new RepeatedCalls(env, GAP_MS.library) };
+  const pauseMs = requestTimeoutMs / ATTEMPTS.go;
+
+  /** Decides on a call of a client that repeats often. "pause" refuses it after a moment. */
+  const decide = (context: CallContext, rpc: Rpc<unknown, unknown>, request?: unknown) => {
+    const isStuck = service.absence?.isStuck === true;
+    // Only the Go client returns to a member without being sent away by another.
+    if (!isStuck && !isGoClient(context)) return "serve";
+    const sinceMs = repeats[isGoClient(context) ? "go" : "library"].add(context, rpc, request);
+    if (sinceMs === undefined) return "refuse";
+    const isStranded = sinceMs >= STRANDED_MS && (rpc.path === rpcs.WatchWatch.path || requiresLeader(context));
+    return isStranded || !isStuck ? "serve" : "pause";
+  };
+
+  /** Serves the call as soon as the member makes progress. Throws the refusal if that has not happened by `until`. */
+  const hold = (call: Arrival, until: number): void => {
+    call.context.signal.throwIfAborted();
+    if (stopping.aborted) throw stoppedBeforeStart;
+    if (service.refusal !== undefined) throw service.refusal;
+    const { absence } = service;
+    const leftMs = until - env.now();
+    if (!absence?.isStuck) call.serve();
+    else if (leftMs <= 0) throw absence.error;
+    else env.setTimer(() => continueHold(call, until), Math.ceil(Math.min(pauseMs, leftMs)));
+  };
+  const continueHold = (call: Arrival, until: number): void => {
+    try {
+      hold(call, until);
+    } catch (error) {
+      call.fail(error);
+    }
+  };
+
+  /** A call with the token of a recent login has to wait for that entry, even if it needs nothing else from the cluster. */
+  const isAffected = (context: CallContext, wouldWait: boolean): boolean => wouldWait || access.lacksLogin(context);
+
+  const admit = (call: Arrival): void => {
+    const { context, rpc, request } = call;
+    if (repeatsOnce(context, rpc)) {
+      const leftMs = Math.min(requestTimeoutMs, (context.deadline ?? Number.POSITIVE_INFINITY) - env.now());
+      if (rpc.request.size(request) > REPEATED_BYTES) call.serve();
+      else hold(call, env.now() + leftMs / ATTEMPTS.grpc);
+      return;
+    }
+    const decision = repeatsOften(context) ? decide(context, rpc, request) : "serve";
+    if (decision === "refuse") throw service.absence?.error;
+    if (decision === "pause") hold(call, env.now() + pauseMs);
+    else call.serve();
+  };
+
+  const guardUnary = (handler: UnaryHandler): AnyHandler => {
+    const { rpc } = handler;
+    // A call of these services has several steps. It cannot be refused after the first.
+    const hasOneStep = !/^v3(lock|election)pb\./.test(rpc.service);
+    return {
+      ...handler,
+      handle(request, context, reply) {
+        context.isMovable = hasOneStep && repeatsOften(context);
+        if (service.absence === undefined || !isAffected(context, needsCluster(rpc.path, request)))
+          handler.handle(request, context, reply);
+        else {
+          const serve = (): void => handler.handle(request, context, reply);
+          admit({ context, rpc, request, serve, fail: (error) => reply.fail(error) });
+        }
+      },
+    };
+  };
+
+  const guardRangeStream = (handler: StreamHandler): AnyHandler => ({
+    ...handler,
+    open(responses, context) {
+      context.isMovable = repeatsOften(context) && !isGoClient(context);
+      const receiver = handler.open(responses, context);
+      const fail = (error: unknown): void => responses.end(error as Error);
+      return {
+        request(request: RangeRequest) {
+          const serve = (): void => receiver.request(request);
+          if (service.absence === undefined || !isAffected(context, !request.serializable)) serve();
+          else admit({ context, rpc: handler.rpc, request, serve, fail });
+        },
+        halfClosed: () => receiver.halfClosed(),
+        drained: () => receiver.drained(),
+        closed: () => receiver.closed(),
+      };
+    },
+  });
+
+  /**
+   * For watches and renewals. A stream that is not refused at once is opened, and ended later if the member is still stuck. That holds
+   * for a stranded watch too, because a client that opens many streams can be mistaken for a stranded one.
+   */
+  const guardResumable = (handler: StreamHandler): AnyHandler => {
+    const isWatch = handler.rpc.path === rpcs.WatchWatch.path;
+    const absenceFor = (context: CallContext) => {
+      const { absence } = service;
+      return absence && isAffected(context, isWatch || !absence.forwardsRenewals) ? absence : undefined;
+    };
+    return {
+      ...handler,
+      open(responses, context) {
+        if (!repeatsOften(context)) return handler.open(responses, context);
+        const absence = absenceFor(context);
+        const decision = absence && decide(context, handler.rpc);
+        if (absence && decision === "refuse") return refuseStream(responses, absence.error);
+        const receiver = handler.open(responses, context);
+        const endIfStuck = (): void => {
+          const now = absenceFor(context);
+          if (now?.isStuck) life.interrupt(responses, now.error);
+        };
+        const timer = absence && env.setTimer(endIfStuck, decision === "pause" ? pauseMs : requestTimeoutMs);
+        const unsubscribe = service.onSendAway(endIfStuck);
+        const life = new StreamLife(() => {
+          timer?.cancel();
+          unsubscribe();
+        });
+        return life.wrap(receiver);
+      },
+    };
+  };
+
+  return handlers.map((handler) => {
+    const { path } = handler.rpc;
+    if (handler.kind === "unary") return guardUnary(handler);
+    if (path === rpcs.WatchWatch.path || path === rpcs.LeaseLeaseKeepAlive.path) return guardResumable(handler);
+    return path === rpcs.KVRangeStream.path ? guardRangeStream(handler) : handler;
+  });
+}

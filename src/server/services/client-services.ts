@@ -1,0 +1,44 @@
+import type { AnyHandler } from "../../api/rpc.ts";
+import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
+import type { Server } from "../member/server.ts";
+import { guardAbsence } from "./absence-guard.ts";
+import { guardAccess } from "./access-guard.ts";
+import { guardAudit } from "./audit-guard.ts";
+import { authService } from "./auth.ts";
+import { clusterService } from "./cluster.ts";
+import { electionService } from "./election.ts";
+import { guardHandlers } from "./guard.ts";
+import { healthService } from "./health.ts";
+import { kvService } from "./kv.ts";
+import { leaseService } from "./lease.ts";
+import { lockService } from "./lock.ts";
+import { maintenanceService } from "./maintenance.ts";
+import type { ServiceOptions } from "./options.ts";
+import { guardService } from "./service-guard.ts";
+import { guardTxnSize } from "./txn-guard.ts";
+import { withUsage } from "./usage/usage.ts";
+import { watchService } from "./watch.ts";
+import { guardWithdrawal } from "./withdrawal-guard.ts";
+
+/** All gRPC methods that a member serves. */
+export function clientServices(server: Server, options: ServiceOptions): readonly AnyHandler[] {
+  const { accounting, shares = LARGEST_SHARES } = options;
+  const services = [
+    ...kvService(server, options),
+    ...watchService(server, options),
+    ...leaseService(server, options),
+    ...clusterService(server),
+    ...maintenanceService(server, options),
+    ...authService(server),
+    ...lockService(server, options),
+    ...electionService(server, options),
+    ...healthService(),
+  ];
+  const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
+  const guarded = guardTxnSize(
+    guardService(server, guardAbsence(server, options, guardHandlers(server, options, handlers))),
+    shares.txnOperations,
+    (call) => server.state.auth.isEnabled && server.access.nameOf(call) === "",
+  );
+  return guardAudit(server, guardWithdrawal(server, guarded, handlers));
+}

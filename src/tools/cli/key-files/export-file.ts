@@ -1,0 +1,40 @@
+/** The file that `quorate dump` and the console's export write. */
+import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
+import { keyBytes } from "../../../client/key-range.ts";
+
+export type PairPages = AsyncIterable<readonly KeyValue[]>;
+
+/** Chooses and counts the keys of an export. A key with a lease, such as a lock, belongs to a running program. */
+export class ExportedKeys {
+  readonly #withLeased: boolean;
+  exported = 0;
+  skipped = 0;
+
+  constructor(withLeased: boolean) {
+    this.#withLeased = withLeased;
+  }
+
+  async *of(pages: PairPages): PairPages {
+    for await (const page of pages) {
+      const pairs = page.filter(({ lease }) => this.#withLeased || lease === 0n);
+      this.exported += pairs.length;
+      this.skipped += page.length - pairs.length;
+      yield pairs;
+    }
+  }
+}
+
+/** Has the form of `etcdctl get -w json`, with a line for each key. */
+export async function* jsonExport(pages: PairPages, revision: number): AsyncGenerator<string> {
+  let count = 0;
+  yield `{"header":{"revision":${revision}},"kvs":[`;
+  for await (const pairs of pages) {
+    const lines = pairs.map(({ key, value, createRevision, modRevision, version, lease }) => {
+      const data = `"key":"${keyBytes(key).toString("base64")}","value":"${Buffer.from(value).toString("base64")}"`;
+      const numbers = `"create_revision":${createRevision},"mod_revision":${modRevision},"version":${version}`;
+      return `${count++ === 0 ? "" : ","}\n{${data},${numbers}${lease === 0n ? "" : `,"lease":${lease}`}}`;
+    });
+    yield lines.join("");
+  }
+  yield `\n],"count":${count}}\n`;
+}

@@ -1,0 +1,130 @@
+import * as v from "valibot";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { keyText } from "../../../client/key-range.ts";
+import { isDenied } from "../../../client/request-error.ts";
+import { pause } from "../../../platform/abortable.ts";
+import { keysText } from "../../cli/count-text.ts";
+import { isRequestError } from "../../cli/etcdctl/failure.ts";
+import { ExportedKeys, jsonExport } from "../../cli/key-files/export-file.ts";
+import { checkPuts, writePuts } from "../../cli/key-files/import-batch.ts";
+import { pagesOf } from "../../cli/key-space/range-reader.ts";
+import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
+import { measureSpace } from "../../cli/key-space/space.ts";
+import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
+import { csvExport } from "./csv-export.ts";
+import { firstPairs } from "./first-pairs.ts";
+import { KeyIndex, type Overview } from "./key-index.ts";
+
+const SMALL_BYTES = 4_000_000;
+const MOST_VIEWS = 64;
+const MOST_PUTS = 128;
+const SHORTEST_PAUSE_MS = 200;
+const LONGEST_PAUSE_MS = 2_000;
+/** A search reads all names, so it is repeated only after this many times its duration. */
+const SEARCH_REST = 10;
+/** Deleting a million keys is one request. */
+const DELETE_MS = 120_000;
+/** A prefix that others write to could never be deleted if its count had to stay the same. */
+const TOLERATED_GROWTH = 1.01;
+
+const filled = v.pipe(bytes, v.nonEmpty("must not be empty"));
+const short = (most: number) => v.pipe(bytes, v.maxLength(most, `must not be longer than ${most} bytes`));
+const separator = short(32);
+const put = {
+  key: filled,
+  value: v.pipe(
+    v.string(),
+    v.check((text) => text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text), "must be in base64"),
+    v.transform((text): Uint8Array => Buffer.from(text, "base64")),
+  ),
+};
+const batchOf = <Put extends v.GenericSchema<unknown, { key: string }>>(schema: Put) =>
+  v.pipe(v.array(schema), v.minLength(1), v.maxLength(MOST_PUTS));
+
+export const keyRoutes = {
+  tree: stream(
+    { separator, views: v.pipe(v.array(v.strictObject({ prefix: bytes, from: bytes })), v.maxLength(MOST_VIEWS)) },
+    (cluster, { separator, views }, signal) =>
+      changesOf(() => cluster.kept(KeyIndex).tree(separator, views, signal), 0, signal),
+  ),
+
+  search: stream({ text: v.pipe(short(1_000), v.nonEmpty()), from: bytes }, (cluster, { text, from }, signal) =>
+    changesOf(() => cluster.kept(KeyIndex).search(text, from, signal), SEARCH_REST, signal),
+  ),
+
+  firstPairs: route({ prefix: bytes }, (cluster, { prefix }, signal) => firstPairs(cluster, prefix, signal)),
+
+  /** Asks the cluster, not the index. Fails unless the user may read all of the prefix. */
+  count: route({ prefix: bytes }, ({ connection }, { prefix }, signal) =>
+    countKeys(connection, [prefixRange(prefix)], { signal }),
+  ),
+
+  /** `announced` is the count that the user has seen. */
+  deletePrefix: route(
+    { prefix: filled, announced: integer() },
+    async ({ connection }, { prefix, announced }, signal) => {
+      const range = prefixRange(prefix);
+      const count = await countKeys(connection, [range], { signal });
+      if (count > TOLERATED_GROWTH * announced) {
+        throw new Refusal(`The prefix now has ${count} keys, not ${announced}. Nothing was deleted. Check them first.`);
+      }
+      return (await connection.call(rpcs.KVDeleteRange, range, { signal, timeoutMs: DELETE_MS })).deleted;
+    },
+  ),
+
+  create: route(put, async ({ connection }, pair, signal) => {
+    const taken = await writePuts(connection, [{ ...pair, modRevision: 0 }], signal);
+    if (taken.length > 0) throw new Refusal("This key exists already. Choose another name, or edit that key.");
+  }),
+
+  checkImport: route({ puts: batchOf(v.strictObject(put)) }, ({ connection }, { puts }, signal) =>
+    checkPuts(connection, puts, signal),
+  ),
+
+  import: route(
+    { puts: batchOf(v.strictObject({ ...put, modRevision: integer() })) },
+    ({ connection }, { puts }, signal) => writePuts(connection, puts, signal),
+  ),
+
+  export: download(
+    { prefix: bytes, format: v.picklist(["json", "csv"]), withLeased: v.optional(v.boolean(), false) },
+    async (cluster, { prefix, format, withLeased }, signal) => {
+      const ranges = await readableRanges(cluster, prefix, signal);
+      const revision = await latestRevision(cluster.connection, ranges, { signal });
+      const keys = new ExportedKeys(withLeased);
+      const pages = keys.of(pagesOf(cluster.connection, ranges, { revision, signal }));
+      return {
+        name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
+        body: format === "json" ? jsonExport(pages, revision) : csvExport(pages),
+        note: () => (keys.skipped > 0 ? `Skipped ${keysText(keys.skipped)} with a lease.` : undefined),
+      };
+    },
+  ),
+
+  /** Whether the store is so small that the page may measure it without a request. False if the user may not read the size. */
+  isSmall: route({}, async ({ connection }, _, signal) => {
+    try {
+      return (await connection.call(rpcs.MaintenanceStatus, {}, { signal, isRepeatable: true })).dbSize <= SMALL_BYTES;
+    } catch (error) {
+      if (isRequestError(error) && isDenied(error)) return false;
+      throw error;
+    }
+  }),
+
+  space: stream({ prefix: bytes, separator }, (cluster, request, signal) =>
+    measureSpace(cluster, { ...request, rows: 20 }, signal),
+  ),
+};
+
+/** Yields the overview, and again whenever it differs. */
+async function* changesOf(read: () => Promise<Overview>, rest: number, signal: AbortSignal): AsyncGenerator<Overview> {
+  for (let last = ""; ; ) {
+    const startedAt = performance.now();
+    const overview = await read();
+    const tookMs = performance.now() - startedAt;
+    const text = JSON.stringify(overview);
+    if (text !== last) yield overview;
+    last = text;
+    await pause(Math.min(SHORTEST_PAUSE_MS + rest * tookMs, LONGEST_PAUSE_MS), signal);
+  }
+}

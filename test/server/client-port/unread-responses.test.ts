@@ -1,0 +1,69 @@
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { claimRoom, noRoom } from "../../../src/api/response-room.ts";
+import { UnreadResponses } from "../../../src/server/client-port/unread-responses.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
+import { silent } from "../../support/silent-logger.ts";
+
+const MIB = 2 ** 20;
+
+/** Has room for four responses of 1 MiB, one for each connection. */
+function member() {
+  const env = new FakeEnv();
+  const unread = new UnreadResponses(env, silent, () => 4 * MIB);
+  const sent: string[] = [];
+  const closed: string[] = [];
+  const connect = (name: string) => {
+    const room = unread.open(name, () => {
+      closed.push(name);
+      room.count(-MIB);
+    });
+    const send = async (signal = new AbortController().signal): Promise<void> => {
+      await claimRoom({ room, signal }, MIB);
+      room.count(MIB);
+      sent.push(name);
+    };
+    return { room, send };
+  };
+  return { env, sent, closed, connect };
+}
+
+test("a connection that does not read delays only its own large responses, which fail after a minute", async () => {
+  const { env, sent, closed, connect } = member();
+  const [slow, other] = [connect("slow"), connect("other")];
+  const gone = new AbortController();
+  const results = Promise.allSettled([slow.send(), slow.send(gone.signal), slow.send(), other.send()]);
+  await env.settle();
+  expect(sent).toEqual(["slow", "other"]);
+  expect(slow.room.claim(100)).toBe(true);
+  gone.abort("gone");
+  await env.advance(60_000);
+  expect(await results).toMatchObject([{}, { reason: "gone" }, { reason: noRoom }, {}]);
+  expect(closed).toEqual([]);
+});
+
+test("connections take turns when the room is full", async () => {
+  const { env, sent, connect } = member();
+  const clients = new Map([..."abcdef"].map((name) => [name, connect(name)]));
+  for (const { send } of [...clients.values(), ...clients.values()]) void send();
+  // As in Node, the promises of this turn settle before the next turn.
+  await setImmediate();
+  for (let read = 0; read <= 8; read++) {
+    await env.settle();
+    expect(sent.length).toBe(4 + read);
+    clients.get(sent[read] as string)?.room.count(-MIB);
+  }
+  expect(sent.join("")).toBe("abcdefabcdef");
+});
+
+test("stalled connections are closed only when others wait, and one that reads stays", async () => {
+  const { env, sent, closed, connect } = member();
+  const reading = connect("reading");
+  for (const { send } of [...[..."abc"].map(connect), reading]) void send();
+  await env.advance(10_000);
+  expect(closed).toEqual([]);
+  for (const bytes of [-MIB / 2, MIB / 2]) reading.room.count(bytes);
+  void connect("late").send();
+  await env.advance(1_000);
+  expect([closed, sent.at(-1)]).toEqual([["c"], "late"]);
+});

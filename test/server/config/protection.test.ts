@@ -1,0 +1,120 @@
+import { expect, test } from "vitest";
+import { openGaps, refuseUnprotectedFounding } from "../../../src/server/config/protection.ts";
+import { config } from "./parse.ts";
+
+/** `line` has variables and flags, as in a shell. */
+function gapsOf(line: string, file?: string) {
+  const words = line.split(" ").filter((word) => word !== "");
+  const env = Object.fromEntries(words.filter((word) => !word.startsWith("-")).map((word) => word.split("=")));
+  const flags = words.filter((word) => word.startsWith("-"));
+  return config([...flags, file ? "--config-file=f" : "--advertise-client-urls=http://a:1"], env, file).protectionGaps;
+}
+
+const HTTPS = "--cert-file=c --key-file=k --listen-client-urls=https://0.0.0.0:1";
+const OPEN = "--listen-client-urls=http://0.0.0.0:1";
+const SECTION = "client-transport-security:\n  cert-file: c\n  key-file: k\n";
+const FILE = `listen-client-urls: https://0.0.0.0:1\n${SECTION}`;
+
+test.each<[string, string, string?]>([
+  ["ETCD_ROOT_PASSWORD is empty", "ETCD_ROOT_PASSWORD="],
+  ["ETCD_ROOT_PASSWORD_FILE is empty", "ETCD_ROOT_PASSWORD_FILE=", FILE],
+  ["--root-password-file is empty", "--root-password-file="],
+  ["root-password-file in f is empty", "", "root-password-file:"],
+  ["ALLOW_NONE_AUTHENTICATION is not yes", "ALLOW_NONE_AUTHENTICATION=no"],
+  ["ETCD_ROOT_PASWORD is ignored", "ETCD_ROOT_PASWORD=sesame"],
+  ["ECTD_ROOT_PASSWORD is ignored", "ECTD_ROOT_PASSWORD=sesame"],
+  ["etcd_root_password is ignored", "etcd_root_password=sesame", FILE],
+  ["QUORATE_CLIENT_CERT_AUTH is ignored", `${HTTPS} QUORATE_CLIENT_CERT_AUTH=true`],
+  ["ALLOW_NONE_AUTHENTICATION is not yes", "ALLOW_NONE_AUTHENTICATON=no"],
+  ["ETCD_ROOT_PASSWORD in f is ignored", "", "ETCD_ROOT_PASSWORD: sesame"],
+  ["--trusted-ca-file is not in effect", "", `${FILE}client-transport-security.trusted-ca-file: ca`],
+  ["a colon and a space", "", "client-transport-security: {trusted-ca-file:sesame}"],
+  ["root-password in f is ignored", "", "root-password: sesame"],
+  ["--client-cert-auth needs TLS", "--client-cert-auth"],
+  ["--cert-file needs TLS", "--cert-file=c --key-file=k"],
+  ["ETCD_PEER_TRUSTED_CA_FILE needs TLS", "ETCD_PEER_TRUSTED_CA_FILE=ca"],
+  ["http://0.0.0.0:2 needs none", `${HTTPS},http://0.0.0.0:2 --trusted-ca-file=ca`],
+  ["http://0.0.0.0:3 needs none", `${HTTPS} --listen-client-http-urls=http://0.0.0.0:3 --client-cert-auth`],
+  ["--client-crl-file keeps nobody out", `${HTTPS} --client-crl-file=l`],
+  ["the archive is not encrypted", "--archive=file:///a ETCD_ARCHIVE_RECIPIENT="],
+  ["--archive-read-only is not in effect", "--archive=file:///a ETCD_ARCHIVE_READONLY=true"],
+  ["--client-cert-auth is ignored", "--client-cert-auth", FILE],
+  ["ETCD_AUDIT_LOG is ignored", "ETCD_AUDIT_LOG=a", FILE],
+  ["--peer-trusted-ca-file is not in effect", "ETCD_PEER_TRUSTED_CA_FILE=ca", `${FILE}  trusted-ca-file: ca`],
+  ["client_cert_auth of client-transport-security", "", `${FILE}  client_cert_auth: yes`],
+  ["--trusted-ca-file is not in effect", "", `${FILE}  trsuted-ca-file: ca`],
+  ["--tls-min-version is not in effect", "", `${FILE}  tls-min-version: TLS1.3`],
+  ["allowed-cn in f is ignored", "", `${FILE}  trusted-ca-file: ca\nallowed-cn: [a]`],
+  ["--peer-cert-file is not in effect", "", `${FILE}peer-transport-securty: {cert-file: c}`],
+  ["a later key with the same name", "", `${FILE}  client-cert-auth: true\n${SECTION}`],
+  ["the merge key", "", `${FILE}  client-cert-auth: true\n  <<: {client-cert-auth: false}`],
+  ["client-cert-auth in f is ignored", "", `client-cert-auth: true\n${FILE}  client-cert-auth: false`],
+  ["ETCD_CFG_CLIENT_CERT_AUTH is ignored, because only Bitnami's", `${HTTPS} ETCD_CFG_CLIENT_CERT_AUTH=true`],
+  ["--cert-file is not in effect", "ETCD_CFG_CERT_FILE=c"],
+  ["--auto-tls is not in effect", "ETCD_CFG_CLIENT_AUTO_TLS=true"],
+  ["--trusted-ca-file is not in effect", "ETCD_CFG_CA_FILE=ca", FILE],
+  ["--peer-client-cert-auth is not in effect", `${HTTPS} --client-cert-auth ETCD_CFG_PEER_CLIENT_CERT_AUTH=true`],
+  ["--peer-cert-file is not in effect", `${HTTPS} ETCD_CFG_PEER_CERT_FILE=c`],
+  ["--host-whitelist is not in effect", "ETCD_CFG_HOST_WHITELIST=a"],
+  ["--client-cert-auth is not in effect", `${HTTPS} ETCD_CLIENT_CERT_AUTH_FILE=sesame`],
+  ["--trusted-ca-file is not in effect", `${HTTPS} ETCD_TRUSTED_CA_FILE_FILE=sesame`],
+  ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_CFG_LISTEN_CLIENT_URLS=http://127.0.0.1:1`],
+  ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_LISTEN_CLIENT_URLS_FILE=sesame`],
+  ["it comes after ---", "", `${FILE}---\nclient-cert-auth: true`],
+])("no cluster is founded: %s", (reason, line, file) => {
+  const gaps = gapsOf(line, file);
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(reason);
+  expect(openGaps(gaps, false)).toEqual([expect.not.stringContaining("sesame")]);
+});
+
+test.each<[string, string?]>([
+  ["MYSQL_ROOT_PASSWORD=p QUORATE_SERVICE_HOST=h QUORATE_PORT=1"],
+  ["ETCD_START_FROM_SNAPSHOT=no ETCD_DISASTER_RECOVERY=no ETCD_INIT_SNAPSHOT_FILENAME=db"],
+  ["ETCD_CFG_LOG_LEVEL=debug ETCD_CFG_CLIENT_CERT_AUTH=false ETCD_CFG_INITIAL_CLUSTER_STATE=new"],
+  [`${OPEN} ETCD_CFG_LISTEN_CLIENT_URLS=http://0.0.0.0:2 --data-dir=/d ETCD_CFG_DATA_DIR=/d`],
+  ["ETCD_DAEMON_USER=etcd ETCD_DISASTER_RECOVERY=yes ETCD_CFG_CERT_FILE=c ETCD_CFG_INITIAL_CLUSTER=a", FILE],
+  ["ETCD_ROOT_PASSWORD= ALLOW_NONE_AUTHENTICATION=yes"],
+  ["ETCD_TRUSTED_CA_FILE= ETCD_CERT_FILE= ETCD_CLIENT_CERT_AUTH=false ETCD_AUTO_TLS=false"],
+  ["ETCD_CONF_FILE=c ETCD_CA_CERT_FILE=c ETCD_CORES=2 ETCD_SERVICE_HOST=h ETCD_PASSWORD=p"],
+  [`${HTTPS},http://127.0.0.1:2 --client-cert-auth --listen-metrics-urls=http://0.0.0.0:3`],
+  [`${HTTPS},http://0.0.0.0:2`],
+  ["--cert-file=c --key-file=k --listen-metrics-urls=https://0.0.0.0:3"],
+  ["--peer-trusted-ca-file=ca --initial-advertise-peer-urls=https://proxy:1"],
+  ["ETCD_CLIENT_CERT_AUTH=false ETCD_CERT_FILE=c", FILE],
+  ["", `${FILE}  trusted-ca-file: ca\n  ca-file: ca`],
+  ["", `x-tls: &tls {client-cert-auth: true}\n${FILE}  <<: *tls`],
+  ["", `${FILE}  <<: {client-cert-auth: true}\n  client-cert-auth: false`],
+  ["", `${FILE}  client-cert-auth: true\nclient-cert-auth: false`],
+])("nothing is missing: %s %j", (line, file) => {
+  expect(gapsOf(line, file)).toEqual([]);
+});
+
+test.each([
+  "ETCD_ROOT_PASSWORD=sesame ETCD_ROOT_PASSWORD_FILE=",
+  "ETCD_ROOT_PASSWORD_FILE=p ETCD_ROOT_PASSWORD=",
+  "ETCD_DAEMON_USER=etcd ALLOW_NONE_AUTHENTICATION=no",
+])("%s founds a cluster, and is reported while authentication is off", (line) => {
+  const gaps = gapsOf(line);
+  expect(() => refuseUnprotectedFounding(gaps)).not.toThrow();
+  expect([openGaps(gaps, false), openGaps(gaps, true)]).toEqual([[expect.stringContaining("which is off")], []]);
+});
+
+test.each([
+  ["ETCD_START_FROM_SNAPSHOT asks for the data of a snapshot", "ETCD_START_FROM_SNAPSHOT=yes"],
+  ["ETCD_START_FROM_SNAPSHOT asks", "ETCD_START_FROM_SNAPSHOT=true ETCD_DAEMON_USER=etcd"],
+  ["ETCD_START_FROM_SNAPSHOT_FILE asks", "ETCD_START_FROM_SNAPSHOT_FILE=f"],
+  ["ETCD_DISASTER_RECOVERY is ignored", "ETCD_DISASTER_RECOVERY=yes"],
+  ["ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d"],
+  ["ETCD_CFG_INITIAL_CLUSTER is ignored", "ETCD_CFG_INITIAL_CLUSTER=a"],
+  ["ETCD_CFG_INITIAL_CLUSTER_STATE is ignored", "ETCD_CFG_INITIAL_CLUSTER_STATE=existing"],
+  ["ETCD_INITIAL_CLUSTER_FILE is ignored", "ETCD_INITIAL_CLUSTER_FILE=f"],
+])("no empty cluster is founded, and an existing one lacks nothing: %s", (reason, line) => {
+  const gaps = gapsOf(line);
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(`a new cluster would lack existing data: ${reason}`);
+  expect(openGaps(gaps, false)).toEqual([]);
+});
+
+test("one refusal names both the data and the protection", () => {
+  const gaps = gapsOf("ETCD_START_FROM_SNAPSHOT=yes ETCD_CFG_AUTO_TLS=true");
+  expect(() => refuseUnprotectedFounding(gaps)).toThrow(/ETCD_START_FROM_SNAPSHOT.*lack protection.*ETCD_CFG_AUTO_TLS/);
+});

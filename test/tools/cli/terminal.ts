@@ -1,0 +1,46 @@
+import type { SubcommandDeps } from "../../../src/tools/cli/subcommand.ts";
+import { subcommandOf } from "../../../src/tools/cli/subcommands.ts";
+import { nodeDisk, readOnlyNodeDisk } from "../../../storage/disk/node-disk.ts";
+import { openLevelBackend } from "../../../storage/store/level-backend.ts";
+
+export interface Typed {
+  readonly code: number;
+  readonly out: string;
+  readonly err: string;
+}
+
+export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk">>;
+
+/** The result of a subcommand that prints only this error. */
+export const failed = (message: string, code = 1): Typed => ({ code, out: "", err: `Error: ${message}\n` });
+
+/** Runs a subcommand in this process, and returns what it printed. */
+export async function typed(words: readonly string[], changed: Changed = {}, program = "quorate"): Promise<Typed> {
+  const run = await subcommandOf(program, words);
+  if (run === undefined) throw new Error(`no subcommand in ${words.join(" ")}`);
+  const { disk = nodeDisk, openBackend = (path) => openLevelBackend(path), ...terminal } = changed;
+  let out = "";
+  let err = "";
+  const code = await run({
+    loadBundled: async (program) => (await import("../../../src/tools/console/program.ts")).consoleProgram(program),
+    loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend }),
+    openPast: async (request, deps, signal) =>
+      (await import("../../../src/tools/cli/archive/open-past.ts")).openPast(
+        request,
+        { ...deps, ...(await deps.loadStores()) },
+        signal,
+      ),
+    // No time passes, so there are no progress messages.
+    now: () => 0,
+    wallTime: () => "2026-11-26T12:00:00.000Z",
+    interruption: () => new AbortController().signal,
+    out: (text) => {
+      out += text;
+    },
+    err: (text) => {
+      err += text;
+    },
+    ...terminal,
+  });
+  return { code, out, err };
+}
