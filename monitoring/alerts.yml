@@ -4,7 +4,7 @@ groups:
   - name: quorate
     rules:
       # One name for each id. The id stands in if the member has never started, or if no member reports names.
-      # A member that is cut off reports old roles. So a member counts as a voter if any member says so.
+      # A member that is partitioned reports old roles. So a member counts as a voter if any member says so.
       - record: quorate:member_name
         expr: |
           topk by (job, server_id) (1, quorate_member_info{job="quorate",name!="",role="voter"})
@@ -60,7 +60,7 @@ groups:
           severity: critical
         annotations:
           summary: The member {{ $labels.instance }} knows no leader.
-          description: It serves neither writes nor linearizable reads. It is cut off, or the cluster has no majority.
+          description: It serves neither writes nor linearizable reads. It is partitioned, or the cluster has no majority.
           runbook_url: docs/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateManyLeaderChanges
@@ -275,7 +275,7 @@ groups:
           severity: warning
         annotations:
           summary: The replica {{ $labels.instance }} is not up to date.
-          description: It is cut off or too slow, or the voters have no leader. As a standby, it may lack the latest writes.
+          description: It is partitioned or too slow, or the voters have no leader. As a standby, it may lack the latest writes.
           runbook_url: docs/sites.md#replicas
 
       # A rolling change ends sooner.

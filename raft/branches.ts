@@ -1,5 +1,5 @@
 /**
- * Finds messages from another branch of the log. A member that is set back to an older copy of its data forgets its votes and
+ * Finds messages from another branch of the log. A member that is rolled back to an older copy of its data forgets its votes and
  * acknowledgements. A term can then be used twice, so that two different entries have the same index and term.
  */
 

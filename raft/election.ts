@@ -3,7 +3,7 @@
  *
  * Voters that have not heard from their leader for n ticks ask the others, one after the other, whether they would vote for
  * them. Without a leader, and between two attempts, each waits for a random [n, 2n) ticks.
- * This pre-vote changes no term, so a member that was cut off does not disturb the others. If a majority agrees, the
+ * This pre-vote changes no term, so a member that was partitioned does not disturb the others. If a majority agrees, the
  * voter enters a new term and asks for votes. Voters that hear from a leader ignore both questions (the lease), unless
  * this leader transfers its leadership. A leader that does not hear from a majority within an election timeout steps
  * down (check-quorum). This makes the lease safe to rely on.
@@ -134,7 +134,7 @@ function wasMajorityActive(raft: Raft, leadership: Leadership): boolean {
 
 // Campaigning.
 
-/** A transfer skips the pre-vote, because the leader gives up its office. */
+/** A transfer skips the pre-vote, because the leader gives up the leadership. */
 export function campaign(raft: Raft, transfer: boolean): void {
   if (!mayCampaign(raft)) return;
   if (raft.config.preVote && !transfer) askForPrevotes(raft);
@@ -172,7 +172,7 @@ export function hasLostEntries({ log, lostThrough, lostInTerm }: Raft): boolean 
 }
 
 /** Whether the log of a candidate has all entries that this member has lost. */
-function hasLost({ lostThrough, lostInTerm }: Raft, { index, logTerm }: VoteRequest): boolean {
+function candidateHasEntries({ lostThrough, lostInTerm }: Raft, { index, logTerm }: VoteRequest): boolean {
   return logTerm > lostInTerm || (logTerm === lostInTerm && index >= lostThrough);
 }
 
@@ -318,7 +318,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
   const { from, term } = message;
   const future = message.type === "MsgPreVote" && term > raft.term;
   const free = raft.vote === from || (raft.vote === NONE && raft.leader === NONE) || future;
-  const hasAll = !hasLostEntries(raft) || hasLost(raft, message);
+  const hasAll = !hasLostEntries(raft) || candidateHasEntries(raft, message);
   const granted = free && hasAll && isUpToDate(raft.log, message.index, message.logTerm);
   if (message.type === "MsgPreVote") {
     answerPrevote(raft, message, granted);

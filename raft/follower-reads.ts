@@ -41,7 +41,7 @@ function hasSucceeded({ leader, voters }: Raft, poll: Poll): boolean {
   return poll.confirmedBy.includes(leader) && poll.answer === undefined && isConfirmed(poll, voters);
 }
 
-/** The poll has this member's term. It can still name another leader if a disk was set back (branches.ts). */
+/** The poll has this member's term. It can still name another leader if a disk was rolled back (branches.ts). */
 export function handlePoll(raft: Raft, { from, id, leader }: Message & { readonly type: "MsgPoll" }): void {
   if (leader === raft.leader) raft.outbox.push({ type: "MsgPollResp", from: raft.id, to: from, term: raft.term, id });
 }

@@ -110,7 +110,7 @@ function followTerm(raft: Raft, message: InTerm): boolean {
 
 /**
  * Tells the leader of an older term that there is a newer one. Its followers may all be content with it. Then only this
- * member can tell the leader, if it entered the newer term without pre-vote or before it was cut off. Without this
+ * member can tell the leader, if it entered the newer term without pre-vote or before it was partitioned. Without this
  * message it could neither win an election, because the voters hold the lease, nor follow the leader. The same holds
  * for a pre-candidate.
  */

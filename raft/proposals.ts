@@ -77,7 +77,7 @@ export function appendProposals(raft: Raft, leadership: Leadership, proposals: r
 /**
  * Appends the next membership change if the previous one is applied here. With two unapplied changes, there could be
  * majorities that do not overlap. (etcd replaces the second change by an empty entry, and its proposer gets no
- * response.) Waiting changes are dropped when the leader loses its office.
+ * response.) Waiting changes are dropped when the leader loses the leadership.
  */
 export function flushChange(raft: Raft, leadership: Leadership): void {
   const [next] = leadership.waitingChanges;

@@ -13,7 +13,7 @@
  * - A round starts only when an entry of the leader's own term is committed. Before that, its commit index may be lower
  *   than what an earlier leader has acknowledged.
  * - If the heartbeats of a round are lost, the regular heartbeats have the number of the last round, and so repeat all. If
- *   the leader loses its office, the rounds are dropped, and the members have to ask again.
+ *   the leader loses the leadership, the rounds are dropped, and the members have to ask again.
  * - Most reads of followers need no round (follower-reads.ts).
  */
 

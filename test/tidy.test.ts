@@ -112,7 +112,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^src\/server\/(replication|member)\//,
-        /^(?!src\/server\/peer\/)|^src\/server\/peer\/(transport|question|history-claim)\.ts$/,
+        /^(?!src\/server\/peer\/)|^src\/server\/peer\/(transport|question|timeline-claim)\.ts$/,
       ),
     ).toEqual([]);
     const commands = /^src\/tools\//;

@@ -1,4 +1,4 @@
-/** Times single requests, in round trips between sites. a1 founds the cluster, and stays its leader. */
+/** Times single requests, in round trips between sites. a1 bootstraps the cluster, and stays its leader. */
 import { rpcs } from "../../proto/generated/services.ts";
 import { ROUND_TRIP_MS, renew, type Sites, withSites } from "../../test/support/sites/sites.ts";
 import { startWatch } from "../../test/support/watching.ts";

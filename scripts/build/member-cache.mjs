@@ -1,5 +1,5 @@
 // @ts-check
-/** Writes serve.cache: the code that V8 has compiled for a member that has founded a cluster, restarted and served requests. */
+/** Writes serve.cache: the code that V8 has compiled for a member that has bootstrapped a cluster, restarted and served requests. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";

@@ -11,11 +11,11 @@ export interface Trouble<Kind extends string = string> {
 export const ERROR_KINDS = ["out-of-memory", "resigned"] as const;
 export type ErrorKind = (typeof ERROR_KINDS)[number];
 
-export type HindranceCause = "no leader" | "disk" | "link" | "behind" | "backlog" | "no commit";
+export type NotServingCause = "no leader" | "disk" | "link" | "behind" | "backlog" | "no commit";
 
 /** Why a member cannot do the work of its clients. A later release may have more causes. */
-export interface Hindrance {
-  readonly cause: HindranceCause;
+export interface NotServingReason {
+  readonly cause: NotServingCause;
   readonly text: string;
   /** The members at the other end of the links concerned, in hexadecimal digits. */
   readonly peers: readonly string[];
@@ -29,7 +29,7 @@ export interface Condition {
   /** The RPC Status has the same texts in its `errors`, after "etcdserver: ". */
   readonly errors?: readonly Trouble[];
   readonly archiveProblems?: readonly Trouble[];
-  readonly hindrance?: Hindrance | undefined;
+  readonly hindrance?: NotServingReason | undefined;
   /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
   readonly stalledPeers?: readonly string[] | undefined;
 }
@@ -41,6 +41,6 @@ export const isCondition = shape<Condition>({
   memberId: optional(text),
   errors: troubles,
   archiveProblems: troubles,
-  hindrance: optional(shape<Hindrance>({ cause: text, text, peers: list(text) })),
+  hindrance: optional(shape<NotServingReason>({ cause: text, text, peers: list(text) })),
   stalledPeers: optional(list(text)),
 });

@@ -13,7 +13,7 @@ export const OTHER_BRANCH = new Refusal(
 );
 
 export const BRANCH_ADVICE =
-  "A member was set back to an older copy of its data, so this member may have the only copy of some writes. Save them with " +
+  "A member was rolled back to an older copy of its data, so this member may have the only copy of some writes. Save them with " +
   "`quorate snapshot save FILE` from this member. Then stop it, run `quorate heal` with its flags, and start it again. " +
   "To keep its data instead of the cluster's, stop all members and start this one with --force-new-cluster";
 

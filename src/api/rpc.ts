@@ -1,7 +1,7 @@
 import type { Codec } from "../../proto/codec.ts";
 import type { CallLimits } from "./call-limits.ts";
 import type { Credentials, Origin } from "./caller.ts";
-import type { ResponseRoom } from "./response-room.ts";
+import type { ResponseBudget } from "./response-budget.ts";
 import type { Waiter } from "./waiter.ts";
 
 /**
@@ -32,7 +32,7 @@ export interface CallContext extends CallLimits, Credentials, Origin {
   receivedBytes?: number;
   sentBytes?: number;
   /** Absent if the transport keeps no responses. */
-  readonly room?: ResponseRoom;
+  readonly budget?: ResponseBudget;
   /**
    * Sends whole fields from the start of a unary response of `totalBytes`. The reply must be an EncodedResponse with the
    * rest. Resolves when the client can receive more.

@@ -2,10 +2,10 @@ import { decode } from "../../proto/codec.ts";
 import type { WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { Event, KeyValue } from "../../proto/generated/mvccpb.ts";
 import { withJsonForm } from "./json-form.ts";
+import type { KeyContext } from "./key-context.ts";
 import { keyBytes, keyText } from "./key-range.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { CompactedError, errorOfStatusText } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 
 export type Change<Value> = PutChange<Value> | DeleteChange<Value>;
 
@@ -27,15 +27,15 @@ export interface DeleteChange<Value> {
 
 const DELETE = 1;
 
-export function changeOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Change<Value> {
+export function changeOf<Value>(encoded: Uint8Array, context: KeyContext<Value>): Change<Value> {
   const { type, kv, prevKv } = decode(Event, encoded);
-  const before = prevKv.length > 0 && { previous: pairOf(prevKv, scope) };
+  const before = prevKv.length > 0 && { previous: pairOf(prevKv, context) };
   if (type !== DELETE) {
-    const change: PutChange<Value> = { type: "put", ...pairOf(kv, scope), ...before };
+    const change: PutChange<Value> = { type: "put", ...pairOf(kv, context), ...before };
     return change.lease === undefined ? change : withJsonForm(change);
   }
   const { key: stored, modRevision } = decode(KeyValue, kv);
-  const wire = scope.prefix.strip(stored);
+  const wire = context.prefix.strip(stored);
   const key = keyText(wire);
   return { type: "delete", key, ...(key.includes("\ufffd") && { keyBytes: keyBytes(wire) }), modRevision, ...before };
 }

@@ -1,6 +1,6 @@
 import type { Compare } from "../../proto/generated/etcdserverpb.ts";
+import type { KeyContext } from "./key-context.ts";
 import type { Key, KeyRange, WireRange } from "./key-range.ts";
-import type { Scope } from "./scope.ts";
 import { encodeOperand } from "./value-codec.ts";
 
 const OPERATORS = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
@@ -57,15 +57,15 @@ export function compareLease(range: Key | KeyRange, operator: Operator, value: b
   return { range, operator, operand: { kind: "lease", value } };
 }
 
-export function compareOf<Value>(condition: Condition<Value>, scope: Scope<Value>): Compare {
+export function compareOf<Value>(condition: Condition<Value>, context: KeyContext<Value>): Compare {
   const { range, operator, operand } = condition;
-  const shared = { ...(condition.stored ?? scope.prefix.range(range)), result: OPERATORS[operator] };
+  const shared = { ...(condition.stored ?? context.prefix.range(range)), result: OPERATORS[operator] };
   switch (operand.kind) {
     case "value":
       return {
         ...shared,
         target: VALUE,
-        targetUnion: { kind: "value", value: encodeOperand(scope.codec, operand.value) },
+        targetUnion: { kind: "value", value: encodeOperand(context.codec, operand.value) },
       };
     case "lease":
       return { ...shared, target: LEASE, targetUnion: operand };

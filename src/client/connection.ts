@@ -100,7 +100,7 @@ export class Connection {
   /** For requests that have no limit of their own. */
   readonly timeoutMs: number;
   /** Set when a watch has found that the cluster has gone back or was replaced. */
-  hasSeenOtherHistory = false;
+  hasSeenOtherTimeline = false;
   readonly #closed = new AbortController();
   /**
    * Grants of leases and the reads that guard a lock must not wait for a long queue. Requests that need no leader must not wait

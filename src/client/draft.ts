@@ -1,16 +1,16 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compare } from "./conditions.ts";
 import type { CallOptions } from "./connection.ts";
+import type { KeyContext } from "./key-context.ts";
 import { type Key, keyBytes, wireKey } from "./key-range.ts";
 import { type Operation, put, remove } from "./operations.ts";
 import { warnOfUnknown } from "./option-warnings.ts";
 import { pairOf } from "./pair.ts";
 import { RequestError } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 
 /** The reads and writes of a function passed to `transact`. The writes are buffered until the function returns. */
 export class Draft<Value> {
-  readonly #scope: Scope<Value>;
+  readonly #context: KeyContext<Value>;
   readonly #options: CallOptions;
   /** Can delay the first read. */
   readonly #beforeReading: (key: string) => Promise<void>;
@@ -21,9 +21,9 @@ export class Draft<Value> {
   readonly #read = new Map<string, { readonly value: Value | undefined; readonly modRevision: number }>();
   readonly #written = new Map<string, { readonly value: Value } | undefined>();
 
-  constructor(scope: Scope<Value>, options: CallOptions, beforeReading: (key: string) => Promise<void>) {
+  constructor(context: KeyContext<Value>, options: CallOptions, beforeReading: (key: string) => Promise<void>) {
     this.#beforeReading = beforeReading;
-    this.#scope = scope;
+    this.#context = context;
     this.#options = options;
   }
 
@@ -33,8 +33,8 @@ export class Draft<Value> {
     if (this.#written.has(wire)) return this.#written.get(wire)?.value;
     const known = this.#read.get(wire);
     if (known !== undefined) return known.value;
-    const encoded = await this.#fetch(this.#scope.prefix.key(key));
-    const pair = encoded && pairOf(encoded, this.#scope);
+    const encoded = await this.#fetch(this.#context.prefix.key(key));
+    const pair = encoded && pairOf(encoded, this.#context);
     this.#read.set(wire, { value: pair?.value, modRevision: pair?.modRevision ?? 0 });
     return pair?.value;
   }
@@ -71,7 +71,7 @@ export class Draft<Value> {
   /** @internal The keys that were both read and written, as the cluster stores them. */
   get updatedKeys(): readonly string[] {
     const updated = [...this.#written.keys()].filter((wire) => this.#read.has(wire));
-    return updated.map((wire) => this.#scope.prefix.key(keyBytes(wire)));
+    return updated.map((wire) => this.#context.prefix.key(keyBytes(wire)));
   }
 
   /** Concurrent reads wait for the first, which sets the revision. They fail if it fails. */
@@ -87,7 +87,7 @@ export class Draft<Value> {
   }
 
   async #range(key: string): Promise<Uint8Array | undefined> {
-    const { header, kvs } = await this.#scope.connection
+    const { header, kvs } = await this.#context.connection
       .call(rpcs.KVRange, { key, revision: this.#revision }, { ...this.#options, isRepeatable: true })
       .catch((error: unknown) => {
         this.#isOutdated ||= error instanceof RequestError && error.reason === "compacted";

@@ -2,6 +2,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { inBackground } from "./background.ts";
 import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { outlastDenials } from "./denials.ts";
+import type { KeyContext } from "./key-context.ts";
 import { Keys } from "./keys.ts";
 import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
@@ -11,7 +12,6 @@ import { warnOfEtcd3, warnUnlessCandidate } from "./queue-warnings.ts";
 import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
 import { type Candidacy, type Leading, lead } from "./recipes/lead.ts";
 import { CompactedError } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { bytes } from "./value-codec.ts";
 import { retryWhileUnavailable } from "./wait-queue.ts";
@@ -33,21 +33,21 @@ const ASCENDING = 1;
 
 /** One of several programs leads. Its value, such as an address, is visible to all. */
 export class Election<Value> {
-  readonly #scope: Scope<Value>;
+  readonly #context: KeyContext<Value>;
   readonly #keys: Keys<Value>;
   readonly #name: string;
 
-  constructor(scope: Scope<Value>, name: string) {
-    this.#scope = scope;
-    this.#keys = new Keys(scope);
+  constructor(context: KeyContext<Value>, name: string) {
+    this.#context = context;
+    this.#keys = new Keys(context);
     this.#name = name;
   }
 
   /** Resolves when this program leads. */
   async campaign(value: Value, options: TurnOptions = {}): Promise<Leadership<Value>> {
     warnOfUnknown("campaign()", options, TURN_OPTIONS);
-    const turn = await Turn.wait(this.#scope, this.#name, value, options);
-    void warnOfEtcd3(this.#scope, "election", this.#name);
+    const turn = await Turn.wait(this.#context, this.#name, value, options);
+    void warnOfEtcd3(this.#context, "election", this.#name);
     const proclaim = async (next: Value): Promise<void> => {
       turn.signal.throwIfAborted();
       const { succeeded } = await this.#keys
@@ -69,9 +69,9 @@ export class Election<Value> {
   lead(value: Value, work: (leading: Leading) => unknown, options: HoldOptions = {}): Promise<void> {
     warnOfUnknown("lead()", options, HOLD_OPTIONS);
     // The value of another candidate need not be readable.
-    const raw = new Election({ ...this.#scope, codec: bytes }, this.#name);
+    const raw = new Election({ ...this.#context, codec: bytes }, this.#name);
     const candidacy: Candidacy = {
-      connection: this.#scope.connection,
+      connection: this.#context.connection,
       campaign: (given) => this.campaign(value, given),
       first: async (signal) => (await raw.#first({ signal })).pair,
     };
@@ -92,7 +92,7 @@ export class Election<Value> {
     const stopping = signal === undefined ? {} : { signal };
     let last: Pair<Value> | undefined;
     const again = <Result>(step: () => Promise<Result>): Promise<Result> =>
-      inBackground(() => outlastDenials(this.#scope.connection, "leaders()", step, signal));
+      inBackground(() => outlastDenials(this.#context.connection, "leaders()", step, signal));
     const read = () => retryWhileUnavailable(() => this.#first({ signal }), signal);
     for (let hasRead = false; ; hasRead = true) {
       const { pair, revision } = await (hasRead ? again(read) : read());
@@ -118,17 +118,17 @@ export class Election<Value> {
 
   /** Reads the key that was created first, which is the leader's. */
   async #first(options: CallOptions): Promise<{ readonly pair: Pair<Value> | undefined; readonly revision: number }> {
-    const { kvs, header } = await this.#scope.connection.call(
+    const { kvs, header } = await this.#context.connection.call(
       rpcs.KVRange,
       {
-        ...this.#scope.prefix.range({ prefix: `${this.#name}/` }),
+        ...this.#context.prefix.range({ prefix: `${this.#name}/` }),
         sortTarget: BY_CREATION,
         sortOrder: ASCENDING,
         limit: 1,
       },
       { ...options, isRepeatable: true },
     );
-    const pair = kvs[0] && pairOf(kvs[0], this.#scope);
+    const pair = kvs[0] && pairOf(kvs[0], this.#context);
     if (pair !== undefined) warnUnlessCandidate(this.#name, pair.key, pair.lease);
     return { pair, revision: header?.revision ?? 0 };
   }

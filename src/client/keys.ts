@@ -5,6 +5,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { CallKind } from "./connection.ts";
 import type { Draft } from "./draft.ts";
 import { expiryOf, writeExpiring } from "./expiry.ts";
+import type { KeyContext } from "./key-context.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
 import {
   DELETE_OPTIONS,
@@ -25,7 +26,6 @@ import { countWrite } from "./pending-writes.ts";
 import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
 import { LIVE_COPY_OPTIONS, LiveCopy, type LiveCopyOptions } from "./recipes/live-copy.ts";
 import { type Registration, register } from "./recipes/registration.ts";
-import type { Scope } from "./scope.ts";
 import { transact } from "./transact.ts";
 import { Transaction, WRITE_OPTIONS, type WriteOptions } from "./transaction.ts";
 import { guardedCodec, type ValueCodec } from "./value-codec.ts";
@@ -36,46 +36,46 @@ const DELETE_CALL_OPTIONS = { ...DELETE_OPTIONS, ...WRITE_OPTIONS };
 
 /** The keys of a cluster, with values of one type. */
 export class Keys<Value> {
-  readonly #scope: Scope<Value>;
-  readonly #putResult = (response: PutResponse): PutResult<Value> => putResult(response, this.#scope);
+  readonly #context: KeyContext<Value>;
+  readonly #putResult = (response: PutResponse): PutResult<Value> => putResult(response, this.#context);
 
-  constructor(scope: Scope<Value>) {
-    this.#scope = scope;
+  constructor(context: KeyContext<Value>) {
+    this.#context = context;
   }
 
   /** The same keys with values of another type. */
   as<Other>(codec: ValueCodec<Other>): Keys<Other> {
-    return new Keys({ ...this.#scope, codec: guardedCodec(codec) });
+    return new Keys({ ...this.#context, codec: guardedCodec(codec) });
   }
 
   /** The keys that begin with this prefix. Requests add the prefix to every key, and results come without it. */
   namespace(prefix: Key): Keys<Value> {
-    return new Keys({ ...this.#scope, prefix: this.#scope.prefix.nested(prefix) });
+    return new Keys({ ...this.#context, prefix: this.#context.prefix.nested(prefix) });
   }
 
   /** Returns undefined if the key does not exist. */
   async get(key: Key, options: ReadOptions = {}): Promise<Pair<Value> | undefined> {
     warnOfUnknown("get()", options, READ_OPTIONS);
     const { revision = 0, mayBeStale = false } = options;
-    const { kvs } = await this.#scope.connection.call(
+    const { kvs } = await this.#context.connection.call(
       rpcs.KVRange,
-      { key: this.#scope.prefix.key(key), revision, serializable: mayBeStale },
+      { key: this.#context.prefix.key(key), revision, serializable: mayBeStale },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
-    return kvs[0] && pairOf(kvs[0], this.#scope);
+    return kvs[0] && pairOf(kvs[0], this.#context);
   }
 
   /** Returns the pairs one after the other, in the order of their keys, as they were at one revision. */
   list(range: KeyRange, options: PageOptions = {}): AsyncIterable<Pair<Value>> {
     warnOfUnknown("list()", options, PAGE_OPTIONS);
-    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#scope));
+    return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#context));
   }
 
   /** Like `list`, without the values. */
   names(range: KeyRange, options: PageOptions = {}): AsyncIterable<string> {
     warnOfUnknown("names()", options, PAGE_OPTIONS);
     return this.#pages(range, options, true).items((encoded) =>
-      keyText(this.#scope.prefix.strip(decode(KeyValue, encoded).key)),
+      keyText(this.#context.prefix.strip(decode(KeyValue, encoded).key)),
     );
   }
 
@@ -84,16 +84,16 @@ export class Keys<Value> {
     warnOfUnknown("getAll()", options, PAGE_OPTIONS);
     const pages = this.#pages(range, options);
     const pairs: Pair<Value>[] = [];
-    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#scope))) pairs.push(pair);
+    for await (const pair of pages.items((encoded) => pairOf(encoded, this.#context))) pairs.push(pair);
     return { revision: pages.revision, pairs };
   }
 
   async count(range: KeyRange, options: ReadOptions = {}): Promise<number> {
     warnOfUnknown("count()", options, READ_OPTIONS);
     const { revision = 0, mayBeStale = false } = options;
-    const { count } = await this.#scope.connection.call(
+    const { count } = await this.#context.connection.call(
       rpcs.KVRange,
-      { ...this.#scope.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
+      { ...this.#context.prefix.range(range), revision, serializable: mayBeStale, countOnly: true },
       { ...options, isRepeatable: true, needsNoLeader: mayBeStale },
     );
     return count;
@@ -103,9 +103,9 @@ export class Keys<Value> {
     warnOfUnknown("put()", options, PUT_CALL_OPTIONS);
     // Not an async function, whose frame would double the memory of each put that waits in the queue.
     try {
-      const request = putRequest({ key, value, options }, this.#scope);
+      const request = putRequest({ key, value, options }, this.#context);
       const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
-      const { connection } = this.#scope;
+      const { connection } = this.#context;
       const write =
         options.ttlSeconds === undefined
           ? connection.call(rpcs.KVPut, request, kind)
@@ -119,15 +119,18 @@ export class Keys<Value> {
   /** Deletes a key, or all keys of a range. */
   async delete(range: Key | KeyRange, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResult<Value>> {
     warnOfUnknown("delete()", options, DELETE_CALL_OPTIONS);
-    const request = deleteRequest({ range, options }, this.#scope);
+    const request = deleteRequest({ range, options }, this.#context);
     const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
-    const { connection } = this.#scope;
-    return deleteResult(await countWrite(connection, connection.call(rpcs.KVDeleteRange, request, kind)), this.#scope);
+    const { connection } = this.#context;
+    return deleteResult(
+      await countWrite(connection, connection.call(rpcs.KVDeleteRange, request, kind)),
+      this.#context,
+    );
   }
 
   /** Begins a transaction: `db.transaction().if(isMissing("a")).do(put("a", "1")).commit()`. */
   transaction(): Transaction<Value> {
-    return new Transaction(this.#scope, { conditions: [], onSuccess: [], onFailure: [] });
+    return new Transaction(this.#context, { conditions: [], onSuccess: [], onFailure: [] });
   }
 
   /**
@@ -138,29 +141,29 @@ export class Keys<Value> {
    */
   transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
     warnOfUnknown("transact()", options, WRITE_OPTIONS);
-    return transact(this.#scope, run, options);
+    return transact(this.#context, run, options);
   }
 
   /** Watches a key or a range. Resolves when no later change can be missed. */
   watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
     warnOfUnknown("watch()", options, WATCH_OPTIONS);
-    return Watch.open(this.#scope, range, options);
+    return Watch.open(this.#context, range, options);
   }
 
   /** Keeps a copy of a key or a range in memory, through outages, compactions and restores. Resolves when the copy is loaded. */
   liveCopy(range: Key | KeyRange, options: LiveCopyOptions<Value> = {}): Promise<LiveCopy<Value>> {
     warnOfUnknown("liveCopy()", options, LIVE_COPY_OPTIONS);
-    return LiveCopy.open(this.#scope, range, options);
+    return LiveCopy.open(this.#context, range, options);
   }
 
   /** Keeps a key in the cluster while this program lives, and writes it again if it disappears. Resolves when it is written. */
   register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration<Value>> {
     warnOfUnknown("register()", options, HOLD_OPTIONS);
-    return register(this.#scope, key, value, options);
+    return register(this.#context, key, value, options);
   }
 
   #putExpiring(request: Partial<PutRequest>, options: PutOptions, kind: CallKind): Promise<PutResponse> {
-    const { connection } = this.#scope;
+    const { connection } = this.#context;
     const expiry = expiryOf(options);
     if (expiry === undefined) return connection.call(rpcs.KVPut, request, kind);
     const send = (given: CallKind) => connection.call(rpcs.KVPut, { ...request, lease: expiry.lease }, given);
@@ -168,6 +171,6 @@ export class Keys<Value> {
   }
 
   #pages(range: KeyRange, options: PageOptions, keysOnly = false): Pages {
-    return new Pages(this.#scope.connection, this.#scope.prefix.range(range), { ...options, keysOnly });
+    return new Pages(this.#context.connection, this.#context.prefix.range(range), { ...options, keysOnly });
   }
 }

@@ -2,6 +2,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { Election } from "./election.ts";
 import { withJsonForm } from "./json-form.ts";
+import type { KeyContext } from "./key-context.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
@@ -9,33 +10,32 @@ import { warnOfUnknown, warnOnce } from "./option-warnings.ts";
 import { warnOfEtcd3 } from "./queue-warnings.ts";
 import { claimRun } from "./recipes/claim-run.ts";
 import { RETRY_OPTIONS, type RetryOptions } from "./recipes/retries.ts";
-import type { Scope } from "./scope.ts";
 import { TURN_OPTIONS, Turn, type TurnOptions } from "./turn.ts";
 import { bytes, text, type ValueCodec } from "./value-codec.ts";
 
 /** The keys, locks and elections under one prefix. A namespace uses the connection of its client, and ends with it. */
 export class Namespace extends Keys<string> {
-  readonly #scope: Scope<string>;
+  readonly #context: KeyContext<string>;
 
-  constructor(scope: Scope<string>) {
-    super(scope);
-    this.#scope = scope;
+  constructor(context: KeyContext<string>) {
+    super(context);
+    this.#context = context;
   }
 
   override namespace(prefix: Key): Namespace {
-    return new Namespace({ ...this.#scope, prefix: this.#scope.prefix.nested(prefix) });
+    return new Namespace({ ...this.#context, prefix: this.#context.prefix.nested(prefix) });
   }
 
   /** Grants a lease and renews it until it is revoked or the client is closed. */
   lease(options: LeaseOptions = {}): Promise<Lease> {
     warnOfUnknown("lease()", options, LEASE_OPTIONS);
-    return Lease.grant(this.#scope.connection, options).then(withJsonForm);
+    return Lease.grant(this.#context.connection, options).then(withJsonForm);
   }
 
   /** Returns the keys of this namespace that have the lease, in order. A key that is no UTF-8 comes as bytes. */
   async keysOfLease(id: bigint, options: CallOptions = {}): Promise<Key[]> {
     warnOfUnknown("keysOfLease()", options, CALL_OPTIONS);
-    const { connection, prefix } = this.#scope;
+    const { connection, prefix } = this.#context;
     const request = { ID: id, keys: true };
     const { keys } = await connection.call(rpcs.LeaseLeaseTimeToLive, request, { ...options, isRepeatable: true });
     return keys
@@ -50,16 +50,16 @@ export class Namespace extends Keys<string> {
    */
   async lock(name: string, options: TurnOptions = {}): Promise<Turn> {
     warnOfUnknown("lock()", options, TURN_OPTIONS);
-    const turn = await Turn.wait({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options);
-    void warnOfEtcd3(this.#scope, "lock", name);
+    const turn = await Turn.wait({ ...this.#context, codec: bytes }, name, new Uint8Array(), options);
+    void warnOfEtcd3(this.#context, "lock", name);
     return turn;
   }
 
   /** Returns undefined if another program has the lock or waits for it. */
   async tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
     warnOfUnknown("tryLock()", options, TURN_OPTIONS);
-    const turn = await Turn.acquire({ ...this.#scope, codec: bytes }, name, new Uint8Array(), options, false);
-    if (turn !== undefined) void warnOfEtcd3(this.#scope, "lock", name);
+    const turn = await Turn.acquire({ ...this.#context, codec: bytes }, name, new Uint8Array(), options, false);
+    if (turn !== undefined) void warnOfEtcd3(this.#context, "lock", name);
     return turn;
   }
 
@@ -69,7 +69,7 @@ export class Namespace extends Keys<string> {
    */
   claimRun(name: string, scheduled: Date | number, options: RetryOptions = {}): Promise<boolean> {
     warnOfUnknown("claimRun()", options, RETRY_OPTIONS);
-    return claimRun(this.#scope, name, scheduled, options);
+    return claimRun(this.#context, name, scheduled, options);
   }
 
   election(name: string): Election<string>;
@@ -77,6 +77,6 @@ export class Namespace extends Keys<string> {
   election(name: string, codec: ValueCodec<unknown> = text as ValueCodec<unknown>): Election<unknown> {
     if (typeof codec?.encode !== "function")
       warnOnce("election() takes a codec, and no options", "Pass options to campaign().");
-    return new Election({ ...this.#scope, codec }, name);
+    return new Election({ ...this.#context, codec }, name);
   }
 }

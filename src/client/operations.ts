@@ -1,8 +1,8 @@
 import * as pb from "../../proto/generated/etcdserverpb.ts";
+import type { KeyContext } from "./key-context.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
-import type { Scope } from "./scope.ts";
 
 export interface PutOptions {
   /** The cluster deletes the key after this time, unless the key is written again. Not together with `lease` or `keepLease`. */
@@ -103,12 +103,12 @@ export function remove(range: Key | KeyRange, options: DeleteOptions = {}): Dele
 
 export function putRequest<Value>(
   { key, value, options }: Omit<PutOperation<Value>, "kind">,
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
 ): Partial<pb.PutRequest> {
   const { lease = 0n, keepLease = false, withPrevious = false } = options;
-  const encoded = scope.codec.encode(value);
+  const encoded = context.codec.encode(value);
   return {
-    key: scope.prefix.key(key),
+    key: context.prefix.key(key),
     // A put that expires is sent after the grant of its lease. The caller may reuse its bytes meanwhile.
     value: options.ttlSeconds === undefined ? encoded : Buffer.from(encoded),
     lease,
@@ -119,43 +119,47 @@ export function putRequest<Value>(
 
 export function deleteRequest<Value>(
   { range, options }: Omit<DeleteOperation, "kind">,
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
 ): Partial<pb.DeleteRangeRequest> {
-  return { ...scope.prefix.range(range), prevKv: options.withPrevious ?? false };
+  return { ...context.prefix.range(range), prevKv: options.withPrevious ?? false };
 }
 
-export function putResult<Value>({ header, prevKv }: pb.PutResponse, scope: Scope<Value>): PutResult<Value> {
+export function putResult<Value>({ header, prevKv }: pb.PutResponse, context: KeyContext<Value>): PutResult<Value> {
   const revision = header?.revision ?? 0;
-  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, scope) };
+  return prevKv.length === 0 ? { revision } : { revision, previous: pairOf(prevKv, context) };
 }
 
 export function deleteResult<Value>(
   { header, deleted, prevKvs }: pb.DeleteRangeResponse,
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
 ): DeleteResult<Value> {
-  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, scope)) };
+  return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map((encoded) => pairOf(encoded, context)) };
 }
 
 /** `lease`: the new lease of a put that expires. */
-export function requestOf<Value>(operation: Operation<Value>, scope: Scope<Value>, lease?: bigint): pb.RequestOp {
+export function requestOf<Value>(
+  operation: Operation<Value>,
+  context: KeyContext<Value>,
+  lease?: bigint,
+): pb.RequestOp {
   switch (operation.kind) {
     case "put": {
-      const request = { ...putRequest(operation, scope), ...(lease !== undefined && { lease }) };
+      const request = { ...putRequest(operation, context), ...(lease !== undefined && { lease }) };
       return { request: { kind: "requestPut", value: pb.PutRequest.create(request) } };
     }
     case "get":
       return {
-        request: { kind: "requestRange", value: pb.RangeRequest.create({ key: scope.prefix.key(operation.key) }) },
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ key: context.prefix.key(operation.key) }) },
       };
     case "list": {
       const { range, limit } = operation;
       return {
-        request: { kind: "requestRange", value: pb.RangeRequest.create({ ...scope.prefix.range(range), limit }) },
+        request: { kind: "requestRange", value: pb.RangeRequest.create({ ...context.prefix.range(range), limit }) },
       };
     }
     case "delete":
       return {
-        request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation, scope)) },
+        request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create(deleteRequest(operation, context)) },
       };
   }
 }
@@ -165,15 +169,15 @@ export function resultOf<Value>(
   operation: Operation<Value>,
   { response }: pb.ResponseOp,
   revision: number,
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
 ): ResultOf<Value, Operation<Value>> {
   switch (response?.kind) {
     case "responsePut":
-      return { ...putResult(response.value, scope), revision };
+      return { ...putResult(response.value, context), revision };
     case "responseDeleteRange":
-      return { ...deleteResult(response.value, scope), revision };
+      return { ...deleteResult(response.value, context), revision };
     case "responseRange": {
-      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, scope));
+      const pairs = response.value.kvs.map((encoded) => pairOf(encoded, context));
       return operation.kind === "get" ? pairs[0] : pairs;
     }
     default:

@@ -1,8 +1,8 @@
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { withJsonForm } from "./json-form.ts";
+import type { KeyContext } from "./key-context.ts";
 import { keyBytes, keyText } from "./key-range.ts";
-import type { Scope } from "./scope.ts";
 
 /** A key with its value. */
 export interface Pair<Value> {
@@ -20,13 +20,13 @@ export interface Pair<Value> {
 }
 
 /** A pair of a response. */
-export function pairOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Pair<Value> {
+export function pairOf<Value>(encoded: Uint8Array, context: KeyContext<Value>): Pair<Value> {
   const { key: stored, value, createRevision, modRevision, version, lease } = decode(KeyValue, encoded);
-  const wire = scope.prefix.strip(stored);
+  const wire = context.prefix.strip(stored);
   const key = keyText(wire);
   const pair = {
     key,
-    value: decodedValue(key, modRevision, value, scope),
+    value: decodedValue(key, modRevision, value, context),
     createRevision,
     modRevision,
     version,
@@ -36,9 +36,9 @@ export function pairOf<Value>(encoded: Uint8Array, scope: Scope<Value>): Pair<Va
   return lease === 0n ? pair : withJsonForm(pair);
 }
 
-function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, scope: Scope<Value>): Value {
+function decodedValue<Value>(key: string, modRevision: number, value: Uint8Array, context: KeyContext<Value>): Value {
   try {
-    return scope.codec.decode(value);
+    return context.codec.decode(value);
   } catch (error) {
     throw new ValueError(key, modRevision, error);
   }

@@ -4,10 +4,10 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { steadyNow } from "../platform/timers.ts";
 import type { Connection } from "./connection.ts";
+import type { KeyContext } from "./key-context.ts";
 import { keyText } from "./key-range.ts";
 import { warnOnce } from "./option-warnings.ts";
 import { isDenied, RequestError } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 
 /** A lease id, as this library, etcd and etcd3 write it. */
 const CANDIDATE = /^-?[\da-f]+(-[\da-f]{8})?$/;
@@ -29,8 +29,12 @@ const MAX_NAMES = 20;
 const checks = new WeakMap<Connection, { readonly names: Set<string>; readonly until: number }>();
 
 /** The npm package etcd3 stores the same name under other keys. Never rejects, because the lock does not depend on this read. */
-export async function warnOfEtcd3(scope: Scope<unknown>, kind: "lock" | "election", name: string): Promise<void> {
-  const { connection, prefix } = scope;
+export async function warnOfEtcd3(
+  context: KeyContext<unknown>,
+  kind: "lock" | "election",
+  name: string,
+): Promise<void> {
+  const { connection, prefix } = context;
   const range = prefix.range(kind === "lock" ? String(name) : { prefix: `election/${name}/` });
   if (!isDue(connection, range.key)) return;
   try {

@@ -30,7 +30,7 @@ export function requireWithRealTime(name: string, importer: string): unknown {
     if (loaded !== undefined) return loaded.exports;
     const module = { exports: {} };
     modules.set(filename, module);
-    const scope = {
+    const context = {
       module,
       exports: module.exports,
       require: requireOf(filename),
@@ -38,9 +38,9 @@ export function requireWithRealTime(name: string, importer: string): unknown {
       __dirname: dirname(filename),
     };
     // The globals are in an outer scope, because a file may declare the same names.
-    const source = `return function (${Object.keys(scope)}) {${readFileSync(filename, "utf8")}\n}`;
+    const source = `return function (${Object.keys(context)}) {${readFileSync(filename, "utf8")}\n}`;
     const run = compile(source, Object.keys(GLOBALS), filename)(...Object.values(GLOBALS));
-    run.apply(module.exports, Object.values(scope));
+    run.apply(module.exports, Object.values(context));
     return module.exports;
   }
 

@@ -2,8 +2,8 @@ import { abortable, onAbort, pause } from "../platform/abortable.ts";
 import { steadyNow } from "../platform/timers.ts";
 import { Contention, type Ticket } from "./contention.ts";
 import { Draft } from "./draft.ts";
+import type { KeyContext } from "./key-context.ts";
 import { clientClosed } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 import { Transaction, type WriteOptions } from "./transaction.ts";
 
 const LONGEST_PAUSE_MS = 500;
@@ -15,7 +15,7 @@ const ATTEMPTS_PER_TICKET = 4;
  * client that compete for the same keys. Against other clients, it pauses for a random time that grows with each attempt.
  */
 export async function transact<Value, Result>(
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
   run: (draft: Draft<Value>) => Promise<Result>,
   options: WriteOptions,
 ): Promise<Result> {
@@ -23,10 +23,10 @@ export async function transact<Value, Result>(
   const { signal } = stopped;
   const listeners = [
     onAbort(options.signal, () => stopped.abort(options.signal?.reason)),
-    onAbort(scope.connection.closed, () => stopped.abort(clientClosed())),
+    onAbort(context.connection.closed, () => stopped.abort(clientClosed())),
   ];
-  const contention = Contention.of(scope.connection);
-  const empty = new Transaction(scope, { conditions: [], onSuccess: [], onFailure: [] });
+  const contention = Contention.of(context.connection);
+  const empty = new Transaction(context, { conditions: [], onSuccess: [], onFailure: [] });
   let ticket: Ticket | undefined;
   let isOver = false;
   let began = 0;
@@ -41,7 +41,7 @@ export async function transact<Value, Result>(
     for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted();
       began = steadyNow();
-      const draft = new Draft(scope, options, beforeReading);
+      const draft = new Draft(context, options, beforeReading);
       let outcome: { readonly result: Result } | undefined;
       try {
         outcome = { result: await abortable(run(draft), signal) };

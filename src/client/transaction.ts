@@ -3,10 +3,10 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { type Condition, compareOf } from "./conditions.ts";
 import { CALL_OPTIONS, type CallKind, type CallOptions } from "./connection.ts";
 import { type Expiry, expiryOf, writeExpiring } from "./expiry.ts";
+import type { KeyContext } from "./key-context.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
 import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import { countWrite } from "./pending-writes.ts";
-import type { Scope } from "./scope.ts";
 
 export interface WriteOptions extends CallOptions {
   /**
@@ -35,47 +35,47 @@ interface Plan<Value, Then extends Operations<Value>, Else extends Operations<Va
 
 /** Operations that are applied atomically. Each method returns a new transaction. */
 export class Transaction<Value, Then extends Operations<Value> = [], Else extends Operations<Value> = []> {
-  readonly #scope: Scope<Value>;
+  readonly #context: KeyContext<Value>;
   readonly #plan: Plan<Value, Then, Else>;
 
-  constructor(scope: Scope<Value>, plan: Plan<Value, Then, Else>) {
-    this.#scope = scope;
+  constructor(context: KeyContext<Value>, plan: Plan<Value, Then, Else>) {
+    this.#context = context;
     this.#plan = plan;
   }
 
   /** Adds conditions, or lists of them. Without any, the operations of `do` are carried out. */
   if(...conditions: readonly (Condition<Value> | readonly Condition<Value>[])[]): Transaction<Value, Then, Else> {
-    return new Transaction(this.#scope, { ...this.#plan, conditions: this.#plan.conditions.concat(...conditions) });
+    return new Transaction(this.#context, { ...this.#plan, conditions: this.#plan.conditions.concat(...conditions) });
   }
 
   /** Adds operations for the case that all conditions hold. */
   do<Added extends Operations<Value>>(...operations: Added): Transaction<Value, [...Then, ...Added], Else> {
-    return new Transaction(this.#scope, { ...this.#plan, onSuccess: [...this.#plan.onSuccess, ...operations] });
+    return new Transaction(this.#context, { ...this.#plan, onSuccess: [...this.#plan.onSuccess, ...operations] });
   }
 
   /** Adds operations for the case that a condition does not hold. */
   else<Added extends Operations<Value>>(...operations: Added): Transaction<Value, Then, [...Else, ...Added]> {
-    return new Transaction(this.#scope, { ...this.#plan, onFailure: [...this.#plan.onFailure, ...operations] });
+    return new Transaction(this.#context, { ...this.#plan, onFailure: [...this.#plan.onFailure, ...operations] });
   }
 
   async commit(options: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
     warnOfUnknown("commit()", options, WRITE_OPTIONS);
     const { onSuccess, onFailure } = this.#plan;
     const write = this.#send({ ...options, isRepeatable: options.repeat ?? false });
-    const response = await countWrite(this.#scope.connection, write);
+    const response = await countWrite(this.#context.connection, write);
     const { succeeded, header } = response;
     const revision = header?.revision ?? 0;
     const results = (succeeded ? onSuccess : onFailure).map((operation, at) =>
-      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#scope),
+      resultOf(operation, response.responses[at] ?? { response: undefined }, revision, this.#context),
     );
     return { succeeded, revision, results } as Outcome<Value, Then, Else>;
   }
 
   #send(kind: CallKind): Promise<pb.TxnResponse> {
-    const { connection } = this.#scope;
+    const { connection } = this.#context;
     const { conditions, onSuccess, onFailure } = this.#plan;
     const [success, failure] = [this.#branch(onSuccess), this.#branch(onFailure)];
-    const compare = conditions.map((condition) => compareOf(condition, this.#scope));
+    const compare = conditions.map((condition) => compareOf(condition, this.#context));
     const request = { compare, success: success.requests, failure: failure.requests };
     const send = (given: CallKind) => connection.call(rpcs.KVTxn, request, given);
     const expiries = [...success.expiries, ...failure.expiries];
@@ -89,7 +89,7 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
       operation.kind === "put" ? expiryOf(operation.options) : undefined,
     );
     return {
-      requests: operations.map((operation, at) => requestOf(operation, this.#scope, expiries[at]?.lease)),
+      requests: operations.map((operation, at) => requestOf(operation, this.#context, expiries[at]?.lease)),
       expiries: expiries.filter((expiry) => expiry !== undefined),
     };
   }

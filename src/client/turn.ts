@@ -1,10 +1,10 @@
 import { settledWithin } from "../platform/abortable.ts";
 import { inBackground } from "./background.ts";
 import type { Condition } from "./conditions.ts";
+import type { KeyContext } from "./key-context.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
 import type { OptionNames } from "./option-warnings.ts";
 import { writesEnded } from "./pending-writes.ts";
-import type { Scope } from "./scope.ts";
 import { deletedError, LEAVE_TIMEOUT_MS, type Place, WaitQueue } from "./wait-queue.ts";
 
 export type TurnOptions = {
@@ -55,21 +55,26 @@ export class Turn implements AsyncDisposable {
   }
 
   /** Joins the queue of this name, and resolves when this program is first. */
-  static async wait<Value>(scope: Scope<Value>, name: string, value: Value, options: TurnOptions): Promise<Turn> {
-    return (await Turn.acquire(scope, name, value, options, true)) as Turn;
+  static async wait<Value>(
+    context: KeyContext<Value>,
+    name: string,
+    value: Value,
+    options: TurnOptions,
+  ): Promise<Turn> {
+    return (await Turn.acquire(context, name, value, options, true)) as Turn;
   }
 
   /** Like `wait`. Without `mayWait`, returns undefined if another program is in the queue. */
   static async acquire<Value>(
-    scope: Scope<Value>,
+    context: KeyContext<Value>,
     name: string,
     value: Value,
     { signal, ttlSeconds, lease: given }: TurnOptions,
     mayWait: boolean,
   ): Promise<Turn | undefined> {
-    const queue = new WaitQueue(scope, name);
+    const queue = new WaitQueue(context, name);
     const ownOptions = { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) };
-    const lease = given ?? (await Lease.grant(scope.connection, ownOptions));
+    const lease = given ?? (await Lease.grant(context.connection, ownOptions));
     const leave = (key?: string): Promise<void> => {
       if (given === undefined) return lease.revoke();
       return key === undefined ? Promise.resolve() : queue.leave(key, lease);
@@ -84,10 +89,10 @@ export class Turn implements AsyncDisposable {
         return undefined;
       }
       await queue.wait(place, whileWaiting);
-      const release = () => writesEnded(scope.connection).then(() => leave(place.key));
+      const release = () => writesEnded(context.connection).then(() => leave(place.key));
       const turn = new Turn(place, queue.guardOf(place), lease, release);
-      // A holder that is denied cannot see its key. Like one that is cut off, it gives up after the time of its lease.
-      turn.#watch(new WaitQueue({ ...scope, denialPatienceMs: lease.ttlSeconds * 1_000 }, name), place);
+      // A holder that is denied cannot see its key. Like one that is partitioned, it gives up after the time of its lease.
+      turn.#watch(new WaitQueue({ ...context, denialPatienceMs: lease.ttlSeconds * 1_000 }, name), place);
       return turn;
     } catch (error) {
       await settledWithin(LEAVE_TIMEOUT_MS, leave(key));

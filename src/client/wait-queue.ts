@@ -6,13 +6,13 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { abortable, pause, settledWithin } from "../platform/abortable.ts";
 import { type Condition, compare, isMissing } from "./conditions.ts";
 import { Denials, isDenial, outlastDenials } from "./denials.ts";
+import type { KeyContext } from "./key-context.ts";
 import { type Key, keyBytes, keyText } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
 import { warnUnlessCandidate } from "./queue-warnings.ts";
 import { CompactedError, RequestError, throwBusyAsUnavailable } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 
 /** A program's place in the queue for a name. The first program holds the lock, or leads. */
 export interface Place<Name extends Key = string> {
@@ -36,12 +36,12 @@ export const LEAVE_TIMEOUT_MS = 1_000;
  */
 export class WaitQueue<Value> {
   readonly #keys: Keys<Value>;
-  readonly #scope: Scope<Value>;
+  readonly #context: KeyContext<Value>;
   readonly #name: string;
 
-  constructor(scope: Scope<Value>, name: string) {
-    this.#keys = new Keys(scope);
-    this.#scope = scope;
+  constructor(context: KeyContext<Value>, name: string) {
+    this.#keys = new Keys(context);
+    this.#context = context;
     this.#name = name;
   }
 
@@ -88,13 +88,13 @@ export class WaitQueue<Value> {
     return [
       compare(key, "createRevision", "=", revision),
       compare({ prefix: `${this.#name}/` }, "createRevision", ">", revision - 1),
-    ].map((condition) => ({ ...condition, stored: this.#scope.prefix.range(condition.range) }));
+    ].map((condition) => ({ ...condition, stored: this.#context.prefix.range(condition.range) }));
   }
 
   /** Resolves when the key of a place was deleted. */
   async untilDeleted({ key, revision }: Place<Key>, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const { kvs, header } = await this.#read({ key: this.#scope.prefix.key(key) }, signal);
+      const { kvs, header } = await this.#read({ key: this.#context.prefix.key(key) }, signal);
       if (kvs[0] === undefined || decode(KeyValue, kvs[0]).createRevision !== revision) return;
       try {
         const after = { revision: header?.revision ?? 0, changes: 0 };
@@ -117,7 +117,7 @@ export class WaitQueue<Value> {
 
   async #predecessor(revision: number, signal: AbortSignal): Promise<Place<Key> | undefined> {
     const request = {
-      ...this.#scope.prefix.range({ prefix: `${this.#name}/` }),
+      ...this.#context.prefix.range({ prefix: `${this.#name}/` }),
       maxCreateRevision: revision - 1,
       sortTarget: BY_CREATION,
       sortOrder: DESCENDING,
@@ -126,21 +126,21 @@ export class WaitQueue<Value> {
     const { kvs } = await this.#read(request, signal);
     if (kvs[0] === undefined) return undefined;
     const { key, createRevision, lease } = decode(KeyValue, kvs[0]);
-    const wire = this.#scope.prefix.strip(key);
+    const wire = this.#context.prefix.strip(key);
     warnUnlessCandidate(this.#name, keyText(wire), lease);
     return { key: keyBytes(wire), revision: createRevision };
   }
 
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {
     const options = { signal, isRepeatable: true, isUrgent: true };
-    const read = () => this.#scope.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
+    const read = () => this.#context.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
     return this.#retry(() => read().catch(throwBusyAsUnavailable), signal);
   }
 
   /** For the steps after `join`, which has shown that the user may use the queue. */
   #retry<Result>(step: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     const attempt = () => retryWhileUnavailable(step, signal);
-    const { connection, denialPatienceMs } = this.#scope;
+    const { connection, denialPatienceMs } = this.#context;
     return outlastDenials(connection, "a lock or an election", attempt, signal, new Denials(denialPatienceMs));
   }
 }

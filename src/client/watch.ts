@@ -11,9 +11,9 @@ import type { OpenStream } from "./connection.ts";
 import { Continuity } from "./continuity/continuity.ts";
 import { Denials } from "./denials.ts";
 import type { Endpoint } from "./endpoint.ts";
+import type { KeyContext } from "./key-context.ts";
 import type { Key, KeyRange } from "./key-range.ts";
 import { clientClosed, RequestError, requestErrorOf } from "./request-error.ts";
-import type { Scope } from "./scope.ts";
 
 /** The progress of a watch. A program can store it as JSON. It is valid for watches with the same keys and the same `only`. */
 export interface WatchPosition {
@@ -55,7 +55,7 @@ const NO_DELETE = 1;
  * replaced. If its login or its permission is refused, it warns, and throws after five minutes of retries.
  */
 export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposable {
-  readonly #scope: Scope<Value>;
+  readonly #context: KeyContext<Value>;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #closed = new AbortController();
@@ -66,18 +66,18 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   #returned: number;
 
   private constructor(
-    scope: Scope<Value>,
+    context: KeyContext<Value>,
     range: Key | KeyRange,
     { after, withPrevious = false, only, signal }: WatchOptions,
   ) {
-    this.#scope = scope;
+    this.#context = context;
     this.#signal = signal;
     const position = positionOf(after);
     const { revision, changes } = position;
     this.#next = revision + 1;
     this.#returned = changes;
     this.#request = {
-      ...scope.prefix.range(range),
+      ...context.prefix.range(range),
       startRevision: this.#next,
       prevKv: withPrevious,
       filters: only === undefined ? [] : [only === "put" ? NO_DELETE : NO_PUT],
@@ -87,20 +87,24 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
     const lastSeen = changes > 0 ? revision + 1 : Math.max(0, revision);
     // Only a position proves that the cluster has had its revision. A number may be a future revision, for which the watch waits.
     const reached = typeof after === "number" ? 0 : (position.reached ?? lastSeen);
-    this.#continuity = new Continuity(scope.connection, this.#request, reached, this.#closed.signal);
-    for (const reason of [signal, scope.connection.closed]) {
+    this.#continuity = new Continuity(context.connection, this.#request, reached, this.#closed.signal);
+    for (const reason of [signal, context.connection.closed]) {
       const removeListener = onAbort(reason, () => this.close());
       onAbort(this.#closed.signal, removeListener);
     }
   }
 
   /** Resolves when a member has created the watch. No later change is missed. Rejects if the client is closed. */
-  static async open<Value>(scope: Scope<Value>, range: Key | KeyRange, options: WatchOptions): Promise<Watch<Value>> {
-    const watch = new Watch(scope, range, options);
+  static async open<Value>(
+    context: KeyContext<Value>,
+    range: Key | KeyRange,
+    options: WatchOptions,
+  ): Promise<Watch<Value>> {
+    const watch = new Watch(context, range, options);
     try {
       await watch.#connect();
       watch.#signal?.throwIfAborted();
-      if (scope.connection.closed.aborted) throw clientClosed();
+      if (context.connection.closed.aborted) throw clientClosed();
     } catch (error) {
       watch.close();
       throw error;
@@ -127,7 +131,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** Closing the client ends a running loop without an error. A loop that begins later throws. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Change<Value>, void, undefined> {
     this.#signal?.throwIfAborted();
-    if (this.#scope.connection.closed.aborted) throw clientClosed();
+    if (this.#context.connection.closed.aborted) throw clientClosed();
     try {
       while (!this.#closed.signal.aborted) {
         const response = await this.#read();
@@ -161,7 +165,7 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
       this.#returned++;
       if (revisions[at + 1] !== revision) this.#advance(revision + 1);
       // If the value cannot be read, the position is already past it.
-      yield changeOf(event, this.#scope);
+      yield changeOf(event, this.#context);
     }
     this.#advance(reachedRevision(response) + 1);
   }
@@ -187,19 +191,22 @@ export class Watch<Value> implements AsyncIterable<Change<Value>>, AsyncDisposab
   /** `failure` describes the previous stream. Without it, the watch is new, and fails after the client's timeout. */
   async #connect(failure?: { readonly error: unknown; readonly stream: Opened | undefined }): Promise<void> {
     const { signal } = this.#closed;
-    const deadline = failure === undefined ? steadyNow() + this.#scope.connection.timeoutMs : Number.POSITIVE_INFINITY;
-    const task = failure && { name: "a watch", denials: new Denials(this.#scope.denialPatienceMs) };
+    const deadline =
+      failure === undefined ? steadyNow() + this.#context.connection.timeoutMs : Number.POSITIVE_INFINITY;
+    const task = failure && { name: "a watch", denials: new Denials(this.#context.denialPatienceMs) };
     let last = failure;
     for (let attempt = 0; ; attempt++) {
       if (last !== undefined) {
-        await this.#scope.connection.recover(last.error, last.stream, attempt, signal, task).catch((error: unknown) => {
-          if (!signal.aborted) throw error;
-        });
+        await this.#context.connection
+          .recover(last.error, last.stream, attempt, signal, task)
+          .catch((error: unknown) => {
+            if (!signal.aborted) throw error;
+          });
       }
       if (signal.aborted) return;
       let stream: Opened | undefined;
       try {
-        const opened = await this.#scope.connection.openChecked(rpcs.WatchWatch, (at) => this.#check(at), signal);
+        const opened = await this.#context.connection.openChecked(rpcs.WatchWatch, (at) => this.#check(at), signal);
         stream = { ...opened, responses: opened.call[Symbol.asyncIterator]() };
         return await this.#create(stream);
       } catch (error) {

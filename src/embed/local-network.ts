@@ -18,7 +18,7 @@ import {
 
 const POLL_MS = 1;
 
-/** Connects the members of a test cluster, which are in one process. Needs no ports. A member can be cut off. */
+/** Connects the members of a test cluster, which are in one process. Needs no ports. A member can be partitioned. */
 export class LocalNetwork {
   readonly #env: Env;
   /** By the first URL of the member. */
@@ -45,7 +45,7 @@ export class LocalNetwork {
     return url !== undefined && !this.#awaited.has(url);
   }
 
-  /** Cuts the member at this URL off from the others. Messages in both directions are lost. */
+  /** Partitions the member at this URL from the others. Messages in both directions are lost. */
   isolate(url: string): void {
     this.#isolated.add(url);
   }

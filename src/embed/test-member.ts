@@ -6,7 +6,7 @@ export interface TestMember {
   readonly isRunning: boolean;
   /** Ends the member without warning: its connections break, and it hands over nothing. Its data remains. */
   kill(): Promise<void>;
-  /** Cuts the member off from the others. Its clients can still reach it. */
+  /** Partitions the member from the others. Its clients can still reach it. */
   isolate(): void;
   /**
    * Starts the member again after `kill`, and connects it again after `isolate`. Resolves when it serves clients and has

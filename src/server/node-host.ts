@@ -11,7 +11,7 @@ import type { Env } from "../platform/env.ts";
 import type { AuditLog } from "../platform/logging/audit-log.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { CurrentState } from "../platform/member-state.ts";
-import { heapRoomKeeper } from "../platform/memory/heap-room.ts";
+import { heapHeadroomKeeper } from "../platform/memory/heap-headroom.ts";
 import { MemoryPressure } from "../platform/memory/pressure.ts";
 import { processMemory } from "../platform/memory/process-memory.ts";
 import { Observer } from "../platform/metrics/observer.ts";
@@ -45,12 +45,12 @@ import { waitForPredecessor } from "./datadir/start/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { PeerDialer } from "./peer/dialer.ts";
-import { JOIN_PATH } from "./peer/history-claim.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import { PeerListener } from "./peer/peer-listener.ts";
 import { SurveyClient } from "./peer/survey-client.ts";
+import { JOIN_PATH } from "./peer/timeline-claim.ts";
 
 /** The time between two log lines while a store of an earlier version is converted. */
 const COPY_REPORT_MS = 5_000;
@@ -164,10 +164,10 @@ export async function createNodeHost(
       tuneEngine();
       const memory = processMemory(log);
       if (memory === undefined) return;
-      const keepHeapRoom = heapRoomKeeper(pressure.limitBytes);
+      const keepHeapHeadroom = heapHeadroomKeeper(pressure.limitBytes);
       pressure.watch(memory, env, log, (areKept, residentBytes) => {
         store?.keepCache?.(areKept);
-        keepHeapRoom();
+        keepHeapHeadroom();
         memory.returnIfIdle(residentBytes);
       });
     },
@@ -182,7 +182,7 @@ export async function createNodeHost(
     signer,
     auditLog,
     archive,
-    replayRoom: {
+    replayBudget: {
       openBackend: (path) =>
         openLevelBackend(path, {
           disk: nodeDisk,

@@ -7,7 +7,7 @@ import { type Wal, WalDamagedError } from "./wal.ts";
 const KEEP_FROM_BYTES = 4 << 10;
 const kept = new WeakMap<Entry, number>();
 
-/** Each founder writes the entries of term 1 itself, so they prove nothing. A digest is never 0, which is "none" on the wire. */
+/** Each initial member writes the entries of term 1 itself, so they prove nothing. A digest is never 0, which is "none" on the wire. */
 export function digestOf(entry: Entry): Digest {
   const { index, term, data } = entry;
   if (data.length === 0 || term <= 1) return undefined;

@@ -149,7 +149,7 @@ async function chainBefore(
     const from = Math.max(Math.min(log?.last ?? lowest, index), index - PAGE_ENTRIES, 1);
     const entry = own !== undefined && own === term ? undefined : await peers.before(next, term, from);
     if (own !== undefined && own === (entry?.term ?? term)) {
-      // A lost snapshot of the founding entries would forbid to apply them (wal-replay.ts). No peer offers them in that case.
+      // A lost snapshot of the bootstrap entries would forbid to apply them (wal-replay.ts). No peer offers them in that case.
       const mayBeRestored =
         log?.first === 1 && log.termAt(log.last) === 1 && first.term > 1 && !stretches[after + 1]?.loss?.isOneEntry;
       return end(!mayBeRestored || (await peers.before({ index: 2, term: 1 }, 1, 1)) !== undefined, own);

@@ -108,7 +108,7 @@ export class LogRemains {
 
   #acceptLoss(): void {
     this.isEndDamaged = true;
-    // The loss may hide a snapshot of the founding entries.
+    // The loss may hide a snapshot of the bootstrap entries.
     if (this.#runs.at(-1)?.term === 1) this.#dropFrom(0);
     if (this.#last > this.#commit) this.#unsure.push({ from: this.#commit + 1, to: this.#last });
   }

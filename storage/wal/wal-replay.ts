@@ -251,7 +251,7 @@ export class Replay {
    * also writes a record for each snapshot that it takes of its own state. Such a snapshot is of committed entries, and
    * the log does not restart.
    *
-   * The exception is a snapshot of the founding entries, which have term 1. `etcdutl snapshot restore` writes it, and its
+   * The exception is a snapshot of the bootstrap entries, which have term 1. `etcdutl snapshot restore` writes it, and its
    * state has data that the entries before it do not explain. The log restarts there, so that it is never applied to an
    * empty store.
    */

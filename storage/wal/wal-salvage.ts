@@ -48,7 +48,7 @@ export async function intactEntries(
     if (found.kind === "gap" || snapshot !== undefined || (found.kind === "spoiled" && found.type === ENTRY)) {
       linkedFrom = Number.POSITIVE_INFINITY;
     }
-    // Founding entries that a snapshot follows do not explain the state (wal-replay.ts).
+    // Bootstrap entries that a snapshot follows do not explain the state (wal-replay.ts).
     if (term === 1 && (found.kind === "gap" || snapshot?.term === 1)) dropFrom(0);
     const read = contentOf(found, ENTRY, raftpb.Entry);
     if (read === undefined || entryFault(read) !== undefined) continue;

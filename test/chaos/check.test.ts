@@ -153,7 +153,7 @@ const accepted: Record<string, (story: Story) => void> = {
     s.read(KEY);
     s.expire(3_000);
   },
-  "a lease that ends while its client is cut off": (s) => {
+  "a lease that ends while its client is partitioned": (s) => {
     s.fault("partition-clients", 4_000);
     askInVain(s);
   },

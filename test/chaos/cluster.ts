@@ -48,7 +48,7 @@ export class ChaosCluster {
     return cluster;
   }
 
-  /** The member that was elected last. It may have lost its office since. */
+  /** The member that was elected last. It may have lost the leadership since. */
   get leader(): MemberProcess {
     return this.members.reduce((leader, member) => (member.ledTerm > leader.ledTerm ? member : leader));
   }

@@ -30,7 +30,7 @@ export async function writeChaosReport(directory: string, verdicts = checkRound(
 }
 
 function reportOf(directory: string, verdicts: readonly Verdict[]): Report {
-  const { seed, members: founders, network, startedAt, calmAt, endedAt, electionMs } = roundOf(directory);
+  const { seed, members: initialMembers, network, startedAt, calmAt, endedAt, electionMs } = roundOf(directory);
   const events = eventsOf(directory);
   const recorded = operationsOf(directory);
   // Members and clients may have started before the round.
@@ -48,12 +48,12 @@ function reportOf(directory: string, verdicts: readonly Verdict[]): Report {
   const named = events.flatMap((event) =>
     event.kind === "fault" ? event.members : "member" in event ? [event.member] : [],
   );
-  const members = [...new Set([...founders, ...named])];
+  const members = [...new Set([...initialMembers, ...named])];
   const notes = [...events.flatMap(notesOf), { who: "nemesis", text: "all faults are undone", at: calmAt }];
   return {
     title: `Round ${seed}`,
     facts: [
-      ["Settings", `seed ${seed}, ${founders.length} members, ${network}, election timeout ${electionMs} ms`],
+      ["Settings", `seed ${seed}, ${initialMembers.length} members, ${network}, election timeout ${electionMs} ms`],
       [
         "Members",
         "A leader is drawn until it is killed or a later term has a leader. Members that were killed together are drawn as down until the last one is started.",

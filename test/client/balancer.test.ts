@@ -82,9 +82,9 @@ describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
   });
 
   test("a stream moves", async () => {
-    await using cutOff = await scriptedMember(() => SENT_AWAY);
+    await using partitioned = await scriptedMember(() => SENT_AWAY);
     await using sound = await scriptedMember(() => "answer");
-    const connection = connectionTo((await balancer(cutOff.port, sound.port)).url);
+    const connection = connectionTo((await balancer(partitioned.port, sound.port)).url);
     for (let attempt = 0; attempt < 30 && sound.calls === 0; attempt++) {
       const stream = await connection.open(rpcs.LeaseLeaseKeepAlive);
       stream.call.write({ ID: 1n });
@@ -95,8 +95,8 @@ describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
   });
 
   test("the old member still answers if the balancer has no other", async () => {
-    await using cutOff = await scriptedMember((_, path) => (path === rpcs.KVPut.path ? SENT_AWAY : "answer"));
-    const { url, sockets } = await balancer(cutOff.port, await freePort());
+    await using partitioned = await scriptedMember((_, path) => (path === rpcs.KVPut.path ? SENT_AWAY : "answer"));
+    const { url, sockets } = await balancer(partitioned.port, await freePort());
     const connection = connectionTo(url);
     await connection.ready();
     const refused = connection.call(rpcs.KVPut, { key: "k" }, { timeoutMs: 2_000 });
@@ -106,14 +106,14 @@ describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
   });
 
   test.runIf(process.platform === "linux")("a new connection can use another address of the name", async () => {
-    await using cutOff = await scriptedMember(() => SENT_AWAY);
+    await using partitioned = await scriptedMember(() => SENT_AWAY);
     await using sound = await scriptedMember(() => "answer");
     const hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
-    for (const host of hosts.slice(1)) await balancer(sound.port, sound.port, host, cutOff.port);
+    for (const host of hosts.slice(1)) await balancer(sound.port, sound.port, host, partitioned.port);
     vi.spyOn(dns, "lookup").mockImplementation((async () => hosts.map((address) => ({ address, family: 4 }))) as never);
     vi.spyOn(Math, "random").mockReturnValue(Channel === GrpcJsChannel ? 0 : 0.5);
     onTestFinished(() => void vi.restoreAllMocks());
-    await connectionTo(`http://localhost:${cutOff.port}`).call(rpcs.KVPut, { key: "k" });
+    await connectionTo(`http://localhost:${partitioned.port}`).call(rpcs.KVPut, { key: "k" });
     expect(sound.calls).toBe(1);
   });
 });
@@ -121,9 +121,9 @@ describe.for([CommandChannel, GrpcJsChannel])("channel %#", (Channel) => {
 test("commands move, and so does the watch of a member that falls silent", async () => {
   const cluster = await startForTest(1, ["--grpc-keepalive-min-time=100ms"]);
   const { clientPort } = cluster.member(0);
-  await using cutOff = await scriptedMember(() => SENT_AWAY);
+  await using partitioned = await scriptedMember(() => SENT_AWAY);
   for (const words of ["put k v", "get k --stream"]) {
-    const { url } = await balancer(cutOff.port, clientPort);
+    const { url } = await balancer(partitioned.port, clientPort);
     expect(await run(quorate, [...words.split(" "), `--endpoints=${url}`, ...patient])).toMatchObject({ code: 0 });
   }
   const { url, sockets } = await balancer(clientPort, clientPort);
@@ -152,7 +152,7 @@ describe("new connections", () => {
     expect(during(60_000, errors.tooManyRequests.message, true)).toEqual([]);
   });
 
-  test("leave a cut-off etcd and a withdrawn member", () => {
+  test("leave a partitioned etcd and a withdrawn member", () => {
     expect(during(3_100, message, false)).toEqual([3_000]);
     expect(during(50, SUPERSEDED.message, true)).toEqual([0]);
   });

@@ -107,7 +107,7 @@ test.each<[string, string, Partial<Member>, string]>([
 });
 
 test.each([undefined, "put", "delete"] as const)(
-  "the same history never ends a watch with the filter %s",
+  "the same timeline never ends a watch with the filter %s",
   async (only) => {
     const words = ["a=2", "a", "b=1", "x=1", "a,a=3", "a=3,a"];
     for (const during of words.flatMap((first) => words.map((second) => `${first} ${second}`))) {

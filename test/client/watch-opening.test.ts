@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { RangeResponse, ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { noRoom } from "../../src/api/response-room.ts";
+import { overBudget } from "../../src/api/response-budget.ts";
 import { stream, unary } from "../../src/api/rpc.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { Endpoint } from "../../src/client/endpoint.ts";
@@ -26,7 +26,7 @@ async function serve({ maxConcurrentStreams = 1_000, busyReads = 0 } = {}) {
   const member = { revision: 5, busyReads, afterRead: ignore };
   const header = () => ResponseHeader.create({ clusterId: 1n, revision: member.revision });
   const range = unary(rpcs.KVRange, async () => {
-    if (member.busyReads-- > 0) throw noRoom;
+    if (member.busyReads-- > 0) throw overBudget;
     const response = RangeResponse.create({ header: header() });
     member.afterRead();
     return response;

@@ -11,12 +11,12 @@ export async function startWithReplica(extraFlags: readonly string[]): Promise<C
   const tokenFile = join(directory, "token");
   await writeFile(tokenFile, "a-token-of-this-test");
   const places = await freePlaces(VOTERS + 1);
-  const founders = places.slice(0, VOTERS).map(({ peer }) => `http://127.0.0.1:${peer}`);
+  const initialMembers = places.slice(0, VOTERS).map(({ peer }) => `http://127.0.0.1:${peer}`);
   const members = places.map((place, index) => {
     const { name, dataDir, flags } = memberAt(directory, place, "", extraFlags);
     return new MemberProcess(name, dataDir, place.client, place.peer, [
       ...flags.filter((flag) => !flag.startsWith("--initial-cluster")),
-      `--join=${founders}`,
+      `--join=${initialMembers}`,
       `--join-token-file=${tokenFile}`,
       `--replica=${index === VOTERS}`,
     ]);

@@ -17,7 +17,7 @@ async function start(options: MemberOptions): Promise<EmbeddedMember> {
   return member;
 }
 
-async function twoFounders(more: MemberOptions = {}): Promise<[MemberOptions, MemberOptions]> {
+async function twoInitialMembers(more: MemberOptions = {}): Promise<[MemberOptions, MemberOptions]> {
   const [a, b] = [await memberOptions("a"), await memberOptions("b")];
   const joinTokenFile = join(temporaryDirectory(), "token");
   writeFileSync(joinTokenFile, TOKEN);
@@ -32,7 +32,7 @@ async function twoFounders(more: MemberOptions = {}): Promise<[MemberOptions, Me
 test("a start that waits says why, and a signal ends it and releases everything", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   onTestFinished(() => warn.mockRestore());
-  const [a, b] = await twoFounders();
+  const [a, b] = await twoInitialMembers();
   const [c, d] = [await memberOptions("c"), await memberOptions("d")];
   const listed = { initialCluster: `${c.initialCluster},${d.initialCluster}` };
   const cancel = new AbortController();
@@ -80,7 +80,7 @@ test("a signal cancels a start that waits for others in a discovery service", as
 });
 
 test("a removed member ends, and joins again at its next start", async () => {
-  const [first, second] = await twoFounders();
+  const [first, second] = await twoInitialMembers();
   const [a, b] = await Promise.all([start(first), start(second)]);
   await using db = a.connect({ timeoutMs: 60_000 });
   await db.put("k", "v");
@@ -91,7 +91,7 @@ test("a removed member ends, and joins again at its next start", async () => {
 });
 
 test("with a declared size, a removed member joins again by itself", async () => {
-  const [first, second] = await twoFounders({ clusterSize: 2, stopWait: "1s" });
+  const [first, second] = await twoInitialMembers({ clusterSize: 2, stopWait: "1s" });
   const [a, b] = await Promise.all([start(first), start(second)]);
   await using db = a.connect({ timeoutMs: 60_000 });
   await db.cluster.remove("b");

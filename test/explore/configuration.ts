@@ -26,8 +26,8 @@ export function commandsOf(event: string, occurrence: number, members: number): 
 }
 
 export function membersOf({ setup }: Configuration): number {
-  const founders = [...setup.matchAll(/(?:cluster |learners=)(\d)/g)].reduce((sum, [, n]) => sum + Number(n), 0);
-  return founders + (setup.match(/\badd n/g)?.length ?? 0);
+  const initialMembers = [...setup.matchAll(/(?:cluster |learners=)(\d)/g)].reduce((sum, [, n]) => sum + Number(n), 0);
+  return initialMembers + (setup.match(/\badd n/g)?.length ?? 0);
 }
 
 export function setupOf(configuration: Configuration): string[] {

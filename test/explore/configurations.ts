@@ -301,7 +301,7 @@ export const configurations: readonly Configuration[] = [
     inFlight: 2,
   },
 
-  // Disks that were set back to an older copy.
+  // Disks that were rolled back to an older copy.
   {
     name: "lost-entries",
     setup: `cluster 3 ${EAGER}; elect n1; cut n2; propose n1 a; deliver; given n3 term=1 vote=n1 commit=1 log=1@1; tick n1; deliver; heal; ${BUSY}`,

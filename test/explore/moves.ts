@@ -134,7 +134,7 @@ export class Moves {
     for (const line of lines) run(this.#session, line);
     const next = this.stateOf(member);
     const sent = cluster.network.map((each) => this.actionOf(each).id);
-    // A request that was dropped, or the office that a leader still has, is no news.
+    // A request that was dropped, or the leadership that a leader still has, is no news.
     if (next === state && sent.length === 0 && seen.every(({ kind }) => kind === "asked" || kind === "leads"))
       return null;
     if (seen.length === 0) return { next, sent, evidence: undefined };

@@ -55,7 +55,7 @@ const own: readonly Mistake[] = [
   {
     name: "votes-as-if-nothing-were-lost",
     file: "raft/election.ts",
-    from: "!hasLostEntries(raft) || hasLost(raft, message)",
+    from: "!hasLostEntries(raft) || candidateHasEntries(raft, message)",
     to: "true",
   },
   {
@@ -168,7 +168,7 @@ export const SAFE: readonly string[] = [
   "vote-outlives-its-term",
   "no-answer-to-an-older-term",
   "check-quorum-never-forgets",
-  "learners-keep-a-leader-in-office",
+  "learners-count-for-check-quorum",
   "lost-probe-never-repeated",
   "lost-append-unnoticed",
   "window-keeps-its-last",

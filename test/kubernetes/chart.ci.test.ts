@@ -192,8 +192,13 @@ test("a release of replicas joins the other release, and admits it", async () =>
   const variables = await environment(values);
   const parsed = parseConfig([], variables, () => "the content of a secret");
   assert(parsed.kind === "run");
-  const founders = ["https://a0:2380", "https://a1:2380"];
-  expect(parsed.config.join).toMatchObject({ founders, asReplica: true, size: undefined, stopWaitMs: 575_000 });
+  const initialMembers = ["https://a0:2380", "https://a1:2380"];
+  expect(parsed.config.join).toMatchObject({
+    founders: initialMembers,
+    asReplica: true,
+    size: undefined,
+    stopWaitMs: 575_000,
+  });
   expect(variables["ETCD_PEER_CERT_ALLOWED_HOSTNAME"]).toMatch(/^db-quorate-0\..*,a0$/);
   expect((await render(values)).NetworkPolicy.spec.ingress).toContainEqual({
     ports: [{ port: 2380, protocol: "TCP" }],

@@ -93,7 +93,7 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
     await step("3 to 1", 1, `${UPGRADE} --set replicaCount=1,allowRiskyShrink=true`);
   });
 
-  test("grows from 1 to 3 while the first pod is down, and founds no second cluster", async () => {
+  test("grows from 1 to 3 while the first pod is down, and bootstraps no second cluster", async () => {
     await space.holding("pod/quorate-0", async () => {
       await space.sh("kubectl delete pvc data-quorate-{1,2,3,4}; kubectl delete pod quorate-0 --wait=false");
       await space.until("kubectl get pod quorate-0 --output 'jsonpath={.status.phase}' | grep -E 'Succeeded|Failed'");

@@ -28,7 +28,7 @@ export type Fact =
   | { kind: "disputed"; by: string; index: number };
 
 export class Checker {
-  /** A disk was set back, so committed entries may be lost. The promise that remains is that no member mixes two branches. */
+  /** A disk was rolled back, so committed entries may be lost. The promise that remains is that no member mixes two branches. */
   hasBranches = false;
   /** By term, with its log when it was elected. */
   readonly leaderOf = new Map<number, Leader>();

@@ -228,7 +228,7 @@ function configOf(session: Session, id: NodeId): RaftConfig {
 
 /**
  * cluster 3 [learners=1] [preVote=false] [maxInflight=2] ...: n1 to n3 vote, n4 learns, all with an empty log. What the
- * script did before it is forgotten. With check=all, checker.ts watches every step. check=branches is for disks that are set back.
+ * script did before it is forgotten. With check=all, checker.ts watches every step. check=branches is for disks that are rolled back.
  */
 function createCluster(session: Session, [size = "", ...words]: readonly string[]): void {
   let learners = 0;

@@ -46,14 +46,14 @@ test("the check of a cluster with authentication says that the member list will 
   expect(stdout).toMatch(/the member list will need a login.*This prevents the adoption.*quorate import/s);
 });
 
-test("a founder that has started before the old ones stays apart from them", async () => {
+test("an initial member that has started before the old ones stays apart from them", async () => {
   const cluster = await createForTest(3, [], [quorate, OLD, OLD]);
-  const founder = cluster.member(0);
-  founder.start();
-  await founder.logged("joined the cluster's peers");
-  await cluster.start(cluster.others(founder));
-  await founder.logged("incompatible version");
-  for (const etcd of cluster.others(founder)) await cluster.client(etcd).put("key", "1");
+  const initialMember = cluster.member(0);
+  initialMember.start();
+  await initialMember.logged("joined the cluster's peers");
+  await cluster.start(cluster.others(initialMember));
+  await initialMember.logged("incompatible version");
+  for (const etcd of cluster.others(initialMember)) await cluster.client(etcd).put("key", "1");
 });
 
 test("a member that joins after the upgrade stops at a plain password, and the advice helps", async () => {

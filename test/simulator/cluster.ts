@@ -34,7 +34,7 @@ export class Cluster {
     for (let number = 1; number <= deps.plan.members; number++) {
       const machine = this.add();
       machine.disk = disks[number - 1] ?? machine.disk;
-      this.roster.addFounder(memberIdOf([peerUrl(number)], TOKEN), number);
+      this.roster.addInitialMember(memberIdOf([peerUrl(number)], TOKEN), number);
     }
   }
 
@@ -103,8 +103,8 @@ export class Cluster {
 function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[] {
   const { number } = machine;
   // A member that has to heal gets the current list, too.
-  const isFounder = machine.isFounder && !(plan.heals && machine.damage !== "none");
-  const urls = isFounder
+  const isInitialMember = machine.isInitialMember && !(plan.heals && machine.damage !== "none");
+  const urls = isInitialMember
     ? Array.from({ length: plan.members }, (_, i) => peerUrl(i + 1))
     : newest.records.flatMap(({ peerURLs }) => peerURLs);
   const flags: Record<string, string | number> = {
@@ -113,7 +113,7 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     "initial-advertise-peer-urls": urls.find((url) => hostOf(url) === number) ?? peerUrl(number),
     "initial-cluster": urls.map((url) => `m${hostOf(url)}=${url}`).join(),
     "initial-cluster-token": TOKEN,
-    ...(isFounder ? {} : { "initial-cluster-state": "existing" }),
+    ...(isInitialMember ? {} : { "initial-cluster-state": "existing" }),
     ...(plan.heals ? { heal: "true", "scrub-interval": `${plan.scrubMs}ms` } : {}),
     ...(plan.archive && {
       archive: ARCHIVE_URL,

@@ -11,7 +11,7 @@ import type { Plan } from "./swarm.ts";
 export class Machine {
   readonly number: number;
   /** Its member is one of the first. Others are added, and join. */
-  readonly isFounder: boolean;
+  readonly isInitialMember: boolean;
   readonly clock: Clock;
   readonly diskState: DiskState;
   readonly random: Random;
@@ -41,7 +41,7 @@ export class Machine {
 
   constructor(number: number, { members, drift, turnMs, syncMs, storeFlushMs }: Plan, random: Random) {
     this.number = number;
-    this.isFounder = number <= members;
+    this.isInitialMember = number <= members;
     this.random = random;
     this.clock = { turnMs, starvedMs: 0, rate: 1 + drift * random.real(-1, 1), wallOffsetMs: random.real(-500, 500) };
     this.diskState = { syncMs, storeFlushMs, ...NO_FAULTS, unknown: false };

@@ -17,7 +17,7 @@ import { DiskDelays } from "./disk-delays.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { MemberLife } from "./program.ts";
-import { drawReplayRoom } from "./sim-archive.ts";
+import { drawReplayBudget } from "./sim-archive.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
 import { turnWorkOf } from "./sim-limits.ts";
@@ -217,7 +217,7 @@ export class Life implements Owner {
         // Released versions have no default.
         sharedSettings: () => sharedSettings(config),
         archive: this.#deps.archiveOf(this),
-        replayRoom: drawReplayRoom(machine.random.split(this.name)),
+        replayBudget: drawReplayBudget(machine.random.split(this.name)),
         observer: new Measurements(),
         openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),

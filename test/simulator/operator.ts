@@ -139,7 +139,7 @@ export class Operator {
       !this.#roster.isMember(number) && this.#roster.openChanges.every((change) => change.number !== number);
     // A first member that has not started yet would create the cluster, and not join it.
     const unused = cluster.machines.find(
-      ({ lives, retired, number, isFounder }) => lives === 0 && !isFounder && !retired && isFree(number),
+      ({ lives, retired, number, isInitialMember }) => lives === 0 && !isInitialMember && !retired && isFree(number),
     );
     if (unused === undefined && cluster.machines.length >= MAX_MACHINES) return undefined;
     const { number } = unused ?? cluster.add();

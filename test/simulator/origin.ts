@@ -12,7 +12,7 @@ import { clusterIdOf } from "../../src/api/ids.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
 import { clusterAfter, NO_CLUSTER } from "../../src/server/datadir/etcd/adopted-cluster.ts";
 import { makeMember } from "../../src/server/datadir/recovery/new-member.ts";
-import { foundingOf } from "../../src/server/datadir/start/founding.ts";
+import { initialStartOf } from "../../src/server/datadir/start/initial-members.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
@@ -33,7 +33,7 @@ export function originalPuts({ origin, workload }: Plan): PutRequest[] {
   return Array.from({ length: origin === "empty" ? 0 : workload.keys }, (_, i) => put(`k${i}`, `original ${i}`));
 }
 
-export async function prepareFounders(plan: Plan): Promise<MemoryDisk[]> {
+export async function prepareInitialMembers(plan: Plan): Promise<MemoryDisk[]> {
   const prepared: MemoryDisk[] = [];
   if (plan.origin === "empty") return prepared;
   for (let number = 1; number <= plan.members; number++) prepared.push(await prepare(plan, number));
@@ -41,14 +41,14 @@ export async function prepareFounders(plan: Plan): Promise<MemoryDisk[]> {
 }
 
 async function prepare(plan: Plan, number: number): Promise<MemoryDisk> {
-  const founders = [
+  const initialMembers = [
     ...Array.from({ length: plan.members }, (_, i) => i + 1),
     ...(plan.origin === "forced" ? LOST : []),
   ];
   const flags = [
     `--name=m${number}`,
     `--initial-advertise-peer-urls=${peerUrl(number)}`,
-    `--initial-cluster=${founders.map((each) => `m${each}=${peerUrl(each)}`).join()}`,
+    `--initial-cluster=${initialMembers.map((each) => `m${each}=${peerUrl(each)}`).join()}`,
     `--initial-cluster-token=${TOKEN}`,
     `--wal-segment-bytes=${plan.segmentBytes}`,
   ];
@@ -74,7 +74,7 @@ async function prepare(plan: Plan, number: number): Promise<MemoryDisk> {
       for (const [key, value] of rows) backend.put("key", key, value);
     });
   } else {
-    const { memberId, memberIds, entries } = foundingOf(config);
+    const { memberId, memberIds, entries } = initialStartOf(config);
     const point = { index: entries.length, term: 1 };
     const members = clusterAfter(NO_CLUSTER, entries, 1).members();
     await writeDatabase(disk, "db", { applied: point, members, rows: { key: rows } });

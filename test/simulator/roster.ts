@@ -44,7 +44,7 @@ export class Roster {
     this.#machines = machines;
   }
 
-  addFounder(id: bigint, number: number): void {
+  addInitialMember(id: bigint, number: number): void {
     this.learn(id, number);
     this.newest = { ...this.newest, voters: [...this.newest.voters, number] };
   }

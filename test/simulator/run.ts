@@ -8,13 +8,13 @@ import { Faults } from "./faults/faults.ts";
 import { History, type Operation, type RunFacts, type Violation } from "./history.ts";
 import { attachProbeCheckers, type Checked, checkHistory } from "./judge.ts";
 import { playLastingFaults } from "./lasting/episodes.ts";
-import { loseMajority } from "./lost-majority.ts";
 import type { Machine } from "./machine.ts";
 import type { Life, LifeDeps } from "./member-life.ts";
 import { Operator } from "./operator.ts";
-import { originalPuts, prepareFounders } from "./origin.ts";
+import { originalPuts, prepareInitialMembers } from "./origin.ts";
 import { observeMessage } from "./probes.ts";
 import type { ReleasedProgram } from "./program.ts";
+import { loseQuorum } from "./quorum-loss.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { Random } from "./random.ts";
 import { keepDisarming, startRareRequests } from "./rare-requests.ts";
@@ -63,7 +63,7 @@ export interface RunResult {
 const FAULTS_FROM_MS = 2_000;
 /** After the faults, every running member must serve requests within this time plus the necessary election timeouts. */
 const RECOVERY_MS = 30_000;
-/** The majority may need a new member, which asks for the members and the history, and gets a snapshot. */
+/** The majority may need a new member, which asks for the members and the timeline, and gets a snapshot. */
 const JOINING_ROUND_TRIPS = 20;
 /** The turns of the event loop between two entries that a follower with tiny limits receives. */
 const TURNS_AN_ENTRY = 10;
@@ -79,11 +79,11 @@ export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<Ru
     options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false, archive: undefined };
   const before = process.cpuUsage();
   options.released?.setLimits?.(limitsOfPlan(plan));
-  const run = new Run(plan, await prepareFounders(plan), options);
+  const run = new Run(plan, await prepareInitialMembers(plan), options);
   const { world, history, counts } = run.simulation;
   await world.run();
   if (history.violations.length === 0) await run.restoreArchive();
-  if (plan.losesMajority && history.violations.length === 0) await loseMajority(run.simulation, factsOf(plan));
+  if (plan.losesMajority && history.violations.length === 0) await loseQuorum(run.simulation, factsOf(plan));
   const checked = run.judge();
   if (options.recorder !== undefined) options.recorder.result = { history, checked };
   const operations = new Counter();
@@ -185,10 +185,13 @@ class Run {
     cluster.roster.onChange = () => this.#supervisor.membershipChanged();
     history.onProbe = (probe) => this.#faults.seen(probe);
 
-    const founding = random.split("founding");
+    const bootstrapping = random.split("founding");
     for (const machine of cluster.machines) {
       // Some of the first members start much later than the others.
-      this.#supervisor.powerOn(machine, founding.chance(0.1) ? founding.logReal(100, 20_000) : random.real(0, 50));
+      this.#supervisor.powerOn(
+        machine,
+        bootstrapping.chance(0.1) ? bootstrapping.logReal(100, 20_000) : random.real(0, 50),
+      );
     }
     world.schedule(undefined, 0, "begin", () => void this.#phases());
   }
@@ -254,7 +257,7 @@ class Run {
     return this.#sleep(safetyMs);
   }
 
-  /** A cluster that began without a history id gets none while one of its members is down for good. */
+  /** A cluster that began without a timeline id gets none while one of its members is down for good. */
   async #awaitArchive(): Promise<void> {
     const { cluster } = this.simulation;
     const measured = () => cluster.leader()?.life?.member?.server.measure();

@@ -21,7 +21,7 @@ const withRareRequests = (plan: Plan): Plan => ({ ...plan, safetyMs: 20_000, rar
 const withRoles = (plan: Plan): Plan => withPriorities(withReplicas({ ...plan, safetyMs: 20_000 }));
 
 test.each([
-  ["leaders that are cut off with their learners", withStrandedLeaders, EXPECTED_OF_STRANDED_LEADERS],
+  ["leaders that are partitioned with their learners", withStrandedLeaders, EXPECTED_OF_STRANDED_LEADERS],
   ["lasting faults", withLastingFaults, EXPECTED_OF_LASTING_FAULTS],
   ["rare requests", withRareRequests, EXPECTED_OF_RARE_REQUESTS],
   ["priorities and replicas", withRoles, EXPECTED_OF_ROLES],

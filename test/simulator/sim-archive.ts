@@ -7,7 +7,7 @@ import {
   type Page,
   type Stored,
 } from "../../src/server/archive/archive.ts";
-import type { ReplayRoom } from "../../src/server/archive/member/context.ts";
+import type { ReplayBudget } from "../../src/server/archive/member/context.ts";
 import { type Base, basesOf, type LogObject, logsOf } from "../../src/server/archive/objects.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
@@ -73,14 +73,16 @@ async function bytesOf(content: AsyncIterable<Uint8Array>): Promise<Buffer> {
 export async function objectAt(path: string): Promise<(Base | LogObject) | undefined> {
   const alone = new MemoryArchive();
   alone.objects.set(path, Buffer.alloc(0));
-  return (await basesOf(alone, historyAt(path)))[0] ?? (await logsOf(alone, historyAt(path)).next()).value ?? undefined;
+  return (
+    (await basesOf(alone, timelineAt(path)))[0] ?? (await logsOf(alone, timelineAt(path)).next()).value ?? undefined
+  );
 }
 
-export const historyAt = (path: string): string => path.split("/").slice(0, -2).join("/");
+export const timelineAt = (path: string): string => path.split("/").slice(0, -2).join("/");
 export const isObject = (path: string): boolean => /\/(base|log)\//.test(path);
 
 /** Some processes lack the memory for a replay, and compare checksums. The store of a replay has no faults. */
-export function drawReplayRoom(random: Random): ReplayRoom {
+export function drawReplayBudget(random: Random): ReplayBudget {
   const hasMemory = random.split("replay room").chance(0.6);
   return {
     openBackend: () => openMemoryStore({ disk: new MemoryDisk(), directory: "/state", now: () => 0 }),

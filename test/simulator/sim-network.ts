@@ -2,16 +2,16 @@ import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { Env } from "../../src/platform/env.ts";
+import { decodeMessage, isForwarded, toWire } from "../../src/server/peer/message-codec.ts";
 import {
   claimHeaders,
-  HISTORY_MISMATCH,
   isForeign,
-  isHistoryId,
+  isTimelineId,
   JOIN_PATH,
   refusesRequest,
   refusesResponse,
-} from "../../src/server/peer/history-claim.ts";
-import { decodeMessage, isForwarded, toWire } from "../../src/server/peer/message-codec.ts";
+  TIMELINE_MISMATCH,
+} from "../../src/server/peer/timeline-claim.ts";
 import {
   type OutgoingSnapshot,
   type PeerCallbacks,
@@ -269,9 +269,9 @@ export class Network {
       activeSince: (id) => {
         const to = this.#routeOf(station, id);
         if (to === undefined) return undefined;
-        // Members of different histories refuse each other's streams.
-        const claims = [station, this.#stations.get(to)].map((each) => each?.identity.history?.claim);
-        return claims.every(isHistoryId) && claims[0] !== claims[1] ? undefined : station.activeSince.get(to);
+        // Members of different timelines refuse each other's streams.
+        const claims = [station, this.#stations.get(to)].map((each) => each?.identity.timeline?.claim);
+        return claims.every(isTimelineId) && claims[0] !== claims[1] ? undefined : station.activeSince.get(to);
       },
       roundTripMs: () => 2 * (this.weather.meanMs + this.#distanceMs),
       traffic: () => undefined,
@@ -441,7 +441,7 @@ export class Network {
     world.trace.observer?.sent(station.host, receiver.host, message, bytes);
     const deliver = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
       const sender = station.identity.memberId;
-      if (areForeign(receiver, station)) throw new Error(HISTORY_MISMATCH);
+      if (areForeign(receiver, station)) throw new Error(TIMELINE_MISMATCH);
       if (receiver.callbacks.isRemoved(sender)) {
         this.#tellRemoved(station);
         throw new Error("the sender was removed");
@@ -546,7 +546,7 @@ export class Network {
     const headers = { ...claimHeaders(station.identity), ...request.headers };
     const response = await this.#call(station.host, station.owner, to, { ...request, headers });
     if (refusesResponse(station.identity, request.path, response.headers))
-      throw new PeerCallError(HISTORY_MISMATCH, true);
+      throw new PeerCallError(TIMELINE_MISMATCH, true);
     return response;
   }
 
@@ -608,7 +608,7 @@ export class Network {
         const headers = inLowerCase(request.headers ?? {});
         const claim = claimHeaders(station.identity);
         if (refusesRequest(station.identity, path, headers)) {
-          answer({ status: 412, headers: claim, body: HISTORY_MISMATCH });
+          answer({ status: 412, headers: claim, body: TIMELINE_MISMATCH });
           return;
         }
         station.callbacks.handle(request.method, path, body, headers).then(
@@ -664,10 +664,11 @@ export class Network {
   }
 }
 
-/** Compares the histories as a connection does, so that both members learn the claim of the other. */
+/** Compares the timelines as a connection does, so that both members learn the claim of the other. */
 function areForeign(receiver: Station, sender: Station): boolean {
   const { memberId } = sender.identity;
-  if (receiver.identity.history?.claim === sender.identity.history?.claim && receiver.peers.has(memberId)) return false;
+  if (receiver.identity.timeline?.claim === sender.identity.timeline?.claim && receiver.peers.has(memberId))
+    return false;
   if (!receiver.peers.has(memberId)) receiver.met.set(memberId, sender.host);
   isForeign(sender.identity, claimHeaders(receiver.identity), receiver.identity.memberId);
   return isForeign(receiver.identity, claimHeaders(sender.identity), memberId);

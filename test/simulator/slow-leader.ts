@@ -193,7 +193,7 @@ export class SlowLeaders {
     const { cluster } = this.#deps;
     const leader = cluster.leader();
     if (await this.#happens(lasts, () => cluster.leader() !== leader)) {
-      this.#fail(`member ${leader?.number} gives up its office, although no majority is better`);
+      this.#fail(`member ${leader?.number} gives up the leadership, although no majority is better`);
     }
     this.#heal();
   }

@@ -1,4 +1,4 @@
-/** A scenario in which a leader is cut off from most of its voters, but still reaches its learners. */
+/** A scenario in which a leader is partitioned from most of its voters, but still reaches its learners. */
 import { majority } from "../../raft/quorum.ts";
 import { calls, membersCall } from "./calls.ts";
 import { isLogged } from "./checkers/placement.ts";

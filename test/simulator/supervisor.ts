@@ -157,7 +157,7 @@ export class Supervisor {
       return;
     }
     // The members that it was told are outdated, or none responded. It gets a new list and tries again.
-    if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isFounder) {
+    if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isInitialMember) {
       counts.add("joined in vain");
       return;
     }
@@ -232,7 +232,8 @@ export class Supervisor {
         return;
       case "lost": {
         // It asked the first member that responded, which may not know it, or no member knows it any more.
-        if (!machine.isFounder || !cluster.roster.isMember(machine.number)) throw new Retired("a lost disk comes back");
+        if (!machine.isInitialMember || !cluster.roster.isMember(machine.number))
+          throw new Retired("a lost disk comes back");
         const { lives, faultChanges } = this.#witnesses.get(life) ?? { lives: [], faultChanges: 0 };
         // A fault in between may have delayed the response.
         const witnesses = faultChanges === this.#faults.changes ? lives : [];

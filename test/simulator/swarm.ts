@@ -103,7 +103,7 @@ export interface Plan extends Readonly<ReturnType<typeof drawCluster>> {
   readonly slowLeaders?: readonly Episode[] | undefined;
   /** The work of one slice of an entry, which then takes a turn (sliced-entries.ts). */
   readonly sliceWork?: number;
-  /** Leaders are cut off with their learners, for as long as that takes (stranded-leader.ts). */
+  /** Leaders are partitioned with their learners, for as long as that takes (stranded-leader.ts). */
   readonly strandedLeaders?: StrandedLeaders;
   /** After `faults`, these faults last until the other members have served without a repair (lasting/). */
   readonly lasting?: readonly LastingEpisode[];
@@ -250,7 +250,7 @@ function drawCluster(seed: string) {
     leaseCheckpoints: random.split("lease checkpoints").chance(0.2),
     /** Members run with --heal, so they return after damage to their disks. */
     heals: random.split("healing").chance(0.4),
-    /** At the end, a majority loses its disks and founds the cluster again (lost-majority.ts). */
+    /** At the end, a majority loses its disks and bootstraps the cluster again (quorum-loss.ts). */
     losesMajority: random.split("lost majority").chance(0.4),
     /** Their pause between two passes of the scrub. */
     scrubMs: random.split("scrub").pick([0, 2_000, 20_000]),

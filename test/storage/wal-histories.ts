@@ -12,14 +12,14 @@ export interface Stopped {
 
 /** Returns the logs of three members after random terms, with replaced entries, snapshots, cuts and different ends. */
 export async function randomLogs(choose: Choose): Promise<Stopped[]> {
-  const founding = entries(1, 3, 1);
+  const bootstrapEntries = entries(1, 3, 1);
   const options = { segmentBytes: 4096 << choose(3) };
   const members = [];
   for (let i = 0; i < 3; i++) {
-    const created = await newLog(batch(founding, state(1, 3)), options);
-    members.push({ ...created, log: founding, hard: state(1, 3), applied: 0 });
+    const created = await newLog(batch(bootstrapEntries, state(1, 3)), options);
+    members.push({ ...created, log: bootstrapEntries, hard: state(1, 3), applied: 0 });
   }
-  let leader: Entry[] = [...founding];
+  let leader: Entry[] = [...bootstrapEntries];
   let [term, commit] = [2, 3];
   for (let round = 30 + choose(50); round > 0; round--) {
     if (choose(7) === 0) {

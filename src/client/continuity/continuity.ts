@@ -22,7 +22,7 @@ const OTHER_CONTENT =
 
 /**
  * Decides whether a watch may continue on a new stream. A member accepts any start revision, so after a restore a watch would
- * skip all writes up to its old revision. The API has no name for a history. This class therefore remembers what the watch has
+ * skip all writes up to its old revision. The API has no name for a timeline. This class therefore remembers what the watch has
  * seen, and compares the cluster with that.
  */
 export class Continuity {
@@ -141,7 +141,7 @@ export class Continuity {
   }
 
   #fail(difference: string): never {
-    this.#connection.hasSeenOtherHistory = true;
+    this.#connection.hasSeenOtherTimeline = true;
     throw new HistoryChangedError(difference);
   }
 }

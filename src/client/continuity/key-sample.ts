@@ -5,7 +5,7 @@ import { type Read, unlessCompacted } from "./member-reads.ts";
 /** All watches of a member repeat their reads at once when that member fails, so the reads must be small. */
 const SAMPLED_KEYS = 100;
 
-/** The first keys of a watch at its start. They identify the history for a watch that receives few changes, or none. */
+/** The first keys of a watch at its start. They identify the timeline for a watch that receives few changes, or none. */
 export class KeySample {
   readonly revision: number;
   readonly #range: WireRange;

@@ -50,7 +50,7 @@ export async function leadsInEarlierTerm(
 ): Promise<boolean> {
   const confirms = async (endpoint: Endpoint): Promise<boolean> => {
     try {
-      // A former leader that is cut off cannot answer this read.
+      // A former leader that is partitioned cannot answer this read.
       await readsAt(connection, endpoint, signal)({ key, countOnly: true });
       const { header, leader, raftTerm } = await connection.callAt(endpoint, rpcs.MaintenanceStatus, {}, { signal });
       return leader === header?.memberId && raftTerm < term;

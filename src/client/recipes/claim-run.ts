@@ -4,11 +4,11 @@ import { abortable } from "../../platform/abortable.ts";
 import { parseAs } from "../../platform/json-shape.ts";
 import { compareValue, isMissing } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
+import type { KeyContext } from "../key-context.ts";
 import { Keys } from "../keys.ts";
 import { put } from "../operations.ts";
 import { warnOnce } from "../option-warnings.ts";
 import { ValueError } from "../pair.ts";
-import type { Scope } from "../scope.ts";
 import { isClaimed, isClaimedRuns, NO_CLAIMS, nearClaim, withClaim } from "./claimed-runs.ts";
 import { Retries, type RetryOptions } from "./retries.ts";
 
@@ -20,7 +20,7 @@ const knownJobs = new WeakMap<Connection, Set<string>>();
 const MAX_KNOWN_JOBS = 10_000;
 
 export async function claimRun(
-  scope: Scope<string>,
+  context: KeyContext<string>,
   name: string,
   scheduled: Date | number,
   options: RetryOptions,
@@ -29,15 +29,15 @@ export async function claimRun(
   if (!Number.isSafeInteger(time)) {
     throw new TypeError(`the scheduled time must be a Date or whole milliseconds, not ${inspect(scheduled)}`);
   }
-  const key = scope.prefix.key(name);
+  const key = context.prefix.key(name);
   const id = randomBytes(9).toString("base64");
-  const retries = new Retries("claimRun()", scope.connection, options);
-  const claim = () => retries.run(() => tryClaim(new Keys(scope), name, time, id, retries.signal));
-  const known = knownJobs.get(scope.connection) ?? new Set<string>();
-  knownJobs.set(scope.connection, known);
+  const retries = new Retries("claimRun()", context.connection, options);
+  const claim = () => retries.run(() => tryClaim(new Keys(context), name, time, id, retries.signal));
+  const known = knownJobs.get(context.connection) ?? new Set<string>();
+  knownJobs.set(context.connection, known);
   if (known.has(key)) retries.began();
   try {
-    const hasWon = await abortable(inTurn(scope.connection, key, claim), retries.signal);
+    const hasWon = await abortable(inTurn(context.connection, key, claim), retries.signal);
     if (known.size < MAX_KNOWN_JOBS) known.add(key);
     return hasWon === true;
   } finally {

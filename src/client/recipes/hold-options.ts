@@ -2,7 +2,7 @@ import type { OptionNames } from "../option-warnings.ts";
 import { RETRY_OPTIONS, type RetryOptions } from "./retries.ts";
 
 export interface HoldOptions extends RetryOptions {
-  /** If this program dies or is cut off, its key disappears after this time. Default: 30. */
+  /** If this program dies or is partitioned, its key disappears after this time. Default: 30. */
   readonly ttlSeconds?: number;
 }
 

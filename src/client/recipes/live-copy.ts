@@ -4,10 +4,10 @@ import { pause } from "../../platform/abortable.ts";
 import { warnIfRejected } from "../async-callbacks.ts";
 import type { Change } from "../change.ts";
 import { withJsonForm } from "../json-form.ts";
+import type { KeyContext } from "../key-context.ts";
 import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
 import type { OptionNames } from "../option-warnings.ts";
 import { type Pair, ValueError } from "../pair.ts";
-import type { Scope } from "../scope.ts";
 import type { ValueCodec } from "../value-codec.ts";
 import { checkValue, type FeedReader, feedRange } from "./range-feed.ts";
 import { isCurable, RETRY_OPTIONS, Retries, type RetryOptions, startInBackground } from "./retries.ts";
@@ -65,20 +65,20 @@ export class LiveCopy<Value> implements AsyncDisposable {
 
   /** @internal */
   static async open<Value>(
-    scope: Scope<Value>,
+    context: KeyContext<Value>,
     keys: Key | KeyRange,
     options: LiveCopyOptions<Value>,
   ): Promise<LiveCopy<Value>> {
-    const range = scope.prefix.range(keys);
+    const range = context.prefix.range(keys);
     const hasEnd = range.rangeEnd !== "" && range.rangeEnd !== OPEN;
     if (hasEnd && range.rangeEnd <= range.key) throw new RangeError("`to` must be after `from`");
-    const retries = new Retries("liveCopy()", scope.connection, options);
+    const retries = new Retries("liveCopy()", context.connection, options);
     const copy = new LiveCopy(retries, options);
     // One bad value must not end all running instances. They keep their last state until the value is corrected.
     const skips = options.onUnreadable !== undefined;
     const mayRetry = (error: unknown): error is Error =>
       isCurable(error) || (!skips && copy.#hasLoaded && error instanceof ValueError);
-    const source: Scope<Value | Unreadable> = skips ? { ...scope, codec: tolerant(scope.codec) } : scope;
+    const source: KeyContext<Value | Unreadable> = skips ? { ...context, codec: tolerant(context.codec) } : context;
     const { ended } = await startInBackground(retries, (started) => {
       const reader: FeedReader<Value | Unreadable> = {
         range,
@@ -136,12 +136,12 @@ export class LiveCopy<Value> implements AsyncDisposable {
     this.close();
   }
 
-  async #follow(scope: Scope<Value | Unreadable>, reader: FeedReader<Value | Unreadable>): Promise<never> {
+  async #follow(context: KeyContext<Value | Unreadable>, reader: FeedReader<Value | Unreadable>): Promise<never> {
     const { signal } = this.#retries;
     try {
       // This read fails until the value is corrected, and spares the cluster a read of the whole range by every instance.
-      if (this.#unreadable !== undefined) await checkValue(scope, this.#unreadable, signal);
-      return await feedRange(scope, reader, signal);
+      if (this.#unreadable !== undefined) await checkValue(context, this.#unreadable, signal);
+      return await feedRange(context, reader, signal);
     } catch (error) {
       // The error has no exact name for a key that is not UTF-8.
       this.#unreadable = error instanceof ValueError && !error.key.includes("\ufffd") ? error.key : undefined;

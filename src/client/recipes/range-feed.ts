@@ -5,11 +5,11 @@ import { onAbort, pause } from "../../platform/abortable.ts";
 import { type Change, changeOf, checkedResponse } from "../change.ts";
 import type { Connection } from "../connection.ts";
 import type { Endpoint } from "../endpoint.ts";
+import type { KeyContext } from "../key-context.ts";
 import type { WireRange } from "../key-range.ts";
 import { Pages } from "../pages.ts";
 import { type Pair, pairOf } from "../pair.ts";
 import { HistoryChangedError, RequestError } from "../request-error.ts";
-import type { Scope } from "../scope.ts";
 import { PROBE_MS } from "./retries.ts";
 
 export interface FeedReader<Value> {
@@ -22,21 +22,21 @@ export interface FeedReader<Value> {
 
 /**
  * Runs until the connection fails or the signal is aborted, and then rejects. It never resumes on another connection, because no
- * check reveals every restore, and changes of one history must not be applied to the keys of another.
+ * check reveals every restore, and changes of one timeline must not be applied to the keys of another.
  */
 export async function feedRange<Value>(
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
   reader: FeedReader<Value>,
   signal: AbortSignal,
 ): Promise<never> {
-  const { connection } = scope;
+  const { connection } = context;
   const { range, pageSize } = reader;
   const pairs: Pair<Value>[] = [];
   let revision = 0;
   const load = async (endpoint: Endpoint): Promise<void> => {
     const options = { signal, keysOnly: false, ...(pageSize !== undefined && { pageSize }) };
     const pages = new Pages(memberAt(connection, endpoint), range, options);
-    for await (const pair of pages.items((encoded) => pairOf(encoded, scope))) pairs.push(pair);
+    for await (const pair of pages.items((encoded) => pairOf(encoded, context))) pairs.push(pair);
     revision = pages.revision;
   };
   const stream = await connection.openChecked(rpcs.WatchWatch, load, signal);
@@ -66,7 +66,7 @@ export async function feedRange<Value>(
     await reader.loaded(pairs.splice(0), revision);
     for (;;) {
       const { events } = await receive();
-      reader.changed(events.map((event) => changeOf(event, scope)));
+      reader.changed(events.map((event) => changeOf(event, context)));
     }
   } finally {
     removeListener();
@@ -75,9 +75,12 @@ export async function feedRange<Value>(
 }
 
 /** Rejects with a ValueError if the codec cannot read the value of this key. */
-export async function checkValue<Value>(scope: Scope<Value>, key: string, signal: AbortSignal): Promise<void> {
-  const { kvs } = await scope.connection.call(rpcs.KVRange, scope.prefix.range(key), { signal, isRepeatable: true });
-  for (const encoded of kvs) pairOf(encoded, scope);
+export async function checkValue<Value>(context: KeyContext<Value>, key: string, signal: AbortSignal): Promise<void> {
+  const { kvs } = await context.connection.call(rpcs.KVRange, context.prefix.range(key), {
+    signal,
+    isRepeatable: true,
+  });
+  for (const encoded of kvs) pairOf(encoded, context);
 }
 
 function memberAt(connection: Connection, endpoint: Endpoint): Pick<Connection, "call"> {

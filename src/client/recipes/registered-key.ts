@@ -2,10 +2,10 @@ import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { isUnchanged } from "../conditions.ts";
+import type { KeyContext } from "../key-context.ts";
 import { type Key, keyText, wireKey } from "../key-range.ts";
 import { put } from "../operations.ts";
 import { warnOnce } from "../option-warnings.ts";
-import type { Scope } from "../scope.ts";
 import { Transaction } from "../transaction.ts";
 import { bytes } from "../value-codec.ts";
 
@@ -18,15 +18,15 @@ const isSame = (a: Content, b: Content): boolean => a.lease === b.lease && Buffe
 
 /** Writes the key of a registration, unless another client has overwritten it. */
 export class RegisteredKey {
-  readonly #scope: Scope<Uint8Array>;
+  readonly #context: KeyContext<Uint8Array>;
   readonly #key: Key;
   /** The last confirmed write, and the later ones whose outcome is unknown. */
   #sent: Content[] = [];
   /** The revision of the last confirmed write. */
   #writtenAt: number | undefined;
 
-  constructor(scope: Scope<unknown>, key: Key) {
-    this.#scope = { ...scope, codec: bytes };
+  constructor(context: KeyContext<unknown>, key: Key) {
+    this.#context = { ...context, codec: bytes };
     this.#key = key;
   }
 
@@ -42,7 +42,7 @@ export class RegisteredKey {
       // The condition also keeps a delayed request from undoing a later write.
       const conditions = [isUnchanged(this.#key, stored?.modRevision ?? 0)];
       const onSuccess = [put(this.#key, content.value, { lease: content.lease })];
-      const transaction = new Transaction(this.#scope, { conditions, onSuccess, onFailure: [] });
+      const transaction = new Transaction(this.#context, { conditions, onSuccess, onFailure: [] });
       const outcome = await transaction.commit({ signal, repeat: true });
       if (!outcome.succeeded) continue;
       if (this.#writtenAt === undefined && stored?.lease === 0n) this.#warnOfTakeover();
@@ -72,8 +72,8 @@ export class RegisteredKey {
   }
 
   async #read(signal: AbortSignal, keysOnly = false): Promise<{ stored: KeyValue | undefined; revision: number }> {
-    const request = { key: this.#scope.prefix.key(this.#key), keysOnly };
-    const { kvs, header } = await this.#scope.connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
+    const request = { key: this.#context.prefix.key(this.#key), keysOnly };
+    const { kvs, header } = await this.#context.connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
     return { stored: kvs[0] && decode(KeyValue, kvs[0]), revision: header?.revision ?? 0 };
   }
 

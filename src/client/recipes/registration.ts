@@ -1,8 +1,8 @@
 import { onAbort, pause, settledWithin } from "../../platform/abortable.ts";
+import type { KeyContext } from "../key-context.ts";
 import type { Key } from "../key-range.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import { isAboveMessageLimit, RequestError } from "../request-error.ts";
-import type { Scope } from "../scope.ts";
 import { Watch } from "../watch.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
 import { RegisteredKey } from "./registered-key.ts";
@@ -23,13 +23,13 @@ export interface Registration<Value = unknown> extends AsyncDisposable {
 }
 
 export async function register<Value>(
-  scope: Scope<Value>,
+  context: KeyContext<Value>,
   key: Key,
   value: Value,
   { ttlSeconds, ...options }: HoldOptions,
 ): Promise<Registration<Value>> {
-  const { connection, codec } = scope;
-  const values = new Values(new RegisteredKey(scope, key), Buffer.from(codec.encode(value)));
+  const { connection, codec } = context;
+  const values = new Values(new RegisteredKey(context, key), Buffer.from(codec.encode(value)));
   const retries = new Retries("register()", connection, options);
   const { signal } = retries;
   let lease: Lease | undefined;
@@ -42,7 +42,7 @@ export async function register<Value>(
     const following = new AbortController();
     try {
       const after = { revision: await values.write(lease, signal), changes: 0 };
-      await using watch = await Watch.open(scope, key, { after, only: "delete", signal });
+      await using watch = await Watch.open(context, key, { after, only: "delete", signal });
       started();
       throw await Promise.race([lossOf(watch, lease), values.follow(lease, following.signal)]);
     } catch (error) {

@@ -16,12 +16,12 @@ export async function sourceRefusal(
   certificate: ShownCertificate,
   source: string | undefined,
   lookup: HostLookup,
-  { knownHosts = [], founderHosts = [] }: TlsConfig,
+  { knownHosts = [], initialMemberHosts = [] }: TlsConfig,
 ): Promise<string | undefined> {
   const { addresses, hostnames } = certificate;
   // Unix sockets have no address.
   if (source === undefined || (addresses.length === 0 && hostnames.length === 0)) return undefined;
-  if ([source, ...founderHosts].some((host) => certificate.isFor(host))) return undefined;
+  if ([source, ...initialMemberHosts].some((host) => certificate.isFor(host))) return undefined;
   const covered = knownHosts.filter((host) => isIP(host) === 0 && !hostnames.includes(host) && certificate.isFor(host));
   const checks = covered.map(async (host) => (await lookup.addressesOf(host)).includes(source));
   if (await isAnyTrue([...checks, isAddressOf(source, hostnames, lookup)])) return undefined;

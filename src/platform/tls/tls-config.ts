@@ -50,7 +50,7 @@ export interface TlsConfig extends CertificateRules {
   /** A wildcard certificate that covers one of these hosts may come from the addresses of that host. */
   readonly knownHosts?: readonly string[];
   /** A certificate for one of these hosts may come from any address. The name of a new pod resolves late. */
-  readonly founderHosts?: readonly string[];
+  readonly initialMemberHosts?: readonly string[];
   /** The certificates of servers may be for this name instead of their hosts. */
   readonly commonDomain?: string | undefined;
   /**

@@ -1,6 +1,6 @@
-/** Finds out from the names of the objects which moments can be restored, and from which objects. */
+/** Finds out from the names of the objects which points in time can be restored, and from which objects. */
 import type { Archive } from "./archive.ts";
-import { isLost, type Lineage, lineageOf, NOTHING, type Register, readHistories, readRegister } from "./lineage.ts";
+import { isLost, type Lineage, lineageOf, NOTHING, type Register, readRegister, readTimelines } from "./lineage.ts";
 import { CLOCK_TOLERANCE_MS } from "./marks.ts";
 import {
   type Base,
@@ -14,7 +14,7 @@ import {
   sealsOf,
 } from "./objects.ts";
 
-export type Moment =
+export type PointInTime =
   | { readonly kind: "newest" }
   | { readonly kind: "revision"; readonly revision: number }
   | { readonly kind: "time"; readonly time: number };
@@ -22,9 +22,9 @@ export type Moment =
 /** The clocks of two machines may differ by this much. */
 export const CLOCK_ERROR_MS = 60_000;
 
-export const NEWEST: Moment = { kind: "newest" };
+export const NEWEST: PointInTime = { kind: "newest" };
 
-/** All moments between these points can be restored. */
+/** All points in time between these two can be restored. */
 export interface Span {
   readonly from: Base;
   readonly to: Point;
@@ -32,22 +32,22 @@ export interface Span {
 
 export interface Route {
   readonly base: Base;
-  /** A replay reads them until it has reached its moment. */
+  /** A replay reads them until it has reached its point in time. */
   readonly logs: readonly LogObject[];
-  /** The entries up to this index are before the moment, whatever times their marks have. */
+  /** The entries up to this index are before the point in time, whatever times their marks have. */
   readonly certainIndex?: number;
 }
 
-/** The archive does not have the moment. The message names the nearest ones that it has. */
-export class NoMomentError extends Error {
-  override readonly name = "NoMomentError";
+/** The archive does not have the point in time. The message names the nearest ones that it has. */
+export class NoPointInTimeError extends Error {
+  override readonly name = "NoPointInTimeError";
 }
 
 export const timeText = (time: number): string => new Date(time).toISOString().replace(".000", "");
 export const pointText = ({ revision, time }: Pick<Point, "revision" | "time">): string =>
   `revision ${revision} at ${timeText(time)}`;
 
-/** The objects of one history. */
+/** The objects of one timeline. */
 export class Catalog {
   readonly history: string;
   /** Of all objects, including bad ones, and those of which only the seal is left. */
@@ -62,9 +62,9 @@ export class Catalog {
   #logs: readonly LogObject[];
 
   /** There must be an object, or the last seal. */
-  constructor(history: string, bases: readonly Base[], logs: readonly LogObject[], sealed?: Point) {
+  constructor(timeline: string, bases: readonly Base[], logs: readonly LogObject[], sealed?: Point) {
     this.isSealed = sealed !== undefined;
-    this.history = history;
+    this.history = timeline;
     this.#bases = bases;
     this.#logs = chainOf(bases, logs);
     const ends = [sealed, logs.at(-1), bases.at(-1)]
@@ -107,21 +107,22 @@ export class Catalog {
     return logs;
   }
 
-  /** Throws NoMomentError. */
-  routeTo(moment: Moment, now = Number.POSITIVE_INFINITY): Route {
-    const certainIndex = moment.kind === "time" ? this.#indexAt(moment.time, now) : 0;
-    const isBefore = (base: Base) => (moment.kind === "time" ? base.index <= certainIndex : compare(base, moment) <= 0);
+  /** Throws NoPointInTimeError. */
+  routeTo(pointInTime: PointInTime, now = Number.POSITIVE_INFINITY): Route {
+    const certainIndex = pointInTime.kind === "time" ? this.#indexAt(pointInTime.time, now) : 0;
+    const isBefore = (base: Base) =>
+      pointInTime.kind === "time" ? base.index <= certainIndex : compare(base, pointInTime) <= 0;
     const base = this.#bases.findLast(isBefore);
     const route = base && { ...this.routeFrom(base), certainIndex };
     const end = route && endOf(route);
     // An idle cluster ships nothing, so the newest state is also that of every later time.
-    const isNewest = end?.index === this.last.index && moment.kind !== "revision";
-    if (route && end && end.index >= certainIndex && (isNewest || compare(end, moment) >= 0)) return route;
+    const isNewest = end?.index === this.last.index && pointInTime.kind !== "revision";
+    if (route && end && end.index >= certainIndex && (isNewest || compare(end, pointInTime) >= 0)) return route;
     const next = this.#bases.find((each) => !isBefore(each));
     const nearest = [end, next].filter((point) => point !== undefined).map(pointText);
-    throw new NoMomentError(
+    throw new NoPointInTimeError(
       [
-        `history ${this.history} does not have ${momentText(moment)}: ${this.#reason(end, next)}.`,
+        `timeline ${this.history} does not have ${pointInTimeText(pointInTime)}: ${this.#reason(end, next)}.`,
         ...this.problems.map((problem) => `${problem}.`),
         nearest.length === 0
           ? "No moment can be restored."
@@ -130,7 +131,7 @@ export class Catalog {
     );
   }
 
-  /** Returns the end of the last object before a time, or 0. Throws NoMomentError if a wrong clock leaves that in doubt. */
+  /** Returns the end of the last object before a time, or 0. Throws NoPointInTimeError if a wrong clock leaves that in doubt. */
   #indexAt(time: number, now: number): number {
     const points = [...this.#logs, ...this.#bases].sort((a, b) => a.index - b.index);
     let before: Point | undefined;
@@ -143,7 +144,7 @@ export class Catalog {
     const isSetBack = next !== undefined && next.time < before.time - 2 * CLOCK_TOLERANCE_MS;
     const other = isSetBack ? next : points.find((point) => point.index < index && isLater(point));
     if (other === undefined) return index;
-    throw new NoMomentError(
+    throw new NoPointInTimeError(
       `the archive does not know the state of ${timeText(time)}, because a clock was wrong: it has ${pointText(before)}, and ` +
         `${pointText(other)}. Choose with --to-revision.`,
     );
@@ -183,59 +184,61 @@ function chainOf(bases: readonly Base[], logs: readonly LogObject[]): LogObject[
   return logs.filter((log) => !passed.has(log));
 }
 
-/** Negative if the point is before the moment. */
-export function compare(point: Point, moment: Moment): number {
-  if (moment.kind === "newest") return -1;
-  return moment.kind === "time" ? point.time - moment.time : point.revision - moment.revision;
+/** Negative if `point` is before `pointInTime`. */
+export function compare(point: Point, pointInTime: PointInTime): number {
+  if (pointInTime.kind === "newest") return -1;
+  return pointInTime.kind === "time" ? point.time - pointInTime.time : point.revision - pointInTime.revision;
 }
 
-export function momentText(moment: Moment): string {
-  if (moment.kind === "newest") return "its newest state";
-  return moment.kind === "time" ? `the state of ${timeText(moment.time)}` : `revision ${moment.revision}`;
+export function pointInTimeText(pointInTime: PointInTime): string {
+  if (pointInTime.kind === "newest") return "its newest state";
+  return pointInTime.kind === "time"
+    ? `the state of ${timeText(pointInTime.time)}`
+    : `revision ${pointInTime.revision}`;
 }
 
-/** Whether the archive ends before the moment. The cluster was idle since then, or could not archive. */
-export const endsBefore = ({ last }: Catalog, moment: Moment): boolean =>
-  moment.kind === "time" && last.time < moment.time;
+/** Whether the archive ends before the point in time. The cluster was idle since then, or could not archive. */
+export const endsBefore = ({ last }: Catalog, pointInTime: PointInTime): boolean =>
+  pointInTime.kind === "time" && last.time < pointInTime.time;
 
-/** Returns undefined if the history has no objects. With `isRecent`, the catalog begins at the newest base. */
-export async function readCatalog(archive: Archive, history: string, isRecent = false): Promise<Catalog | undefined> {
+/** Returns undefined if the timeline has no objects. With `isRecent`, the catalog begins at the newest base. */
+export async function readCatalog(archive: Archive, timeline: string, isRecent = false): Promise<Catalog | undefined> {
   // A base and a seal are uploaded after the log before them. In another order, the lists of a running cluster could show a hole.
-  const bases = (await basesOf(archive, history)).slice(isRecent ? -1 : 0);
+  const bases = (await basesOf(archive, timeline)).slice(isRecent ? -1 : 0);
   const from = (isRecent && bases[0]?.index) || 1;
   const seals = new Map<string, Seal>();
   let sealed: Point | undefined;
-  for await (const object of sealsOf(archive, history, from - 1)) {
+  for await (const object of sealsOf(archive, timeline, from - 1)) {
     seals.set(object.path, object.seal);
     sealed = object;
   }
   const logs: LogObject[] = [];
-  for await (const log of logsOf(archive, history, from)) logs.push({ ...log, seal: seals.get(log.path) });
+  for await (const log of logsOf(archive, timeline, from)) logs.push({ ...log, seal: seals.get(log.path) });
   if (bases.length + logs.length + seals.size === 0) return undefined;
   return new Catalog(
-    history,
+    timeline,
     bases.map((base) => ({ ...base, seal: seals.get(base.path) })),
     logs,
     sealed,
   );
 }
 
-/** Returns the histories that have objects, in the order of their first revisions. */
+/** Returns the timelines that have objects, in the order of their first revisions. */
 export async function readCatalogs(archive: Archive, knownRegister?: Register): Promise<Catalog[]> {
   const register = knownRegister ?? (await readRegister(archive));
-  const catalogs = await readHistories(
+  const catalogs = await readTimelines(
     archive,
     register,
     readCatalog,
-    (history) => new Catalog(history, [], [], NOTHING),
+    (timeline) => new Catalog(timeline, [], [], NOTHING),
   );
   const lineage = lineageOf(catalogs, register.records);
   for (const catalog of catalogs) catalog.lineage = lineage.get(catalog.history) ?? {};
   return catalogs;
 }
 
-export const choicesText = (histories: readonly Pick<Catalog, "history" | "last">[]): string =>
-  histories
+export const choicesText = (timelines: readonly Pick<Catalog, "history" | "last">[]): string =>
+  timelines
     .map(
       ({ history, last }) => `${history} (${isLost({ last }) ? "its objects are gone" : `up to ${pointText(last)}`})`,
     )

@@ -1,7 +1,7 @@
 /** Reads the entries with which an archive continues the log of a member. */
 import type { Entry } from "../../../raft/types.ts";
 import type { Env } from "../../platform/env.ts";
-import type { HistoryPoint } from "../datadir/history/descent.ts";
+import type { TimelinePoint } from "../datadir/timeline/descent.ts";
 import { withTimeout } from "../replication/timers.ts";
 import { type Archive, BadObjectError } from "./archive.ts";
 import { holeText, readCatalog } from "./catalog.ts";
@@ -22,10 +22,10 @@ export async function* laterEntries(
   env: Env,
   archive: Archive,
   from: { readonly index: number; readonly digest?: number | undefined },
-  end: HistoryPoint,
+  end: TimelinePoint,
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   const catalog = await unlessSilent(env, readCatalog(archive, end.history));
-  if (catalog === undefined) throw new Error(`${archive.url} does not have the history ${end.history}`);
+  if (catalog === undefined) throw new Error(`${archive.url} does not have the timeline ${end.history}`);
   const logs = catalog.logsAfter(from.index).filter(({ first }) => first <= end.index);
   const reached = logs.at(-1) ?? from;
   if (reached.index < end.index) {

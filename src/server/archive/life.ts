@@ -1,13 +1,13 @@
 import type { Env } from "../../platform/env.ts";
 import type { Archive } from "./archive.ts";
+import { quietMsOf, readHeartbeat } from "./heartbeat.ts";
 import type { Overview } from "./overview.ts";
-import { quietMsOf, readPulse } from "./pulse.ts";
 
 const USUAL_ELECTION_MS = 1_000;
 
 /**
  * - `alive`: the archive has changed between two looks, and has not been quiet for long enough since.
- * - `unsure`: it has a pulse, which has not been watched for long enough.
+ * - `unsure`: it has a heartbeat, which has not been watched for long enough.
  * - `silent`: it shows no sign of a running cluster.
  */
 export type Life = "alive" | "unsure" | "silent";
@@ -27,13 +27,13 @@ export class LifeWatch {
   /** The caller has just read the overview. After a failure, use a new watch: the cluster may have been unable to write too. */
   async look(archive: Archive, { tips }: Overview): Promise<Life> {
     const askedAt = this.#env.now();
-    const pulse = await readPulse(archive);
-    const signs = [pulse?.text, ...tips.map(({ history, last }) => `${history} ${last.index}`)].join();
+    const heartbeat = await readHeartbeat(archive);
+    const signs = [heartbeat?.text, ...tips.map(({ history, last }) => `${history} ${last.index}`)].join();
     if (this.#last?.signs !== signs)
       this.#last = { signs, since: this.#env.now(), hasChanged: this.#last !== undefined };
     const { since, hasChanged } = this.#last;
-    if (askedAt - since >= (pulse?.quietMs ?? quietMsOf(this.#intervalMs, USUAL_ELECTION_MS))) return "silent";
+    if (askedAt - since >= (heartbeat?.quietMs ?? quietMsOf(this.#intervalMs, USUAL_ELECTION_MS))) return "silent";
     if (hasChanged) return "alive";
-    return pulse === undefined ? "silent" : "unsure";
+    return heartbeat === undefined ? "silent" : "unsure";
   }
 }

@@ -1,10 +1,10 @@
-/** The id of an archive, and the records that say which history has replaced which. README.md describes them. */
+/** The id of an archive, and the records that say which timeline has replaced which. README.md describes them. */
 import { createHash } from "node:crypto";
 import type { Env } from "../../platform/env.ts";
 import { type Check, count, list, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
-import type { HistoryPoint } from "../datadir/history/descent.ts";
+import type { TimelinePoint } from "../datadir/timeline/descent.ts";
 import { type Archive, BadObjectError, getSmall, listAll, putText } from "./archive.ts";
-import { HISTORY, type Point, randomHex } from "./objects.ts";
+import { type Point, randomHex, TIMELINE_NAME } from "./objects.ts";
 
 export const REGISTER = ".archive";
 const RECORD = /^history-(\d{8})-([0-9a-f]{16})\.json$/;
@@ -13,15 +13,15 @@ const ID = /^id-([0-9a-f]{16})$/;
 /** Says that `history` is in use, whatever earlier records say. */
 export interface LineageRecord {
   readonly history: string;
-  /** The origin of a new history, `branched`, `running` or `chosen`. */
+  /** The origin of a new timeline, `branched`, `running` or `chosen`. */
   readonly event: string;
   readonly writer: string;
-  readonly parent?: HistoryPoint | undefined;
+  readonly parent?: TimelinePoint | undefined;
   /** Each of these is replaced unless it has grown beyond its index. */
-  readonly replaces: readonly HistoryPoint[];
+  readonly replaces: readonly TimelinePoint[];
   /** The revision of the writer. Commands and earlier releases write none. */
   readonly revision?: number | undefined;
-  /** The histories that were restored while the writer was running. They are copies, and no successors. */
+  /** The timelines that were restored while the writer was running. They are copies, and no successors. */
   readonly ranDuring?: readonly string[] | undefined;
 }
 
@@ -45,28 +45,28 @@ export interface Extent {
 }
 
 export interface Lineage {
-  readonly parent?: HistoryPoint | undefined;
-  /** The history that the same cluster had before, and its last entry at that time. */
+  readonly parent?: TimelinePoint | undefined;
+  /** The timeline that the same cluster had before, and its last entry at that time. */
   readonly predecessor?: string | undefined;
   readonly sharedIndex?: number | undefined;
   readonly replacedBy?: string | undefined;
 }
 
-const history: Check = (value) => typeof value === "string" && HISTORY.test(value);
-export const isHistoryPoint = shape<HistoryPoint>({ history, index: count });
+const timeline: Check = (value) => typeof value === "string" && TIMELINE_NAME.test(value);
+export const isTimelinePoint = shape<TimelinePoint>({ history: timeline, index: count });
 const isRecord = shape<LineageRecord>({
-  history,
+  history: timeline,
   event: text,
   writer: text,
-  parent: optional(isHistoryPoint),
-  replaces: list(isHistoryPoint, Number.POSITIVE_INFINITY),
+  parent: optional(isTimelinePoint),
+  replaces: list(isTimelinePoint, Number.POSITIVE_INFINITY),
   revision: optional(count),
-  ranDuring: optional(list(history, Number.POSITIVE_INFINITY)),
+  ranDuring: optional(list(timeline, Number.POSITIVE_INFINITY)),
 });
 
 const hashOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex").slice(0, 16);
 
-/** The first and last point of a history whose objects are all gone. */
+/** The first and last point of a timeline whose objects are all gone. */
 export const NOTHING: Point = { index: 0, revision: 0, time: 0, fingerprint: 0 };
 export const isLost = ({ last }: Pick<Extent, "last">): boolean => last.index === 0;
 
@@ -74,9 +74,9 @@ export const isLost = ({ last }: Pick<Extent, "last">): boolean => last.index ==
 export const provesObjects = ({ event }: LineageRecord): boolean => event === "running" || event === "chosen";
 
 export const idsIn = (names: readonly string[]): string[] => names.flatMap((name) => ID.exec(name)?.[1] ?? []);
-export const endOfHistory = ({ history, last }: Extent): HistoryPoint => ({ history, index: last.index });
+export const endOfTimeline = ({ history, last }: Extent): TimelinePoint => ({ history, index: last.index });
 
-/** A record still shows the raised revision of a history whose objects are lost, or have never arrived. */
+/** A record still shows the raised revision of a timeline whose objects are lost, or have never arrived. */
 export function highestRevision(extents: readonly Extent[], records: Records): number {
   const ofObjects = Math.max(0, ...extents.map(({ last }) => last.revision));
   return records.reduce((highest, record) => Math.max(highest, record?.revision ?? 0), ofObjects);
@@ -109,7 +109,7 @@ export function countChangedRecords(earlier: Register, later: Register): number 
   return [...added, ...lost].filter((name) => RECORD.test(name)).length;
 }
 
-export function restoredHistories(records: Records): string[] {
+export function restoredTimelines(records: Records): string[] {
   return records.flatMap((record) => (record?.event === "restored" ? record.history : []));
 }
 
@@ -130,20 +130,20 @@ async function add(archive: Archive, name: string, content: string): Promise<Reg
 }
 
 /**
- * Reads each history that a record or a folder names. Returns those with objects, in the order of their first revisions. An open
- * history whose objects are all gone is among them, as the result of `lost`, so that no older one passes for the newest.
+ * Reads each timeline that a record or a folder names. Returns those with objects, in the order of their first revisions. An open
+ * timeline whose objects are all gone is among them, as the result of `lost`, so that no older one passes for the newest.
  */
-export async function readHistories<T extends Extent>(
+export async function readTimelines<T extends Extent>(
   archive: Archive,
   { records }: Register,
-  read: (archive: Archive, history: string) => Promise<T | undefined>,
-  lost: (history: string) => T,
+  read: (archive: Archive, timeline: string) => Promise<T | undefined>,
+  lost: (timeline: string) => T,
   top?: readonly string[],
 ): Promise<T[]> {
   const names = new Set(records.flatMap((record) => record?.history ?? []));
   for (const folder of top ?? (await listAll(archive, ""))) names.add(folder);
   const found: T[] = [];
-  for (const name of [...names].filter(history)) {
+  for (const name of [...names].filter(timeline)) {
     const each = await read(archive, name);
     if (each !== undefined) found.push(each);
     else if (records.some((record) => record?.history === name && provesObjects(record))) found.push(lost(name));
@@ -153,21 +153,21 @@ export async function readHistories<T extends Extent>(
   return found.filter((each) => !isLost(each) || lineage.get(each.history)?.replacedBy === undefined);
 }
 
-/** 0.3.0 writes no records. Its history replaces the one before it if it begins after the end of that, in revision and in time. */
+/** 0.3.0 writes no records. Its timeline replaces the one before it if it begins after the end of that, in revision and in time. */
 export function impliedRecords(extents: readonly Extent[], records: Records): LineageRecord[] {
   return extents.flatMap(({ history, first, isSealed }, at) => {
     const before = extents[at - 1];
     if (before === undefined || isSealed || records.some((record) => record?.history === history)) return [];
     const follows = !isLost(before) && first.time >= before.last.time && first.revision >= before.last.revision;
-    return follows ? [{ history, event: "upgraded", writer: "", replaces: [endOfHistory(before)] }] : [];
+    return follows ? [{ history, event: "upgraded", writer: "", replaces: [endOfTimeline(before)] }] : [];
   });
 }
 
-/** The records of `unborn` count although that history has no objects yet. */
+/** The records of `unborn` count although that timeline has no objects yet. */
 export function lineageOf(extents: readonly Extent[], written: Records, unborn?: string): Map<string, Lineage> {
   const records = [...impliedRecords(extents, written), ...written];
   const ends = new Map(extents.map(({ history, last }) => [history, last.index]));
-  // A history whose first base has never arrived replaces nothing. One that was replaced has had objects, even if they are gone.
+  // A timeline whose first base has never arrived replaces nothing. One that was replaced has had objects, even if they are gone.
   const replacedOnce = records.flatMap((record) => record?.replaces.map(({ history }) => history) ?? []);
   const counted = new Set([unborn, ...ends.keys(), ...replacedOnce]);
   const replacedBy = new Map<string, string>();

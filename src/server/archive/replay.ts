@@ -1,4 +1,4 @@
-/** Builds the state of a moment from a base and the log after it. No timer runs, so only the log ends leases. */
+/** Builds the state of a point in time from a base and the log after it. No timer runs, so only the log ends leases. */
 
 import { createHash } from "node:crypto";
 import type { Entry } from "../../../raft/types.ts";
@@ -17,8 +17,8 @@ import { type Archive, BadObjectError } from "./archive.ts";
 import {
   type Catalog,
   CLOCK_ERROR_MS,
-  type Moment,
-  NoMomentError,
+  NoPointInTimeError,
+  type PointInTime,
   pointText,
   type Route,
   timeText,
@@ -62,29 +62,29 @@ export interface Replayed {
   readonly checkedEntries: number;
 }
 
-/** Calls `attempt` again with another route while it meets bad objects. Rejects with NoMomentError if no route is left. */
+/** Calls `attempt` again with another route while it meets bad objects. Rejects with NoPointInTimeError if no route is left. */
 export async function byAnyRoute<T>(
   catalog: Catalog,
-  moment: Moment,
+  pointInTime: PointInTime,
   { progress, wallClock }: Pick<ReplayDeps, "progress" | "wallClock">,
   attempt: (route: Route) => Promise<T>,
 ): Promise<T> {
-  for (let route = catalog.routeTo(moment, wallClock()); ; ) {
+  for (let route = catalog.routeTo(pointInTime, wallClock()); ; ) {
     try {
       return await attempt(route);
     } catch (error) {
       if (!(error instanceof BadObjectError)) throw error;
       catalog.exclude(error);
-      route = catalog.routeTo(moment, wallClock());
+      route = catalog.routeTo(pointInTime, wallClock());
       progress.say(`warning: ${error.message}; beginning again without it`);
     }
   }
 }
 
-/** Fills an empty store. `part` is the path for a temporary copy of the base. Rejects with BadObjectError and NoMomentError. */
+/** Fills an empty store. `part` is the path for a temporary copy of the base. Rejects with BadObjectError and NoPointInTimeError. */
 export async function replay(
   route: Route,
-  moment: Moment,
+  pointInTime: PointInTime,
   { backend, part }: { readonly backend: Backend; readonly part: string },
   deps: ReplayDeps,
 ): Promise<Replayed> {
@@ -95,7 +95,7 @@ export async function replay(
   );
   const machine = await restoreMachine(backend, config, progress.log, trial?.checkHeap);
   if (machine.appliedIndex !== base.index) throw new BadObjectError(base.path, "is damaged: it has another state");
-  const replayer = new Replayer(machine, backend, route, moment, deps);
+  const replayer = new Replayer(machine, backend, route, pointInTime, deps);
   await replayer.run(logs);
   await backend.flush();
   if (trial === undefined) await backend.defragment();
@@ -134,7 +134,7 @@ class Replayer implements Replayed {
   checkedEntries = 0;
   readonly #backend: Backend;
   readonly #base: Base;
-  readonly #moment: Moment;
+  readonly #pointInTime: PointInTime;
   readonly #deps: ReplayDeps;
   /** The sum of all effect hashes up to each recent index. The objects of two leaders have marks that overlap. */
   readonly #sums = new Int32Array(2 * MAX_MARK_ENTRIES);
@@ -147,7 +147,7 @@ class Replayer implements Replayed {
     machine: StateMachine,
     backend: Backend,
     { base, certainIndex = 0 }: Route,
-    moment: Moment,
+    pointInTime: PointInTime,
     deps: ReplayDeps,
   ) {
     this.machine = machine;
@@ -155,7 +155,7 @@ class Replayer implements Replayed {
     this.#backend = backend;
     this.#base = base;
     this.#certainIndex = certainIndex;
-    this.#moment = moment;
+    this.#pointInTime = pointInTime;
     this.#deps = deps;
     this.#checkedIndex = base.index;
   }
@@ -171,7 +171,7 @@ class Replayer implements Replayed {
   /** A revision means the last state that has it, because changes of users and leases do not raise the revision. */
   #isBeyondRevision(entry: Entry, mark: Mark): boolean {
     const { currentRevision } = this.machine.mvcc;
-    if (this.#moment.kind !== "revision" || currentRevision < this.#moment.revision) return false;
+    if (this.#pointInTime.kind !== "revision" || currentRevision < this.#pointInTime.revision) return false;
     if (mark.revision === currentRevision) return false;
     const request = requestUnlessOnKeys(entry);
     if (request === undefined) return isKeyValueEntry(entry);
@@ -199,7 +199,7 @@ class Replayer implements Replayed {
     }
   }
 
-  /** Returns whether the moment is reached. */
+  /** Returns whether the point in time is reached. */
   async #replayObject(reader: LogReader, header: Header, end: LogObject | undefined): Promise<boolean> {
     const { machine } = this;
     const marks = header.marks.filter(({ index }) => index > machine.appliedIndex);
@@ -230,15 +230,15 @@ class Replayer implements Replayed {
     return false;
   }
 
-  /** Returns how many of the marks are before the moment. Throws NoMomentError if the marks cannot tell. */
+  /** Returns how many of the marks are before the point in time. Throws NoPointInTimeError if the marks cannot tell. */
   #countWanted(marks: readonly Mark[]): number {
-    if (this.#moment.kind !== "time") return marks.length;
-    const { time } = this.#moment;
+    if (this.#pointInTime.kind !== "time") return marks.length;
+    const { time } = this.#pointInTime;
     let before = { revision: this.machine.mvcc.currentRevision, time: this.time };
     for (const [at, { index, revision, earliest, latest }] of marks.entries()) {
       const changesKeys = revision !== before.revision;
       const seemsBefore = latest <= time || (!changesKeys && earliest <= time);
-      // After a clock was set back, every later entry seems to be before the moment.
+      // After a clock was set back, every later entry seems to be before the point in time.
       const isSetBack = latest < before.time - 2 * CLOCK_TOLERANCE_MS;
       if (index <= this.#certainIndex || (seemsBefore && !isSetBack)) {
         before = { revision, time: latest };
@@ -247,7 +247,7 @@ class Replayer implements Replayed {
       const isInFuture = latest > this.#deps.wallClock() + CLOCK_ERROR_MS;
       if (!isInFuture && time - earliest <= EXACT_MS) return at;
       const cause = isInFuture ? "a clock was wrong" : "the cluster was restarting, or its clock was set back";
-      throw new NoMomentError(
+      throw new NoPointInTimeError(
         `the archive does not know the state of ${timeText(time)}, because ${cause}. The nearest that it knows: ` +
           `${pointText(before)}, and ${pointText({ revision, time: latest })}. Choose with --to-revision.`,
       );
@@ -288,7 +288,7 @@ class Replayer implements Replayed {
     if (!isSame || revision !== this.machine.mvcc.currentRevision) {
       throw new OtherEffectError(
         `the entries up to ${index} (revision ${revision}) have another effect here than in the cluster: use the version ` +
-          "of Quorate that the cluster ran, choose an earlier moment, or accept the difference with `quorate restore --skip-hash-check`",
+          "of Quorate that the cluster ran, choose an earlier point in time, or accept the difference with `quorate restore --skip-hash-check`",
       );
     }
     if (isComparable) this.checkedEntries += index - Math.max(after, this.#checkedIndex);

@@ -1,44 +1,44 @@
 import { memberDirOf, stateFiles } from "../datadir/files/state-files.ts";
-import { descentText } from "../datadir/history/descent.ts";
 import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
 import { LEAST_RAISE, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
-import { type Catalog, endsBefore, type Moment, pointText, readCatalogs } from "./catalog.ts";
-import { endOfHistory, highestRevision, isLost, readRegister } from "./lineage.ts";
+import { descentText } from "../datadir/timeline/descent.ts";
+import { type Catalog, endsBefore, type PointInTime, pointText, readCatalogs } from "./catalog.ts";
+import { endOfTimeline, highestRevision, isLost, readRegister } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";
-import { chooseHistory } from "./which-history-to-restore.ts";
+import { chooseTimeline } from "./which-timeline-to-restore.ts";
 
 export interface RestoreRequest {
-  readonly moment: Moment;
+  readonly pointInTime: PointInTime;
   readonly history?: string | undefined;
   /** Default: far above every revision in the archive. */
   readonly bumpRevision?: number | undefined;
 }
 
-/** Creates the data directory of a member of a new cluster, which must be unused. Rejects with NoMomentError. */
+/** Creates the data directory of a member of a new cluster, which must be unused. Rejects with NoPointInTimeError. */
 export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps & MakeDeps): Promise<Made> {
   const { archive, config, progress } = deps;
-  const { moment, bumpRevision } = request;
+  const { pointInTime, bumpRevision } = request;
   const register = await readRegister(archive);
   const catalogs = await readCatalogs(archive, register);
-  const catalog = chooseHistory(archive.url, catalogs, moment, request.history);
-  // A history whose objects are lost has continued after its records. If an earlier release wrote them, they lack its raise too.
+  const catalog = chooseTimeline(archive.url, catalogs, pointInTime, request.history);
+  // A timeline whose objects are lost has continued after its records. If an earlier release wrote them, they lack its raise too.
   const known = highestRevision(catalogs, register.records) + 2 * LEAST_RAISE * catalogs.filter(isLost).length;
   const bumped = raisedForRestore(known, config.initialCluster.length, deps.wallClock());
-  if (endsBefore(catalog, moment)) {
+  if (endsBefore(catalog, pointInTime)) {
     progress.say(
       `warning: the archive ends before that time, with ${pointText(catalog.last)}; any later writes are missing`,
     );
   }
   const { part } = stateFiles(memberDirOf(config));
-  return await byAnyRoute(catalog, moment, deps, (route) =>
+  return await byAnyRoute(catalog, pointInTime, deps, (route) =>
     makeMember(config, deps, bumpRevision ?? ((latest) => bumped - latest), async (backend) => {
-      const replayed = await replay(route, moment, { backend, part }, deps);
+      const replayed = await replay(route, pointInTime, { backend, part }, deps);
       const { appliedIndex: index, auth } = replayed.machine;
       progress.say(replayedText(catalog, replayed));
       if (index < catalog.last.index && !auth.isEnabled) {
         progress.say("authentication was not enabled at that moment: if it was later, enable it again");
       }
-      const replaces = catalogs.filter(({ lineage }) => lineage.replacedBy === undefined).map(endOfHistory);
+      const replaces = catalogs.filter(({ lineage }) => lineage.replacedBy === undefined).map(endOfTimeline);
       return descentText({ parent: { history: catalog.history, index }, replaces });
     }),
   );
@@ -48,7 +48,7 @@ export function replayedText({ history, last }: Catalog, replayed: Replayed): st
   const { machine, time, entries, checkedEntries } = replayed;
   const isNewest = machine.appliedIndex === last.index;
   return (
-    `history ${history}, ${pointText({ revision: machine.mvcc.currentRevision, time })}` +
+    `timeline ${history}, ${pointText({ revision: machine.mvcc.currentRevision, time })}` +
     `${isNewest ? ", its newest state" : ""}: a base and ${entries} ${entries === 1 ? "entry" : "entries"}, ${checkedEntries} of them compared with the cluster's hashes`
   );
 }

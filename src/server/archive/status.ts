@@ -23,7 +23,7 @@ export interface ArchiveStatus {
   /** The age of the oldest applied entry that the archive lacks. */
   readonly lagMs: number;
   readonly intervalMs: number;
-  /** Undefined until this member knows of a base. All moments since the time `restoresFrom` can be restored. */
+  /** Undefined until this member knows of a base. All points in time since the time `restoresFrom` can be restored. */
   readonly content: { readonly isEncrypted: boolean; readonly restoresFrom: number } | undefined;
   /** The last verification that has passed. Without a replay, only checksums were compared. */
   readonly verified: { readonly agoMs: number; readonly isReplayed: boolean } | undefined;

@@ -1,16 +1,16 @@
-import { type ResponseRoom, SMALL_RESPONSE_BYTES } from "../../api/response-room.ts";
+import { type ResponseBudget, SMALL_RESPONSE_BYTES } from "../../api/response-budget.ts";
 import type { Env, Timer } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
 
-/** One connection may fill this part of the room. */
+/** One connection may fill this part of the budget. */
 const CONNECTION_SHARE = 1 / 4;
 /** A connection that reads less than this in that time is closed if others wait for its memory. */
 const PROGRESS_BYTES = 64 << 10;
 const STALL_MS = 3_000;
 const MAX_WAIT_MS = 60_000;
 
-export interface ConnectionRoom extends ResponseRoom {
+export interface ConnectionBudget extends ResponseBudget {
   /** Called with each change of the bytes that the client has not read. */
   count(bytes: number): void;
   /** Called with true while the transport has already counted the rest of a response. Claims then succeed. */
@@ -28,7 +28,7 @@ interface Reader {
   readSince: number;
 }
 
-/** Limits the large responses that wait for all clients. When there is no room, the connections take turns. */
+/** Limits the large responses that wait for all clients. When the budget is used up, the connections take turns. */
 export class UnreadResponses {
   readonly #env: Env;
   readonly #log: QuietLog;
@@ -50,7 +50,7 @@ export class UnreadResponses {
   }
 
   /** `close` ends the connection, which must then count its bytes as gone. */
-  open(peer: string, close: () => void): ConnectionRoom {
+  open(peer: string, close: () => void): ConnectionBudget {
     const reader: Reader = { peer, close, waiting: new Set(), unreadBytes: 0, turns: 0, progressAt: 0, readSince: 0 };
     let isReserved = false;
     return {
@@ -139,7 +139,7 @@ export class UnreadResponses {
     });
   }
 
-  /** Wakes as many calls as there is room for. They claim it themselves. */
+  /** Wakes as many calls as the budget allows. They claim it themselves. */
   #wakeSome(): void {
     this.#clearClaims();
     for (const reader of this.#waiting) {
@@ -163,7 +163,7 @@ export class UnreadResponses {
   }
 
   /**
-   * Closes the largest first, until the stalled connections leave half of the room. They must have been stalled at `since`
+   * Closes the largest first, until the stalled connections leave half of the budget. They must have been stalled at `since`
    * already, and had time since then: a pause of this process is not their fault.
    */
   #closeStalled(since: number): void {

@@ -15,7 +15,7 @@ export interface ArchiveConfig {
   readonly retentionMs: number;
   /** Public keys of age. */
   readonly recipients: readonly string[];
-  /** Whether empty founders restore the archive, and the file with the private keys for that. */
+  /** Whether empty initial members restore the archive, and the file with the private keys for that. */
   readonly restores: boolean;
   readonly identityFile: string | undefined;
   /** The member restores the archive, but never writes to it. `recipients` is then empty. */

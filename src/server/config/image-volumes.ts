@@ -75,7 +75,7 @@ export function withImageDataDir(
 }
 
 /**
- * Returns the reasons why a member with this data directory must not found a cluster. Another image may have ignored the setting that
+ * Returns the reasons why a member with this data directory must not bootstrap a cluster. Another image may have ignored the setting that
  * names the directory, as Bitnami's image does with ETCD_DATA_DIR.
  */
 export function dataOnOtherVolumes(container: Container, dataDir: string, name: string): string[] {

@@ -5,7 +5,7 @@ import { ConfigError } from "./flag-values.ts";
 import { readSecret } from "./secret-file.ts";
 
 export interface JoinConfig {
-  /** One peer URL of each founder, sorted. */
+  /** One peer URL of each initial member, sorted. */
   readonly founders: readonly string[];
   /** The peer URLs of the second site. The cluster may have moved there, so a member without usable data asks them too. */
   readonly standby: readonly string[];
@@ -48,14 +48,14 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
   const replaced = REPLACED.filter((name) => flags.isSet(name)).map((name) => `--${name}`);
   if (replaced.length > 0) throw new ConfigError(`--join replaces ${replaced.join(" and ")}: give only --join`);
   if (flags.isSet("heal") && !flags.bool("heal")) throw new ConfigError("--join includes --heal: remove --heal=false");
-  const founders = [...flags.urls("join")].sort();
-  const twice = standby.find((url) => founders.includes(url));
+  const initialMembers = [...flags.urls("join")].sort();
+  const twice = standby.find((url) => initialMembers.includes(url));
   if (twice !== undefined)
     throw new ConfigError(
       `--join and --standby both have ${twice}: list the first voters in --join, and replicas in --standby`,
     );
   const urls = [
-    ...founders,
+    ...initialMembers,
     ...standby,
     ...flags.urls("listen-peer-urls"),
     ...flags.urls("initial-advertise-peer-urls"),
@@ -68,7 +68,7 @@ export function joinConfig(flags: FlagReader): JoinConfig | undefined {
     );
   }
   const stopWaitMs = size !== undefined || flags.isSet("stop-wait") ? flags.ms("stop-wait") : 0;
-  return { founders, standby, tokenFile, size, stopWaitMs, asReplica: flags.bool("replica") };
+  return { founders: initialMembers, standby, tokenFile, size, stopWaitMs, asReplica: flags.bool("replica") };
 }
 
 /** Throws ConfigError. White space does not count, because editors change it. */

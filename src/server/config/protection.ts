@@ -1,6 +1,6 @@
 /**
- * Finds settings that ask for a protection which the member does not give. Such a member founds no cluster. In an existing
- * cluster it runs, because a refusal could cost the majority, and reports them. A member also founds no cluster beside data that
+ * Finds settings that ask for a protection which the member does not give. Such a member bootstraps no cluster. In an existing
+ * cluster it runs, because a refusal could cost the majority, and reports them. A member also bootstraps no cluster beside data that
  * it was probably meant to serve.
  */
 import { isLocal, isSecureUrl } from "../../platform/network/address.ts";
@@ -20,7 +20,7 @@ export interface ProtectionGap {
   /** The gap exists only while authentication is off. */
   readonly isClosedByLogins?: boolean;
   /** A new cluster closes the gap by itself. */
-  readonly allowsFounding?: boolean;
+  readonly allowsBootstrap?: boolean;
   /** A new cluster would lack data. This is no gap of an existing cluster. */
   readonly isAboutData?: boolean;
 }
@@ -78,8 +78,8 @@ export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean)
 }
 
 /** Throws ConfigError. */
-export function refuseUnprotectedFounding(gaps: readonly ProtectionGap[]): void {
-  const refusals = gaps.filter(({ allowsFounding }) => !allowsFounding);
+export function refuseUnprotectedBootstrap(gaps: readonly ProtectionGap[]): void {
+  const refusals = gaps.filter(({ allowsBootstrap }) => !allowsBootstrap);
   const clause = (lack: string, isAboutData: boolean): string[] => {
     const reasons = refusals.filter((gap) => Boolean(gap.isAboutData) === isAboutData).map(({ reason }) => reason);
     return reasons.length === 0 ? [] : [`a new cluster would lack ${lack}: ${reasons.join("; ")}`];
@@ -106,7 +106,7 @@ function loginGap(source: ProtectionSource): ProtectionGap | undefined {
   const unmet = (setting: string): ProtectionGap => ({
     reason: `${setting} asks for authentication, which is off: ${ENABLE}, or remove the setting`,
     isClosedByLogins: true,
-    allowsFounding: true,
+    allowsBootstrap: true,
   });
   const password = passwordSetting(source);
   if (password !== undefined) return unmet(password);

@@ -62,7 +62,7 @@ export function withPeerHosts(tls: TlsConfig, initial: readonly PeerSpec[], join
   const hostsOf = (urls: readonly string[]): string[] =>
     urls.map(parseAddress).flatMap((address) => (address?.kind === "tcp" ? [address.host] : []));
   const knownHosts = [...hostsOf(initial.flatMap(({ urls }) => urls)), ...tls.allowedHostnames];
-  return { ...tls, knownHosts, founderHosts: hostsOf(join?.founders ?? []) };
+  return { ...tls, knownHosts, initialMemberHosts: hostsOf(join?.founders ?? []) };
 }
 
 function tlsConfig(source: TlsSource, endpoint: Endpoint, listenUrls: readonly string[]): TlsConfig {

@@ -11,7 +11,7 @@ import { quotaBytes } from "../state/commands/lookup.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
 import { copiedBytes, workOf } from "../state/work.ts";
 import type { AccessControl } from "./auth/access-control.ts";
-import { checkAuthRoom } from "./auth/auth-room.ts";
+import { checkAuthBudget } from "./auth/auth-budget.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
@@ -108,7 +108,7 @@ export class ClientWrites {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
     const { machine, proposals } = this.#replicator;
     const name = isUpkeep(command) ? UPKEEP : caller.user || (call.certificateName ?? "");
-    if (name === UPKEEP) checkAuthRoom(command, machine.auth, this.#upkeep.memory, proposals.heapBytes);
+    if (name === UPKEEP) checkAuthBudget(command, machine.auth, this.#upkeep.memory, proposals.heapBytes);
     const writer = { name, origin: call, work: workOf(machine, command), copiedBytes: copiedBytes(machine, command) };
     proposals.propose(command, call, submission, undefined, caller, writer);
     return true;

@@ -2,7 +2,7 @@ import type { Archiver } from "../archive/member/archiver.ts";
 import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
+import type { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
@@ -19,7 +19,7 @@ export function measure(
   replicator: Replicator,
   { hub }: Watches,
   { memory, historyLimit }: Upkeep,
-  history: HistoryKeeper,
+  timeline: TimelineKeeper,
   archiver?: Archiver,
 ) {
   const { machine, backend, wal, proposals } = replicator;
@@ -49,8 +49,8 @@ export function measure(
     missingProtections: openGaps(replicator.config.protectionGaps, machine.auth.isEnabled),
     peers: peersOf(replicator),
     /** That of this member, and then those of the peers that have another one. */
-    histories: [{ id: replicator.memberId, ...history.summary }, ...history.others.list()],
-    leftBehindReplicas: history.leftBehind.names(),
+    histories: [{ id: replicator.memberId, ...timeline.summary }, ...timeline.others.list()],
+    leftBehindReplicas: timeline.leftBehind.names(),
   };
 }
 

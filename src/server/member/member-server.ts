@@ -110,7 +110,7 @@ export function createServer(parts: MemberParts): Server {
     withdrawn: replicator.withdrawn,
     status: () => statusOf(replicator, upkeep, cluster.resignation),
     troubles: () => troublesOf(upkeep, cluster.resignation),
-    measure: () => measure(replicator, watches, upkeep, cluster.history, parts.archiver),
+    measure: () => measure(replicator, watches, upkeep, cluster.timeline, parts.archiver),
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

@@ -11,7 +11,7 @@ import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { TokenSigner } from "../../platform/token-signer.ts";
 import type { Archive } from "../archive/archive.ts";
 import { Archiver } from "../archive/member/archiver.ts";
-import type { ArchiverDeps, ReplayRoom } from "../archive/member/context.ts";
+import type { ArchiverDeps, ReplayBudget } from "../archive/member/context.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
@@ -41,9 +41,9 @@ import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { Copies } from "./lifecycle/healing/copies.ts";
 import { Donor } from "./lifecycle/healing/donor.ts";
 import { Scrubber, type ScrubberDeps } from "./lifecycle/healing/scrubber.ts";
-import { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
-import { KnownHistory } from "./lifecycle/history/known-history.ts";
 import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
+import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
+import { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
@@ -75,7 +75,7 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** That of `config.archive`. */
   readonly archive?: Archive | undefined;
   /** Without it, a verification of the archive only compares checksums. */
-  readonly replayRoom?: ReplayRoom | undefined;
+  readonly replayBudget?: ReplayBudget | undefined;
   readonly stopIfOutdated?: ArchiverDeps["stopIfOutdated"];
   readonly retirement?: RescueDeps["retirement"];
   readonly rootPassword?: RootPassword | undefined;
@@ -127,7 +127,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     const before = { ...data.restored.before, digest: await readDigest(data.wal, data.restored.before.index) };
     const restored = { ...data.restored, before, isBehind: data.isBehind };
     const inbox = new PeerInbox(data);
-    const known = new KnownHistory(deps, config, data.history);
+    const known = new KnownTimeline(deps, config, data.timeline);
     const transport = await deps.createTransport(identityOf(config, data, known), inbox);
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, { ...data, restored }, deps, transport, inbox, known);
@@ -146,7 +146,7 @@ function createParts(
   deps: MemberDeps,
   transport: PeerTransport,
   inbox: PeerInbox,
-  known: KnownHistory,
+  known: KnownTimeline,
 ): MemberParts {
   const { env, clock = env, log, onFatal, heapBytes = Number.POSITIVE_INFINITY } = deps;
   const { machine } = data;
@@ -169,8 +169,10 @@ function createParts(
   const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
   const upkeep = new Upkeep(replicator, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
-  const history: HistoryKeeper = new HistoryKeeper(replicator, data, known, () => cluster.departure.leave("refused"));
-  const cluster = new ClusterKeeper(replicator, data, lostDiskCheck, history, rootSetup, deps.onRemoved, isCorrupt);
+  const timeline: TimelineKeeper = new TimelineKeeper(replicator, data, known, () =>
+    cluster.departure.leave("refused"),
+  );
+  const cluster = new ClusterKeeper(replicator, data, lostDiskCheck, timeline, rootSetup, deps.onRemoved, isCorrupt);
   const roles = new RoleListeners();
   const copies = createCopies(replicator, upkeep, deps);
   const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
@@ -188,13 +190,13 @@ function createParts(
           settings: config.archive,
           peers,
           disk: deps.disk,
-          replayRoom: deps.replayRoom,
+          replayBudget: deps.replayBudget,
           freeHeapBytes: () => upkeep.memory.quotaBytes * (1 - upkeep.memory.share),
           wal: data.wal,
           databases: upkeep.databases,
           isCorrupt,
           stopIfOutdated: deps.stopIfOutdated,
-          history: () => known.history,
+          timeline: () => known.timeline,
           ready: cluster.ready,
         })
       : undefined;
@@ -220,11 +222,11 @@ function createParts(
     log: new QuietLog(env, log),
     isNospace: () => replicator.machine.alarms.isActive(AlarmType.NOSPACE),
     enqueue: (input) => {
-      if (input.kind !== "message" || history.firstElection.admits(input.message)) replicator.enqueue(input);
+      if (input.kind !== "message" || timeline.firstElection.admits(input.message)) replicator.enqueue(input);
     },
     routes: routesOf(parts, copies),
     receiveSnapshot: async (message, file) => {
-      await history.branches.checkSnapshot(message);
+      await timeline.branches.checkSnapshot(message);
       await replicator.snapshotReceiver.receive(message, file);
     },
     onRefused: () => cluster.departure.leave("refused"),
@@ -239,9 +241,9 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
     watches,
     leases,
     upkeep,
-    cluster.history,
-    cluster.history.branches,
-    cluster.history.firstElection,
+    cluster.timeline,
+    cluster.timeline.branches,
+    cluster.timeline.firstElection,
     cluster.service,
     cluster,
     cluster.priorities,
@@ -295,9 +297,13 @@ function logMissingProtections({ config, machine, log }: Replicator): void {
   }
 }
 
-function identityOf(config: Config, { memberId, clusterId, machine }: MemberData, history: KnownHistory): PeerIdentity {
+function identityOf(
+  config: Config,
+  { memberId, clusterId, machine }: MemberData,
+  timeline: KnownTimeline,
+): PeerIdentity {
   return {
-    history,
+    timeline,
     memberId,
     clusterId,
     get serverVersion() {
@@ -309,21 +315,21 @@ function identityOf(config: Config, { memberId, clusterId, machine }: MemberData
 
 function createLostDiskCheck(replicator: Replicator, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {
   const { config, scope, log, transport } = replicator;
-  const { memberId, isFounding } = data;
+  const { memberId, isBootstrapping } = data;
   return new LostDiskCheck({
     scope,
     log,
     transport,
     electionMs: config.electionMs,
-    isFounding,
-    peers: isFounding ? founders(data).filter((id) => id !== memberId) : [],
+    isBootstrapping,
+    peers: isBootstrapping ? initialMembers(data).filter((id) => id !== memberId) : [],
     check: (members) => refuseLostDisk(config, members, memberId),
     onRefused: onFatal,
   });
 }
 
 /** The first members of the cluster. Their entries may not be applied yet. */
-function founders({ machine, restored }: MemberData): NodeId[] {
+function initialMembers({ machine, restored }: MemberData): NodeId[] {
   const applied = machine.cluster.members().map(({ id }) => id);
   return [...applied, ...Array.from(restored.entries, ({ data }) => decode(raftpb.ConfChange, data).nodeId)];
 }
@@ -376,7 +382,7 @@ function routesOf(
     },
     readBarrier: () => replicator.reads.barrier(PATIENT),
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
-    history: (question) => cluster.history.answer(question),
+    timeline: (question) => cluster.timeline.answer(question),
     standing: (request) => cluster.priorities.standings.answer(request),
     service: cluster.service,
     stalls: () => stallsText(replicator),

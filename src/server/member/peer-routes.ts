@@ -32,8 +32,8 @@ import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
 import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
-import { HISTORY } from "./lifecycle/history/report.ts";
 import { REACH } from "./lifecycle/sites/link-check.ts";
+import { TIMELINE } from "./lifecycle/timeline/report.ts";
 import type { ServiceCheck } from "./service/service-check.ts";
 import { ECHO, LINKS, SERVICE } from "./service/service-questions.ts";
 import { HASH } from "./upkeep/corruption-check.ts";
@@ -52,7 +52,7 @@ export interface PeerRouteDeps {
   readonly readBarrier: () => Promise<void>;
   readonly hashKv: (revision: number, isFresh: boolean) => Promise<KvHash>;
   readonly position: () => Position;
-  readonly history: (question: Buffer) => Promise<PeerHttpAnswer>;
+  readonly timeline: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly standing: (request: Buffer) => Standing | undefined;
   readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
   readonly stalls: () => string;
@@ -133,7 +133,7 @@ function etcdRoutes(deps: PeerRouteDeps): Route[] {
 function quorateRoutes(deps: PeerRouteDeps): Route[] {
   return [
     serve(RENEWALS, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
-    serve(HISTORY, ({ body }) => deps.history(body)),
+    serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
     serveJson(SETTINGS, () => deps.settings.answer()),

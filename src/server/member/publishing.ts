@@ -7,7 +7,7 @@ import type { LostDiskCheck } from "../replication/lost-disk-check.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
-import type { HistoryKeeper } from "./lifecycle/history/history-keeper.ts";
+import type { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 
 /**
  * Announces this member's name and client URLs through the log, and resolves when the cluster version is known. The
@@ -17,7 +17,7 @@ export async function publish(
   replicator: Replicator,
   lostDiskCheck: LostDiskCheck,
   departure: Departure,
-  history: HistoryKeeper,
+  timeline: TimelineKeeper,
   rootSetup: RootSetup | undefined,
 ): Promise<void> {
   const { scope, log, memberId } = replicator;
@@ -44,7 +44,7 @@ export async function publish(
       mayAnnounce ??= lostDiskCheck.mayAnnounce(cluster.members());
       if (!mayAnnounce) break;
       await rootSetup?.run();
-      await history.announce();
+      await timeline.announce();
       break;
     } catch (error) {
       if (error instanceof ConfigError) throw error;

@@ -2,7 +2,7 @@
 import type { NodeId } from "../../../raft/types.ts";
 import { OLDEST_ETCD_VERSION } from "../../api/versions.ts";
 import { parseAddress } from "../../platform/network/address.ts";
-import { claimHeaders, HISTORY_MISMATCH, isForeign } from "./history-claim.ts";
+import { claimHeaders, isForeign, TIMELINE_MISMATCH } from "./timeline-claim.ts";
 import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
 
 /** Ids are lower-case hexadecimal without padding in URLs, headers and logs. */
@@ -64,7 +64,7 @@ export function answerMismatch(identity: PeerIdentity, headers: HttpHeaders): st
   if (version === undefined || version < (minor(MIN_CLUSTER_VERSION) as number)) return INCOMPATIBLE_VERSION;
   const cluster = header(headers, "x-etcd-cluster-id");
   if (cluster !== undefined && cluster !== formatId(identity.clusterId)) return CLUSTER_ID_MISMATCH;
-  return isForeign(identity, headers) ? HISTORY_MISMATCH : undefined;
+  return isForeign(identity, headers) ? TIMELINE_MISMATCH : undefined;
 }
 
 /**

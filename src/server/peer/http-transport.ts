@@ -2,13 +2,13 @@ import type { Message, NodeId } from "../../../raft/types.ts";
 import { microtask } from "../../platform/microtask.ts";
 import { PeerDialer } from "./dialer.ts";
 import { formatId, header, requestHeaders } from "./headers.ts";
-import { HISTORY_MISMATCH, HISTORY_PATH, refusesResponse } from "./history-claim.ts";
 import { PeerHttpClient, type SocketLimits } from "./http-client.ts";
 import { Peer, type PeerContext } from "./peer.ts";
 import type { PeerListener } from "./peer-listener.ts";
 import { PeerRouter } from "./peer-router.ts";
 import { Pipeline } from "./pipeline.ts";
 import { releaseFile } from "./snapshot-upload.ts";
+import { refusesResponse, TIMELINE_MISMATCH, TIMELINE_PATH } from "./timeline-claim.ts";
 import {
   type OutgoingSnapshot,
   type PeerAddress,
@@ -172,7 +172,7 @@ class HttpPeerTransport implements PeerTransport {
   }
 
   async request(id: NodeId, request: PeerRequest): Promise<PeerResponse> {
-    const peer = this.#peers.get(id) ?? (request.path === HISTORY_PATH ? this.#remotes.get(id) : undefined);
+    const peer = this.#peers.get(id) ?? (request.path === TIMELINE_PATH ? this.#remotes.get(id) : undefined);
     if (peer === undefined) throw new PeerCallError(`member ${formatId(id)} is not known`, false);
     const { callClient, identity } = this.#context;
     const headers = { ...requestHeaders(identity), ...request.headers };
@@ -181,7 +181,7 @@ class HttpPeerTransport implements PeerTransport {
     if (cluster !== undefined && cluster !== formatId(identity.clusterId)) {
       throw new PeerCallError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`, true);
     }
-    if (refusesResponse(identity, request.path, answer.headers)) throw new PeerCallError(HISTORY_MISMATCH, true);
+    if (refusesResponse(identity, request.path, answer.headers)) throw new PeerCallError(TIMELINE_MISMATCH, true);
     return answer;
   }
 

@@ -21,7 +21,7 @@ interface Waiting {
 /**
  * Looks up the host names of peers.
  *
- * A lookup takes 10 seconds or more if the resolver does not respond, for example on a member that is cut off from the
+ * A lookup takes 10 seconds or more if the resolver does not respond, for example on a member that is partitioned from the
  * network. Peers are dialled more often than that. If each dial had its own lookup, the lookups would queue up, and a
  * member would have to wait for all of them after the network has recovered. Therefore:
  *

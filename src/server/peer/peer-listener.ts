@@ -4,10 +4,10 @@ import type { AuditOutput } from "../../platform/logging/audit-line.ts";
 import { Listener } from "../../platform/network/listener.ts";
 import type { HostLookup } from "../../platform/tls/source-check.ts";
 import type { TlsFiles } from "../../platform/tls/tls-files.ts";
-import { JOIN_PATH } from "./history-claim.ts";
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { type PeerRouter, RequestRouter, type RouterOptions, STREAM_PREFIX } from "./peer-router.ts";
+import { JOIN_PATH } from "./timeline-claim.ts";
 import type { PeerHttpHandler } from "./transport.ts";
 
 export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger"> {

@@ -5,7 +5,6 @@ import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import { remoteOf, sourceOf } from "../../platform/network/address.ts";
 import type { StreamType } from "./frames.ts";
 import { claimedUrls, formatId, header, isOfCluster, parseId, senderMismatch } from "./headers.ts";
-import { claimHeaders, HISTORY_MISMATCH, refusesRequest } from "./history-claim.ts";
 import { describe } from "./http-client.ts";
 import { decodeMessage, isForwarded } from "./message-codec.ts";
 import type { PeerContext } from "./peer.ts";
@@ -13,6 +12,7 @@ import { BodyReceiver, type Refusal } from "./request-body.ts";
 import { BrokenBodyError } from "./snapshot-body.ts";
 import { SnapshotIntake } from "./snapshot-intake.ts";
 import { SEGMENTS_PATH, SNAPSHOT_PATH } from "./snapshot-upload.ts";
+import { claimHeaders, refusesRequest, TIMELINE_MISMATCH } from "./timeline-claim.ts";
 import { type PeerCallbacks, type PeerHttpAnswer, type PeerHttpHandler, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks
@@ -151,8 +151,8 @@ export class PeerRouter extends RequestRouter {
     const { identity } = this.#options;
     response.setHeader("X-Etcd-Cluster-ID", formatId(identity.clusterId));
     for (const [name, value] of Object.entries(claimHeaders(identity))) response.setHeader(name, value);
-    // Not logged here, because it is normal until a new member has learned its history.
-    if (this.#isOfOtherHistory(request, path)) return { status: 412, body: `${HISTORY_MISMATCH}\n` };
+    // Not logged here, because it is normal until a new member has learned its timeline.
+    if (this.#isOfOtherTimeline(request, path)) return { status: 412, body: `${TIMELINE_MISMATCH}\n` };
     if (path === "/raft" || path === SNAPSHOT_PATH || path === SEGMENTS_PATH) {
       const from = this.#checkPost(request);
       if (typeof from !== "bigint") return from;
@@ -163,8 +163,8 @@ export class PeerRouter extends RequestRouter {
     return super.serve(request, path, response);
   }
 
-  /** An unknown sender is remembered, so that this member can ask it about its history. */
-  #isOfOtherHistory(request: IncomingMessage, path: string): boolean {
+  /** An unknown sender is remembered, so that this member can ask it about its timeline. */
+  #isOfOtherTimeline(request: IncomingMessage, path: string): boolean {
     const { identity, hooks } = this.#options;
     const { headers } = request;
     const from = parseId(header(headers, "x-server-from") ?? "");

@@ -41,7 +41,7 @@ export interface Call extends Pick<PeerRequest, "headers" | "body"> {
 
 /**
  * - `unsupported`: the peer does not have the route. It runs etcd or an earlier release, or lacks a flag.
- * - `silent`: there is no response from this cluster and history.
+ * - `silent`: there is no response from this cluster and timeline.
  * - `invalid`: the response is an error, such as 503 from a peer that starts, or fails the check of the question.
  * - `another member`: the address of the peer leads to another member, for example through an outdated DNS record.
  */

@@ -5,13 +5,13 @@ import type { Address } from "../../platform/network/address.ts";
 import type { PeerDialer } from "./dialer.ts";
 import type { FrameDecoder, StreamType } from "./frames.ts";
 import { answerMismatch, formatId, header, isOfCluster, provesRemoval, requestHeaders } from "./headers.ts";
-import { HISTORY_HEADER } from "./history-claim.ts";
 import { describe } from "./http-client.ts";
 import type { PeerLimits } from "./limits.ts";
 import { messageDecoder } from "./message-frames.ts";
 import { msgAppDecoder } from "./msgapp-frames.ts";
 import type { ResponseHead } from "./response-head.ts";
 import { type BodyHooks, StreamGet } from "./stream-get.ts";
+import { TIMELINE_HEADER } from "./timeline-claim.ts";
 import type { PeerIdentity } from "./transport.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
@@ -91,7 +91,7 @@ export class StreamDialer {
       },
       onHead: (head) => {
         if (isOfCluster(identity, head.headers))
-          identity.history?.onClaim?.(peerId, header(head.headers, HISTORY_HEADER));
+          identity.timeline?.onClaim?.(peerId, header(head.headers, TIMELINE_HEADER));
         return head.status === 200 ? this.#accepted(head) : this.#refused(head);
       },
       onFailure: (error: NodeJS.ErrnoException) => {

@@ -15,12 +15,12 @@ export interface PeerIdentity {
   /** The version that this member reports, as X.Y.Z. It changes with that of the cluster. */
   readonly serverVersion: string;
   readonly peerUrls: readonly string[];
-  /** Without it, the member talks to members of every history. */
-  readonly history?: PeerHistory | undefined;
+  /** Without it, the member talks to members of every timeline. */
+  readonly timeline?: PeerTimeline | undefined;
 }
 
-/** Claims are compared for each request and each new stream (history-claim.ts). An open stream stays when a claim changes. */
-export interface PeerHistory {
+/** Claims are compared for each request and each new stream (timeline-claim.ts). An open stream stays when a claim changes. */
+export interface PeerTimeline {
   readonly claim: string;
   /** A peer has made this claim, which may be any text. Must not call the transport synchronously. */
   onClaim?(peer: NodeId, claim: string | undefined): void;
@@ -160,7 +160,7 @@ export interface PeerTransport {
   /**
    * Makes an HTTP call to the peer URLs of a member. The next URL is tried if no connection was made, or if the method
    * is GET, so that a member executes other requests at most once. Resolves with any HTTP status. Rejects with
-   * PeerCallError if there is no response, or if a member of another cluster or history responds.
+   * PeerCallError if there is no response, or if a member of another cluster or timeline responds.
    */
   request(id: NodeId, request: PeerRequest): Promise<PeerResponse>;
   close(): Promise<void>;

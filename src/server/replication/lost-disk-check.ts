@@ -16,8 +16,8 @@ export interface LostDiskCheckDeps {
   readonly electionMs: number;
   readonly transport: Pick<PeerTransport, "request">;
   /** Whether the log contains only the first entries of the cluster, which add its first members. */
-  readonly isFounding: boolean;
-  /** The other first members of the cluster. Empty unless `isFounding` is true. */
+  readonly isBootstrapping: boolean;
+  /** The other first members of the cluster. Empty unless `isBootstrapping` is true. */
   readonly peers: readonly NodeId[];
   /** Throws if this list of members shows that this member has run before. */
   readonly check: (members: readonly MemberRecord[]) => void;
@@ -106,7 +106,7 @@ export class LostDiskCheck {
   mayAnnounce(members: readonly MemberRecord[]): boolean {
     this.#scope.end();
     this.#unanswered.clear();
-    return !this.#deps.isFounding || this.#isNew(members);
+    return !this.#deps.isBootstrapping || this.#isNew(members);
   }
 
   #isNew(members: readonly MemberRecord[]): boolean {

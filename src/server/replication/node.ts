@@ -29,7 +29,7 @@ import { Submitter, type SubmitterDeps } from "./submitter.ts";
 
 /**
  * A member gets entries only if it has the state from which they continue. So a member with an empty log always gets a
- * snapshot, and entry 1 is never sent. The founders of a cluster write that entry themselves.
+ * snapshot, and entry 1 is never sent. The initial members of a cluster write that entry themselves.
  *
  * An empty store and the whole log do not always lead to the state of this member, and nothing on its disk proves that they do:
  *

@@ -137,13 +137,13 @@ function observe(
     isSearching = false;
     const revision = response?.kv?.modRevision ?? 0;
     if (!isOver && response !== undefined && revision !== sentRevision) {
-      const { room } = context;
+      const { budget } = context;
       const bytes = rpcs.ElectionObserve.response.size(response);
-      if (room !== undefined && (room.isCrowded?.() || !room.claim(bytes))) {
+      if (budget !== undefined && (budget.isCrowded?.() || !budget.claim(bytes))) {
         // The value is not kept meanwhile, because thousands of observers may wait.
         isSearching = true;
         hasChanged = true;
-        room
+        budget
           .whenFree(bytes, context.signal)
           .then(() => found(undefined))
           .catch(end);

@@ -32,7 +32,7 @@ function isServedWhileStarting(server: Server, path: string, request: unknown, c
   if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
   if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
   if (server.withdrawn.reason === OTHER_BRANCH || server.withdrawn.reason === SUPERSEDED) return true;
-  // The store may be old or of another history. A rebuild checks that, but a backup would not.
+  // The store may be old or of another timeline. A rebuild checks that, but a backup would not.
   if (context.metadata(REBUILD_METADATA) === undefined) return false;
   // Without a leader, this may be the last copy. With one, it is an old copy. A member that has never served has none.
   const hasServed = (server.state.cluster.member(server.memberId)?.clientURLs.length ?? 0) > 0;

@@ -53,7 +53,7 @@ export function walkSorted({ versions, count, more }: RangeResult): Walk {
 export interface PartSource {
   readonly walk: () => Walk;
   readonly bytesOf: (version: KeyVersion) => number;
-  /** Waits for room, and only then calls `select` and reads its pairs. */
+  /** Waits for the budget, and only then calls `select` and reads its pairs. */
   readonly read: (select: () => readonly KeyVersion[]) => Promise<readonly Uint8Array[]>;
   readonly send: (part: Buffer, totalBytes: number) => Promise<void>;
 }

@@ -6,7 +6,7 @@ import {
   type RangeStreamResponse,
 } from "../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../api/errors.ts";
-import { claimRoom } from "../../api/response-room.ts";
+import { claimBudget } from "../../api/response-budget.ts";
 import type { RequestReceiver } from "../../api/rpc.ts";
 import { validateRange } from "../../api/validate.ts";
 import type { Server } from "../member/server.ts";
@@ -65,7 +65,7 @@ export function sendRange(
     }
     await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
       await pace.ready();
-      await claimRoom(context, bytesOf(rangeResponse.kvs));
+      await claimBudget(context, bytesOf(rangeResponse.kvs));
       send(rangeResponse);
     });
   });

@@ -1,5 +1,5 @@
 import type { KeyVersion } from "../../../storage/mvcc/mvcc.ts";
-import { noRoom } from "../../api/response-room.ts";
+import { overBudget } from "../../api/response-budget.ts";
 import type { CallContext } from "../../api/rpc.ts";
 import type { Job } from "../../platform/scheduling/job.ts";
 import { itemsWork } from "../../platform/scheduling/meter.ts";
@@ -74,19 +74,19 @@ export class RowFetcher {
   }
 
   /**
-   * Runs a fetch of about `bytes` when the client has room for them. The room is claimed with a slot in hand, because a
+   * Runs a fetch of about `bytes` when they fit into the budget of the client. They are claimed with a slot in hand, because a
    * claim does not outlast the wait for a slow disk.
    */
-  async whenRoom(call: CallContext, bytes: number, fetch: () => Rows | Promise<Rows>): Promise<Rows> {
+  async withinBudget(call: CallContext, bytes: number, fetch: () => Rows | Promise<Rows>): Promise<Rows> {
     for (;;) {
       await this.#acquireSlot();
       try {
         call.signal.throwIfAborted();
-        if (call.room?.claim(bytes) !== false) return await fetch();
+        if (call.budget?.claim(bytes) !== false) return await fetch();
       } finally {
         this.#releaseSlot();
       }
-      if (!(await call.room?.whenFree(bytes, call.signal))) throw noRoom;
+      if (!(await call.budget?.whenFree(bytes, call.signal))) throw overBudget;
     }
   }
 

@@ -3,7 +3,7 @@ import { type RangeRequest, RangeResponse, ResponseHeader } from "../../../proto
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { ApiError, Code } from "../../api/errors.ts";
-import { claimRoom, SMALL_RESPONSE_BYTES } from "../../api/response-room.ts";
+import { claimBudget, SMALL_RESPONSE_BYTES } from "../../api/response-budget.ts";
 import type { CallContext, EncodedResponse } from "../../api/rpc.ts";
 import type { Env } from "../../platform/env.ts";
 import { firstSliceWork, Job } from "../../platform/scheduling/job.ts";
@@ -74,7 +74,7 @@ export class SlicedReader {
   readonly #lane: Lane;
   readonly #fetcher: RowFetcher;
   /** Then `readNow` looks up the size first. Otherwise a flood of reads would copy each large value in one turn, in vain. */
-  #wasShortOfRoom = false;
+  #wasOverBudget = false;
 
   constructor(server: Server, env: Env, sliceWork: number, budget: ReadBudget) {
     this.#server = server;
@@ -103,16 +103,16 @@ export class SlicedReader {
   readNow(
     { request, result }: SelectedRange,
     header: ResponseHeader,
-    { room }: CallContext,
+    { budget }: CallContext,
   ): RangeResponse | undefined {
     const { versions, more, count, byValue } = result;
     const [version] = versions;
     if (versions.length > 1 || (byValue && version !== undefined)) return undefined;
     if (version === undefined) return { header, kvs: NO_PAIRS, more, count };
     if (this.#server.wouldWait(version)) return undefined;
-    const known = this.#wasShortOfRoom && !request.keysOnly ? undefined : rangeValue(this.#mvcc, request, version);
-    this.#wasShortOfRoom = room?.claim(known?.length ?? this.#mvcc.valueBytes(version)) === false;
-    return this.#wasShortOfRoom ? undefined : { header, kvs: [known ?? this.#mvcc.value(version)], more, count };
+    const known = this.#wasOverBudget && !request.keysOnly ? undefined : rangeValue(this.#mvcc, request, version);
+    this.#wasOverBudget = budget?.claim(known?.length ?? this.#mvcc.valueBytes(version)) === false;
+    return this.#wasOverBudget ? undefined : { header, kvs: [known ?? this.#mvcc.value(version)], more, count };
   }
 
   /**
@@ -126,7 +126,7 @@ export class SlicedReader {
       if (send !== undefined && isKeyOrder(request) && !request.countOnly) {
         try {
           const result = await this.#select(selection, first, job, share);
-          const whole = await this.#readIfRoom(read, result, job, share);
+          const whole = await this.#readWithinBudget(read, result, job, share);
           if (whole !== undefined) return whole;
         } catch (error) {
           if (!(error instanceof ApiError && error.code === Code.ResourceExhausted)) throw error;
@@ -142,7 +142,7 @@ export class SlicedReader {
       }
       const { response, bytes } = await this.#readWhole(read, result, job, share);
       share.dequeue();
-      await claimRoom(context, bytes);
+      await claimBudget(context, bytes);
       return response;
     });
   }
@@ -157,10 +157,10 @@ export class SlicedReader {
     return bytes > this.#budget.sharedBytes;
   }
 
-  async #readIfRoom(read: RangeRead, result: RangeResult, job: Job, share: ReadShare) {
+  async #readWithinBudget(read: RangeRead, result: RangeResult, job: Job, share: ReadShare) {
     if (this.#isLarge(read.selection.request, result)) return undefined;
     const { response, bytes } = await this.#readWhole(read, result, job, share);
-    return read.context.room?.claim(bytes) === false ? undefined : response;
+    return read.context.budget?.claim(bytes) === false ? undefined : response;
   }
 
   async #readWhole({ selection: { request }, header }: RangeRead, result: RangeResult, job: Job, share: ReadShare) {
@@ -189,7 +189,7 @@ export class SlicedReader {
       send,
       bytesOf: (version) => (keysOnly ? keyOf(version).length : this.#mvcc.valueBytes(version)),
       read: (select) =>
-        this.#fetcher.whenRoom(context, batch.bytes, () =>
+        this.#fetcher.withinBudget(context, batch.bytes, () =>
           keysOnly ? select().map(keyOf) : this.#server.values(select()),
         ),
     };
@@ -260,7 +260,7 @@ export class SlicedReader {
         responses.push({ header: ResponseHeader.create({ revision }), kvs, more, count });
       }
       share.dequeue();
-      await claimRoom(
+      await claimBudget(
         context,
         responses.reduce((sum, { kvs }) => sum + bytesOf(kvs), 0),
       );

@@ -23,7 +23,7 @@ export function sendDatabase(
   const { env, observer } = options;
   return servePaced(call, options, async (_request, pace) => {
     const rebuilt = call.context.metadata(REBUILD_METADATA);
-    if (rebuilt !== undefined && rebuilt !== "unknown") refuseOtherHistory(server, rebuilt);
+    if (rebuilt !== undefined && rebuilt !== "unknown") refuseOtherTimeline(server, rebuilt);
     await tryToCatchUp(server, options, pace.signal, call.context.deadline);
     if (pace.signal.aborted) return;
     const file = await server.openDatabase(pace.signal, rebuilt !== undefined);
@@ -64,11 +64,11 @@ async function tryToCatchUp(
   }
 }
 
-function refuseOtherHistory(server: Server, rebuilt: string): void {
+function refuseOtherTimeline(server: Server, rebuilt: string): void {
   const own = server.measure().histories[0]?.claim;
   if (own === rebuilt) return;
   throw new ApiError(
     Code.FailedPrecondition,
-    `quorate: it has the history ${own}, and the member to rebuild ${rebuilt}`,
+    `quorate: it has the timeline ${own}, and the member to rebuild ${rebuilt}`,
   );
 }

@@ -2,7 +2,7 @@ import { type ResponseHeader, type WatchRequest, WatchResponse } from "../../../
 import { rpcs } from "../../../proto/generated/services.ts";
 import { unreachable } from "../../../raft/assert.ts";
 import { ApiError, Code, errors } from "../../api/errors.ts";
-import { SMALL_RESPONSE_BYTES } from "../../api/response-room.ts";
+import { SMALL_RESPONSE_BYTES } from "../../api/response-budget.ts";
 import type { AnyHandler, RequestReceiver } from "../../api/rpc.ts";
 import type { Timer } from "../../platform/env.ts";
 import type { Server } from "../member/server.ts";
@@ -40,16 +40,16 @@ function openWatch(
   const wake = (): void => sender.add(pump);
   let isWaiting = false;
   const hasRoom = (bytes: number, isTight: boolean): boolean => {
-    if (bytes <= SMALL_RESPONSE_BYTES || context.room === undefined) return true;
+    if (bytes <= SMALL_RESPONSE_BYTES || context.budget === undefined) return true;
     if (isWaiting || (isTight && !responses.writable)) return false;
-    if (context.room.claim(bytes)) return true;
+    if (context.budget.claim(bytes)) return true;
     waitForRoom(bytes);
     return false;
   };
   const waitForRoom = (bytes: number): void => {
     if (isWaiting) return;
     isWaiting = true;
-    void context.room?.whenFree(bytes, context.signal).then(() => {
+    void context.budget?.whenFree(bytes, context.signal).then(() => {
       isWaiting = false;
       wake();
     });
@@ -61,7 +61,7 @@ function openWatch(
     let header: ResponseHeader | undefined;
     if (watch.failure !== undefined) end(new ApiError(Code.Unavailable, watch.failure));
     while (!isOver && responses.writable) {
-      if (watch.hasQueued && context.room?.isCrowded?.()) {
+      if (watch.hasQueued && context.budget?.isCrowded?.()) {
         waitForRoom(SMALL_RESPONSE_BYTES);
         break;
       }

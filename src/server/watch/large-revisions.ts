@@ -1,7 +1,7 @@
 import type { ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { must } from "../../../raft/assert.ts";
 import type { HeldRevision, Mvcc } from "../../../storage/mvcc/mvcc.ts";
-import { SMALL_RESPONSE_BYTES } from "../../api/response-room.ts";
+import { SMALL_RESPONSE_BYTES } from "../../api/response-budget.ts";
 import { BYTES_PER_WORK, Meter, type Sliced } from "../../platform/scheduling/meter.ts";
 import { SharedEvent } from "./batches.ts";
 import { Excerpt, type Part } from "./excerpt.ts";

@@ -17,7 +17,7 @@ export type WatchRefusal = (key: string, rangeEnd: string, isRunning: boolean) =
  * Returns whether the client of a stream has room for events of this size. `isTight` means that all streams together hold too
  * much. After false, the service must call `take` when there is room.
  */
-export type WatchRoom = (bytes: number, isTight: boolean) => boolean;
+export type WatchBudget = (bytes: number, isTight: boolean) => boolean;
 
 /**
  * One watch of one stream. Its states:
@@ -151,7 +151,7 @@ export class StreamState {
   blocked = false;
   closed = false;
   queuedReplies = 0;
-  hasRoom: WatchRoom | undefined;
+  hasRoom: WatchBudget | undefined;
   readonly refusal: WatchRefusal;
   readonly #limits: StreamLimits;
   readonly #budget: QueueBudget;

@@ -23,9 +23,9 @@ import {
   type QueueBudget,
   type StreamLimits,
   StreamState,
+  type WatchBudget,
   type Watcher,
   type WatchRefusal,
-  type WatchRoom,
 } from "./stream.ts";
 import { type StreamHub, WatchStream } from "./watch-stream.ts";
 
@@ -151,7 +151,7 @@ export class WatchHub {
 
   /** `wake` is called when a response is queued on an empty stream, and for each step of a large revision.
    * It may schedule a call of `take`, but not make it. */
-  openStream(wake: () => void, refusal: WatchRefusal = () => undefined, hasRoom?: WatchRoom): WatchStream {
+  openStream(wake: () => void, refusal: WatchRefusal = () => undefined, hasRoom?: WatchBudget): WatchStream {
     const stream = new StreamState(this.#limits, this.#budget, wake, refusal);
     stream.hasRoom = hasRoom;
     const handle = new WatchStream(this.#forStreams, stream);

@@ -9,7 +9,7 @@ import { boolOf } from "../../server/config/flag-values.ts";
 import { MARKS, setMark } from "../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../server/datadir/files/run-by-root.ts";
 import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../../server/datadir/recovery/new-member.ts";
-import { asFounder } from "../../server/datadir/start/founding.ts";
+import { asInitialMember } from "../../server/datadir/start/initial-members.ts";
 import { configOf, etcdutlCommand, UsageError, wholeNumber } from "./command-line.ts";
 import { examplesOf } from "./etcdctl/catalog.ts";
 import { MEMBER_OPTIONS, type Option, SHARED_OPTIONS } from "./make-options.ts";
@@ -58,7 +58,7 @@ export function makerCommand(maker: Maker): Run {
     const given = { ...argumentsOf(values, parsed.sources, maker.noSource), isDrill, given: parsed.values };
     const join = isDrill || parsed.values.has("initial-cluster") ? undefined : inFile?.join;
     // Each founder would otherwise become a cluster of its own.
-    const args = join ? { ...given, config: asFounder({ ...given.config, join }) } : given;
+    const args = join ? { ...given, config: asInitialMember({ ...given.config, join }) } : given;
     const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
     const progress = createProgress(deps.err, deps.now);
     const signal = deps.interruption();

@@ -5,12 +5,12 @@ import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { ignoring } from "../../../storage/is-error.ts";
 import { segmentsIn } from "../../../storage/wal/wal-segment.ts";
-import { descentText, parseDescent } from "../../server/datadir/history/descent.ts";
-import { type History, readHistoryFile } from "../../server/datadir/history/history-file.ts";
 import { applyWhole, finishCompaction } from "../../server/datadir/recovery/apply-whole.ts";
 import { describeEntry } from "../../server/datadir/recovery/entry-report.ts";
 import { type Made, makeMember, RestoreError } from "../../server/datadir/recovery/new-member.ts";
 import { restoreMachine } from "../../server/datadir/start/restored-machine.ts";
+import { descentText, parseDescent } from "../../server/datadir/timeline/descent.ts";
+import { readTimelineFile, type Timeline } from "../../server/datadir/timeline/timeline-file.ts";
 import { storedPoint } from "../../server/state/open-machine.ts";
 import { refuseMoment } from "./archive/moment.ts";
 import { bumpOfDirectory } from "./bump-revision.ts";
@@ -64,14 +64,14 @@ export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<
           `which stay in ${place.walDir}, and later ones that only other members have:`,
       );
       for (const line of linesOf(entriesFrom(entries, before - applied - 1))) progress.say(`  ${line}`);
-      const { history } = await readHistoryFile(disk, `${source}/member`);
+      const { history } = await readTimelineFile(disk, `${source}/member`);
       return history && descentOf(history, before - 1);
     }),
   );
 }
 
 /** In an archive, the new history replaces the former one, unless that has entries after `index`. */
-export function descentOf({ id, descent }: History, index: number): string {
+export function descentOf({ id, descent }: Timeline, index: number): string {
   const parent = { history: id, index };
   // The former history may not have reached the archive yet.
   return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });

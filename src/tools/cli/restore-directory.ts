@@ -11,13 +11,13 @@ import { findEtcdData, mayBeDamagedPlaceholder } from "../../server/datadir/etcd
 import { importAdvice, isLogApart } from "../../server/datadir/etcd/etcd-refusal.ts";
 import { hasMark, MARKS, setMark, supersededMark } from "../../server/datadir/files/markers.ts";
 import { type DataDirs, memberDirOf } from "../../server/datadir/files/state-files.ts";
-import type { History } from "../../server/datadir/history/history-file.ts";
-import { readOwnHistory } from "../../server/datadir/history/own-history.ts";
 import { type Made, makeMember, RestoreError } from "../../server/datadir/recovery/new-member.ts";
 import { authOf, mendKeys, setRootPassword } from "../../server/datadir/salvage/mend.ts";
 import { surveyRemains } from "../../server/datadir/salvage/remains.ts";
 import { lostAuth, type Outcome, reportOf } from "../../server/datadir/salvage/report.ts";
 import { salvage } from "../../server/datadir/salvage/salvage.ts";
+import { readOwnTimeline } from "../../server/datadir/timeline/own-timeline.ts";
+import type { Timeline } from "../../server/datadir/timeline/timeline-file.ts";
 import { plainBcrypt } from "../../server/member/auth/bcrypt.ts";
 import { ROOT } from "../../server/state/auth/auth-state.ts";
 import { refuseMoment } from "./archive/moment.ts";
@@ -63,7 +63,7 @@ export async function restoreDirectory(args: Arguments, deps: SourceDeps): Promi
   const place = { dataDir: source, walDir: flag("source-wal-dir") || `${source}/member/wal` };
   await refuseRunningMember(place, disk);
   await refuseEtcd(place, disk);
-  const { history } = await readOwnHistory(disk, place);
+  const { history } = await readOwnTimeline(disk, place);
   let knownRevision = history?.split?.raisedTo ?? 0;
   const bump = bumpOfDirectory(args, () => knownRevision);
   return await makeMember(config, deps, bump, async (backend) => {
@@ -113,7 +113,7 @@ async function copyState(place: DataDirs, backend: Backend, { config }: Argument
 
 async function betterSourcesOf(
   place: DataDirs,
-  history: History | undefined,
+  history: Timeline | undefined,
   { hasOtherMembers }: Outcome,
   disk: Disk,
 ): Promise<string[]> {

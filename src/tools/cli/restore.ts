@@ -77,7 +77,8 @@ async function restoreUrl(args: Arguments, deps: SourceDeps) {
     const time = moment.kind === "time" ? timeText(moment.time) : "";
     throw new UsageError(`each member would get another moment: give all of them --to-time ${time}`);
   }
-  const request = { ...momentOf(flag, Date.now()), bumpRevision: givenAmount(args) };
+  const { moment: pointInTime, history } = momentOf(flag, Date.now());
+  const request = { pointInTime, history, bumpRevision: givenAmount(args) };
   return await withArchive(source, flag, deps.signal, (archive) =>
     restoreArchive(request, { ...deps, archive, config, skipHashCheck, wallClock: Date.now }),
   );

@@ -1,6 +1,6 @@
 /** A flag of `quorate console`. The first alternative skips quoted commands, which have their own flags. */
 const START_FLAG =
-  /`[^`]*`|--(?:endpoints|user|password|cacert|cert|key|metrics-urls|backups|history|archive-identity-file)(?![\w-])/g;
+  /`[^`]*`|--(?:endpoints|user|password|cacert|cert|key|metrics-urls|backups|timeline|history|archive-identity-file)(?![\w-])/g;
 
 /** Adapts a message of the command line to the page, which has no field for a flag. */
 export function forPage(message: string): string {

@@ -10,15 +10,15 @@ const CHECK_MS = 1_000;
 const AFTER_FAILURE_MS = 2_000;
 
 /**
- * Resolves when the cluster has another history than before, as after a restore from a backup. Not every page has a watch
- * that would notice it. The revisions of linearizable reads never decrease within one history.
+ * Resolves when the cluster has another timeline than before, as after a restore from a backup. Not every page has a watch
+ * that would notice it. The revisions of linearizable reads never decrease within one timeline.
  * Rejects when the cluster is closed.
  */
 export async function untilRestored(cluster: OpenCluster): Promise<void> {
   const { connection, closed: signal } = cluster;
   let key: string | undefined;
   for (let last: ResponseHeader | undefined; ; await pause(key === undefined ? AFTER_FAILURE_MS : CHECK_MS, signal)) {
-    if (connection.hasSeenOtherHistory) return;
+    if (connection.hasSeenOtherTimeline) return;
     try {
       key ??= (await readableRanges(cluster, "", signal))[0]?.key ?? "";
       const { header } = await connection.call(rpcs.KVRange, { key, countOnly: true }, { signal, isRepeatable: true });

@@ -15,7 +15,7 @@ export function lostMajorityAdvice({ replicas }: Evidence): string {
   const standby = namesOf(replicas.filter(({ isAlive }) => isAlive));
   if (standby.length === 0)
     return 'If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.';
-  return `If their site is lost, promote the standby (${listed(standby)}): run \`quorate force-new-cluster\` with the flags of a replica, and read its plan. The latest writes may be lost. A site that is only cut off goes on serving, so stop it first. See "After the loss of a site" in docs/sites.md.`;
+  return `If their site is lost, promote the standby (${listed(standby)}): run \`quorate force-new-cluster\` with the flags of a replica, and read its plan. The latest writes may be lost. A site that is only partitioned goes on serving, so stop it first. See "After the loss of a site" in docs/sites.md.`;
 }
 
 /** Both texts are sentences that begin with a small letter. */

@@ -19,14 +19,13 @@ import {
 } from "./rules/addresses.ts";
 import { archiveProblems } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
-import { differentHistories } from "./rules/histories.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
 import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
 import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
-import { foundersWithReplicaFlag, votersOutsideJoin } from "./rules/roles-and-settings.ts";
+import { initialMembersWithReplicaFlag, votersOutsideJoin } from "./rules/roles-and-settings.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
 import {
   leaderNotPreferred,
@@ -38,6 +37,7 @@ import {
   unfinishedMove,
 } from "./rules/sites.ts";
 import { corrupt, fewFiles, space } from "./rules/space.ts";
+import { differentTimelines } from "./rules/timelines.ts";
 import {
   certificates,
   damagedBackup,
@@ -61,11 +61,11 @@ export function problemsOf(evidence: Evidence): Problem[] {
   const lost = apply(lostData);
   // The advice of other rules may be a restart, which would destroy the last copy.
   if (lost[0]?.severity === "critical") return [...lost, ...apply(refusedLogin)];
-  // If the list is that of a former site, the operator has already chosen the history.
-  const histories = apply(evidence.members.some(({ isSuperseded }) => isSuperseded) ? superseded : differentHistories);
-  // The rules on members would call those of another history down, and advise to replace them.
-  if (histories.length > 0)
-    return [...histories, ...lost, ...[corrupt, space, refusedLogin, certificates, archiveProblems].flatMap(apply)];
+  // If the list is that of a former site, the operator has already chosen the timeline.
+  const timelines = apply(evidence.members.some(({ isSuperseded }) => isSuperseded) ? superseded : differentTimelines);
+  // The rules on members would call those of another timeline down, and advise to replace them.
+  if (timelines.length > 0)
+    return [...timelines, ...lost, ...[corrupt, space, refusedLogin, certificates, archiveProblems].flatMap(apply)];
   const leftBehind = apply(replicasLeftBehind);
   // The advice for a lost majority would promote these replicas beside the restored cluster.
   if (leftBehind[0]?.severity === "critical") return [...leftBehind, ...lost, ...apply(refusedLogin)];
@@ -79,7 +79,7 @@ export function problemsOf(evidence: Evidence): Problem[] {
     ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
     ...(works
-      ? [evenVoters, unfinishedMove, votersOutsideJoin, foundersWithReplicaFlag, missingProtection, usersOff]
+      ? [evenVoters, unfinishedMove, votersOutsideJoin, initialMembersWithReplicaFlag, missingProtection, usersOff]
       : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
@@ -126,7 +126,7 @@ function summaryOf({ members, replicas, leader }: Evidence, problems: readonly P
 
 const STATES: Readonly<Record<string, string>> = {
   "alarm-corrupt": "data differs",
-  "different-histories": "left out by its history",
+  "different-histories": "left out by its timeline",
   "alarm-nospace": "out of space",
   "data-directory-lost": "data directory lost",
   "damaged-data": "damaged data",
@@ -136,8 +136,8 @@ const STATES: Readonly<Record<string, string>> = {
   "member-error": "reports an error",
   "member-stalled": "makes no progress",
   "member-behind": "behind",
-  "member-cut-off": "cut off from the leader",
-  "replica-cut-off": "cut off from the leader",
+  "member-cut-off": "partitioned from the leader",
+  "replica-cut-off": "partitioned from the leader",
   "replica-alarm": "has an alarm",
   "replica-lag": "behind",
   "member-superseded": "superseded",

@@ -131,7 +131,7 @@ export const isMoved = ({ id, peerUrls }: SurveyedMember): boolean => peerUrls.i
 export const needsPeers = (member: Patient): boolean =>
   !isMoved(member) && ["serving", "starting", "joining"].includes(member.state?.name ?? "serving");
 
-export const isCutOff = (member: Patient): boolean => member.vitals?.hasLeader === false && needsPeers(member);
+export const isPartitioned = (member: Patient): boolean => member.vitals?.hasLeader === false && needsPeers(member);
 
 /** Whether one of two members says that it has no connection to the other. */
 export function isDisconnected(one: Patient, other: Patient): boolean {

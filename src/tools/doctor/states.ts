@@ -45,7 +45,7 @@ export const STATE_WORDS = {
   },
   restoring: {
     does: "restores the archive",
-    meaning: "All founders were empty. The others join when it has finished.",
+    meaning: "All initial members were empty. The others join when it has finished.",
     nextStep: WAIT,
     manual: START,
   },

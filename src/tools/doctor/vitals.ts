@@ -1,5 +1,11 @@
 import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
-import { type Condition, ERROR_KINDS, type ErrorKind, type Hindrance, type Trouble } from "../../api/condition.ts";
+import {
+  type Condition,
+  ERROR_KINDS,
+  type ErrorKind,
+  type NotServingReason,
+  type Trouble,
+} from "../../api/condition.ts";
 import { hexId } from "../../api/ids.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import type { ArchiveStatus } from "../../server/archive/status.ts";
@@ -35,7 +41,7 @@ export interface Vitals {
   /** etcd tells none, and earlier releases only some. */
   readonly state?: StateName | undefined;
   /** The member's own verdict. etcd and releases before 0.6.0 tell neither this nor `stalledPeers`. */
-  readonly hindrance?: Hindrance | undefined;
+  readonly hindrance?: NotServingReason | undefined;
   readonly stalledPeers?: readonly string[] | undefined;
   /** The member knows a leader, but has not completed a linearizable read. */
   readonly failsReads?: boolean | undefined;

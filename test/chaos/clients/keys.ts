@@ -109,7 +109,7 @@ export async function atEveryMember(
   await Promise.all(running);
 }
 
-/** A leader that was paused or cut off gets reads that began after the writes of its successor. */
+/** A leader that was paused or partitioned gets reads that began after the writes of its successor. */
 export function readEverywhere(site: Site): Promise<void> {
   return atEveryMember(site, "reader", READ_EVERY_MS, (client) =>
     client.send(calls.range({ key: `${KEYS.registers}${client.random.below(REGISTERS)}` })),

@@ -95,7 +95,7 @@ export class Watcher {
       const response = watchResponseOf(result.response);
       if (OUTDATED_TOKEN.test(response.cancelReason)) return end(response.cancelReason);
       record({ kind: "response", response: { ...response, header: undefined } });
-      // A member that is cut off still reports its progress.
+      // A member that is partitioned still reports its progress.
       if (response.events.length > 0 || !this.#isJournal) heardAt = now();
       if (!this.#advance(response)) end("the client starts again");
     });

@@ -103,9 +103,9 @@ test("refused certificates are recorded, and so is one whose user does not exist
 
 test("a joiner is recorded with a wrong token and with the right one, and both members record an entry with slices", async () => {
   const cluster = audited(
-    await createCluster(2, ({ name }, [founder], folder) => {
+    await createCluster(2, ({ name }, [initialMember], folder) => {
       writeFileSync(join(folder, `${name}.token`), name.repeat(16));
-      return [`--join=http://127.0.0.1:${founder?.peer}`, `--join-token-file=${join(folder, `${name}.token`)}`];
+      return [`--join=http://127.0.0.1:${initialMember?.peer}`, `--join-token-file=${join(folder, `${name}.token`)}`];
     }),
   );
   for (const member of cluster.members) {

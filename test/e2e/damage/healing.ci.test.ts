@@ -67,7 +67,7 @@ test("a member that was part of the only majority for a write waits for the othe
   await Promise.all([holder.kill(), victim.kill()]);
   await rm(victim.dataDir, { recursive: true });
 
-  // Nobody answers, so it starts as a founder of a new cluster. It learns of its former life later.
+  // Nobody answers, so it starts as an initial member of a new cluster. It learns of its former life later.
   victim.start();
   await victim.logged("joined the cluster's peers");
   behind.start();

@@ -91,7 +91,7 @@ test("a cluster continues without such a leader, and does not count such a follo
   expect(await readdir(saved)).toHaveLength(2);
 });
 
-test("the last copy is saved although the other members have founded a new cluster", async (context) => {
+test("the last copy is saved although the other members have bootstrapped a new cluster", async (context) => {
   const cluster = await start(context, await createCluster(3));
   const last = cluster.member(2);
   const others = cluster.others(last);
@@ -100,7 +100,7 @@ test("the last copy is saved although the other members have founded a new clust
   await Promise.all(cluster.members.map(({ dataDir }) => remove(dataDir)));
   await last.logged(LOGGED);
   await cluster.start(others);
-  // The new history gets the higher revision and index.
+  // The new timeline gets the higher revision and index.
   for (let i = 0; i < 10; i++) await cluster.client(cluster.member(0)).put(`new${i}`, "1");
   expect(await finds("data-directory-lost", cluster.endpoints)).toMatchObject({
     severity: "critical",
@@ -117,7 +117,7 @@ test("the last copy is saved although the other members have founded a new clust
   });
 });
 
-test("all copies of the history are tried, and an older one names those that are ahead", () => {
+test("all copies of the timeline are tried, and an older one names those that are ahead", () => {
   const members = ["a", "b", "c", "d"].map((name, i) => ({ ID: BigInt(i), name }));
   const copies = members.map(({ ID, name }, i) => ({
     address: name,

@@ -212,7 +212,7 @@ test.each(["heal", "rebuild"])(
   },
 );
 
-test("a member that has healed an empty disk has the history at once, and can repair the others", async () => {
+test("a member that has healed an empty disk has the timeline at once, and can repair the others", async () => {
   const cluster = await startForTest(3, [...FLAGS, "--heal"]);
   const [healed, ...others] = cluster.members as [MemberProcess, ...MemberProcess[]];
   await fill(cluster, "key", 100);
@@ -254,7 +254,7 @@ test("an empty member waits for others that heal", async () => {
   await expectSameKeys(cluster);
 });
 
-test("a log carries its history: it heals without a leader, and is refused next to data of another one", async () => {
+test("a log carries its timeline: it heals without a leader, and is refused next to data of another one", async () => {
   const cluster = await startForTest(2, [...FLAGS, "--heal"]);
   const member = cluster.member(0);
   await fill(cluster, "key", 100);
@@ -293,18 +293,22 @@ test("a hash or a backup that meets damage says so, and succeeds after the repai
   expect(await hashesOf(cluster)).toEqual(before);
 });
 
-test("neither command takes the data of another history", async () => {
+test("neither command takes the data of another timeline", async () => {
   const cluster = await startForTest(3, FLAGS);
-  const [old, ...founders] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  const [old, ...initialMembers] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
   await fill(cluster, "key", 100);
   await stopAll(cluster);
-  for (const { dataDir } of founders) await rm(dataDir, { recursive: true });
-  await cluster.start(founders);
+  for (const { dataDir } of initialMembers) await rm(dataDir, { recursive: true });
+  await cluster.start(initialMembers);
   await flipInStore(old, 100);
-  const rebuilt = await run(quorate, ["rebuild", `--data-dir=${old.dataDir}`, `--endpoints=${founders[0].endpoint}`]);
-  expect([rebuilt.code, rebuilt.stderr]).toEqual([1, expect.stringContaining("it has the history")]);
+  const rebuilt = await run(quorate, [
+    "rebuild",
+    `--data-dir=${old.dataDir}`,
+    `--endpoints=${initialMembers[0].endpoint}`,
+  ]);
+  expect([rebuilt.code, rebuilt.stderr]).toEqual([1, expect.stringContaining("it has the timeline")]);
   const healing = cluster.replace(old, old.variant(["--heal"]));
   healing.start();
-  await healing.logged("it has the history");
+  await healing.logged("it has the timeline");
   expect(await readdir(old.dataDir)).toEqual(["member"]);
 });

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { supersededMark } from "../../../src/server/datadir/files/markers.ts";
-import { readHistoryFile } from "../../../src/server/datadir/history/history-file.ts";
+import { readTimelineFile } from "../../../src/server/datadir/timeline/timeline-file.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
 import { archived } from "../../server/archive/disaster.ts";
 import { type MemberProcess, quorate } from "../../support/cluster.ts";
@@ -52,7 +52,7 @@ test("the refusal of a damaged placeholder has the command, which asks before it
   await member.kill("SIGTERM");
   writeFileSync(join(member.dataDir, "member/snap/db"), "");
   const { command } = await refusalOf(member);
-  const { history } = await readHistoryFile(nodeDisk, join(member.dataDir, "member"));
+  const { history } = await readTimelineFile(nodeDisk, join(member.dataDir, "member"));
   writeFileSync(join(member.dataDir, "member", supersededMark(history?.id ?? "")), "");
   expect(typed(command)).toMatchObject({ status: 1, stderr: expect.stringContaining("this data is superseded") });
   expect(typed(command, "y\n")).toMatchObject({ status: 0, stdout: expect.stringContaining("1 key") });

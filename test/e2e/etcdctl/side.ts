@@ -29,8 +29,12 @@ export interface Site {
 export async function findSite(): Promise<Site> {
   const names = ["m1", "m2", "m3"];
   const ports = await freePorts(2 * names.length);
-  const founders = names.map((name, i) => ({ name, client: ports[2 * i] as number, peer: ports[2 * i + 1] as number }));
-  return { directory: await mkdtemp(join(tmpdir(), "quorate-etcdctl-")), founders };
+  const initialMembers = names.map((name, i) => ({
+    name,
+    client: ports[2 * i] as number,
+    peer: ports[2 * i + 1] as number,
+  }));
+  return { directory: await mkdtemp(join(tmpdir(), "quorate-etcdctl-")), founders: initialMembers };
 }
 
 /** One of the two clusters that are compared. */

@@ -98,23 +98,25 @@ test("SRV records also lead to members of etcd, and to a running cluster", async
   const server = await openDnsServer();
   const publish = (...members: MemberProcess[]) => server.set("_etcd-server._tcp.example.test", recordsOf(members));
   const flagsOf = ({ name, peer }: Place, all: readonly Place[]): string[] => {
-    const founders = all.slice(0, 2).map((place) => `${place.name}=${localUrl(place.peer)}`);
+    const initialMembers = all.slice(0, 2).map((place) => `${place.name}=${localUrl(place.peer)}`);
     return [
       `--initial-advertise-peer-urls=${localUrl(peer)}`,
-      ...(name === "m1" ? [`--initial-cluster=${founders}`] : ["--initial-cluster=", "--discovery-srv=example.test"]),
+      ...(name === "m1"
+        ? [`--initial-cluster=${initialMembers}`]
+        : ["--initial-cluster=", "--discovery-srv=example.test"]),
       ...(name === "m3" ? ["--initial-cluster-state=existing"] : []),
     ];
   };
   const binaries = [etcdBinary, quorate, quorate];
   const cluster = await createForTest(3, flagsOf, binaries, { NODE_OPTIONS: optionsFor(server) });
-  const [etcd, founder, joiner] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-  publish(etcd, founder);
-  await cluster.start([etcd, founder]);
+  const [etcd, initialMember, joiner] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+  publish(etcd, initialMember);
+  await cluster.start([etcd, initialMember]);
 
   expect(await joiner.failToStart()).toContain("cannot find local etcd member");
-  publish(etcd, founder, joiner);
+  publish(etcd, initialMember, joiner);
   expect(await joiner.failToStart()).toContain("member count is unequal");
-  await patiently([founder.endpoint], "member", "add", joiner.name, `--peer-urls=${localUrl(joiner.peerPort)}`);
+  await patiently([initialMember.endpoint], "member", "add", joiner.name, `--peer-urls=${localUrl(joiner.peerPort)}`);
   await cluster.start([joiner]);
   for (const member of cluster.members) expect(await memberNames(cluster, member)).toEqual(["m1", "m2", "m3"]);
 });

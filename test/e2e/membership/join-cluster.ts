@@ -11,8 +11,8 @@ export const TOKEN = "a-token-of-this-test";
 export const TIMING = ["--heartbeat-interval=50", "--election-timeout=500"];
 export const peerUrlOf = ({ peer }: Place): string => `http://127.0.0.1:${peer}`;
 
-/** Places for the members m1 to m6, of which the first ones are the founders. Everything ends with the test. */
-export async function joinCluster(founders = 3) {
+/** Places for the members m1 to m6, of which the first ones are the initial members. Everything ends with the test. */
+export async function joinCluster(initialMembers = 3) {
   const directory = await mkdtemp(join(tmpdir(), "quorate-join-"));
   await writeFile(join(directory, "token"), `${TOKEN}\n`);
   const places = await freePlaces(6);
@@ -29,7 +29,10 @@ export async function joinCluster(founders = 3) {
           .join("\n")}`,
       );
   });
-  const joinFlags = [`--join=${places.slice(0, founders).map(peerUrlOf)}`, `--join-token-file=${directory}/token`];
+  const joinFlags = [
+    `--join=${places.slice(0, initialMembers).map(peerUrlOf)}`,
+    `--join-token-file=${directory}/token`,
+  ];
   /** Starts a process at the place with this number, from 1 on. `name` also chooses the data directory. */
   const start = (
     number: number,

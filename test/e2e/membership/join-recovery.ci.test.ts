@@ -29,7 +29,7 @@ test.for(["etcd", LAST_RELEASE])("a cluster of %s switches to --join by a rollin
   expect(await voters(last)).toBe("m1,m2,m3,m4");
 });
 
-test("a backup is restored as a cluster of one that the others join, or with the files of the founders", async () => {
+test("a backup is restored as a cluster of one that the others join, or with the files of the initial members", async () => {
   const { cluster, start, startThree, expectKey, voters } = await joinCluster();
   const [a, b, c] = await startThree();
   const file = `${cluster.directory}/backup.db`;
@@ -58,7 +58,7 @@ test("a backup is restored as a cluster of one that the others join, or with the
   expect(await voters(b)).toBe("m1,m2,m3");
 });
 
-test("a single founder grows, also by `member add`, and heals instead of founding again", async () => {
+test("a single initial member grows, also by `member add`, and heals instead of bootstrapping again", async () => {
   const { cluster, places, start, expectKey, voters } = await joinCluster(1);
   const a = start(1);
   await cluster.ready();
@@ -81,7 +81,7 @@ test("a recovery leaves out members that do not answer only if their loss is con
   expect((await cluster.client(a).range({ key: "key" })).header?.revision).toBe(2);
 });
 
-test("a recovery finds a survivor that is not a founder", async () => {
+test("a recovery finds a survivor that is not an initial member", async () => {
   const { cluster, joinFlags, start, expectKey } = await joinCluster(1);
   const [a, b] = [start(1), start(2)];
   await cluster.ready();

@@ -6,7 +6,7 @@ import { run } from "../../support/etcdctl.ts";
 import { until } from "../../support/until.ts";
 import { joinCluster, loseDisk, readiness } from "./join-cluster.ts";
 
-test("founders wait for each other; a lost disk heals; two lost disks need one command", async () => {
+test("initial members wait for each other; a lost disk heals; two lost disks need one command", async () => {
   const { cluster, places, joinFlags, start, expectKey, voters, idOf } = await joinCluster();
   const [a, b] = [start(1), start(2)];
   const absent = new RegExp(`${places[2]?.peer} does not answer`);

@@ -71,13 +71,13 @@ test("members tell the cluster their new addresses: one, all at once, and one wi
   await hasAddresses(a, moved);
 
   await Promise.all([a, b, moved].map((member) => member.kill()));
-  const founders = [`--join=${places.slice(2, 5).map(peerUrlOf)}`];
-  const all = [start(4, founders, "m1"), start(5, founders, "m2"), start(3, founders, "m3")] as const;
+  const initialMembers = [`--join=${places.slice(2, 5).map(peerUrlOf)}`];
+  const all = [start(4, initialMembers, "m1"), start(5, initialMembers, "m2"), start(3, initialMembers, "m3")] as const;
   await expectKey(...all);
   await hasAddresses(...all);
 
   await loseDisk(all[0]);
-  const empty = start(1, founders, "m1");
+  const empty = start(1, initialMembers, "m1");
   await expectKey(empty);
   await hasAddresses(empty);
   expect(await voters(empty)).toBe("m1,m2,m3");

@@ -1,4 +1,4 @@
-/** A member that gets the settings of another image of etcd founds no empty cluster, and its advice leads to the data. */
+/** A member that gets the settings of another image of etcd bootstraps no empty cluster, and its advice leads to the data. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -56,7 +56,7 @@ test("with ETCD_START_FROM_SNAPSHOT, a member starts only after a restore", asyn
   await expectKey(dataDir, env, flags);
 });
 
-test("a member founds no cluster beside a volume with data, also at its second attempt", async () => {
+test("a member bootstraps no cluster beside a volume with data, also at its second attempt", async () => {
   // The working directory counts as a volume if it is on a mount, and /dev/shm is one.
   const cwd = mkdtempSync("/dev/shm/quorate-");
   onTestFinished(() => rmSync(cwd, { recursive: true }));

@@ -1,4 +1,4 @@
-/** A member is set back while another one is down, so that a term is used twice. */
+/** A member is rolled back while another one is down, so that a term is used twice. */
 import { cp, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -15,17 +15,17 @@ test.for(["this version", "b888c1cc"] as const)(
     const program = version === "this version" ? quorate : releasedCommand(version);
     const cluster = await start(context, await createCluster(3, ["--backend-batch-interval=1h"], program));
     const former = await cluster.leader();
-    const [odd, setBack] = cluster.others(former) as [MemberProcess, MemberProcess];
+    const [odd, rollBack] = cluster.others(former) as [MemberProcess, MemberProcess];
     const copy = join(cluster.directory, "copy");
-    await Promise.all([former.kill(), setBack.kill()]);
-    await cp(setBack.dataDir, copy, { recursive: true });
-    await cluster.start([setBack]);
+    await Promise.all([former.kill(), rollBack.kill()]);
+    await cp(rollBack.dataDir, copy, { recursive: true });
+    await cluster.start([rollBack]);
     await cluster.client(odd).put("first-branch", "1");
     await cluster.killSynced(odd);
-    await setBack.kill();
-    await rm(setBack.dataDir, { recursive: true });
-    await rename(copy, setBack.dataDir);
-    await cluster.start([former, setBack]);
+    await rollBack.kill();
+    await rm(rollBack.dataDir, { recursive: true });
+    await rename(copy, rollBack.dataDir);
+    await cluster.start([former, rollBack]);
     for (let i = 0; i < 6; i++) await cluster.client(former).put("second-branch", "1");
 
     const returning = cluster.replace(odd, odd.variant([], quorate));

@@ -7,21 +7,21 @@ import { joinCluster, loseDisk, peerUrlOf, readiness } from "../membership/join-
 
 const statesOf = ({ log }: MemberProcess) => [...log.matchAll(/"state":"(\w+)"/g)].map(([, name]) => name);
 
-test("new members join without healing, and a founder that is set back to the time before them heals", async () => {
+test("new members join without healing, and an initial member that is rolled back to the time before them heals", async () => {
   const { cluster, start, expectKey, voters } = await joinCluster(1);
   const alone = start(1);
   await readiness(alone, /^ok/);
   await alone.kill();
   await cp(alone.dataDir, `${alone.dataDir}.copy`, { recursive: true });
-  const [founder, second, third] = [start(1), start(2), start(3)];
-  await readiness(founder, /^ok/);
-  await cluster.client(founder).put("key", "value");
+  const [initialMember, second, third] = [start(1), start(2), start(3)];
+  await readiness(initialMember, /^ok/);
+  await cluster.client(initialMember).put("key", "value");
   await expectKey(second, third);
   expect(statesOf(second).filter((state) => state !== "waiting")).toEqual(["joining", "serving"]);
   expect(second.log).not.toMatch(/heal(ing|ed) this member/);
 
-  await loseDisk(founder);
-  await rename(`${founder.dataDir}.copy`, founder.dataDir);
+  await loseDisk(initialMember);
+  await rename(`${initialMember.dataDir}.copy`, initialMember.dataDir);
   const reverted = start(1);
   await expectKey(reverted);
   expect(reverted.log).toMatch(/was set back.*healing this member.*damaged-1/s);

@@ -20,7 +20,7 @@ async function startPair(...flags: string[]) {
   return { cluster, voter, replica, atVoter, atReplica, idOf };
 }
 
-test("etcdctl uses the whole API at a replica, until the replica is cut off", PATIENT, async () => {
+test("etcdctl uses the whole API at a replica, until the replica is partitioned", PATIENT, async () => {
   const { cluster, voter, replica, atVoter, atReplica, idOf } = await startPair("--bcrypt-cost=4");
   const session = (words: string): EtcdctlSession => {
     const started = new EtcdctlSession([replica.endpoint], ...words.split(" "));
@@ -84,7 +84,7 @@ test("etcdctl uses the whole API at a replica, until the replica is cut off", PA
   await readiness(replica, /^ok/);
 });
 
-test("a replica that restarts while it is cut off serves its own state, and no more", PATIENT, async () => {
+test("a replica that restarts while it is partitioned serves its own state, and no more", PATIENT, async () => {
   const { cluster, voter, replica, atReplica } = await startPair();
   await atReplica("put key value");
   voter.signal("SIGSTOP");

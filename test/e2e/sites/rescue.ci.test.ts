@@ -1,4 +1,4 @@
-/** A drill at a replica that is cut off, and then the rescue of the writes of a lost site. Each test continues the previous one. */
+/** A drill at a replica that is partitioned, and then the rescue of the writes of a lost site. Each test continues the previous one. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -131,14 +131,14 @@ test("a drill has the keys, leases and users of a replica, which goes on followi
   await progressOf(atB);
 });
 
-test("a promotion is refused while a site that is cut off writes to the archive", async () => {
+test("a promotion is refused while a site that is partitioned writes to the archive", async () => {
   sites.cutLinks();
   for (const name of SITE_B) await expect.poll(async () => (await sites.client(name).status()).leader).toBe(0n);
   const refusal = { code: 1, stderr: expect.stringContaining("--even-if-alive") };
   expect(await sites.tryCommand("b2", PROMOTE)).toMatchObject(refusal);
 });
 
-test("a site that is cut off goes on serving, and its replicas serve their last state", async () => {
+test("a site that is partitioned goes on serving, and its replicas serve their last state", async () => {
   // Site A loses the archive too. Otherwise the promotion might find the next write there.
   await rename(archive, `${archive}-unreachable`);
   await writeFile(archive, "");
@@ -163,7 +163,7 @@ test("after the loss of the site, one command promotes the replicas", async () =
 
   const output = await follow("b2", PROMOTE);
   expect(output).toMatch(age);
-  expect(output).toContain("A site that is only cut off goes on serving");
+  expect(output).toContain("A site that is only partitioned goes on serving");
   await expectRoles(SITE_B, []);
   await progressOf(atB);
   const { header, count } = await reconnecting(() => sites.client("b1").range({ key: "stranded" }));

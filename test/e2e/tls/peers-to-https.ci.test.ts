@@ -18,7 +18,7 @@ test("members change from http to https, as the manual says, and lose no write",
     await member.kill("SIGTERM");
     await cluster.start([cluster.replace(member, member.variant(flags))]);
     await load.progress(20);
-    // Without the first round, a member with https would be cut off from the others here.
+    // Without the first round, a member with https would be partitioned from the others here.
     await expectSameKeys(cluster);
   };
   await load.progress(100);

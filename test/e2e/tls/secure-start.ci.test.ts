@@ -21,7 +21,7 @@ const ask = ({ endpoint }: MemberProcess, path: string, body?: string): Promise<
     String,
   );
 
-test("no founder answers a stranger at any time, but probes work", SLOW, async () => {
+test("no initial member answers a stranger at any time, but probes work", SLOW, async () => {
   const cluster = await create(3, [], quorate, ENV);
   const tryRoutes = async (member: MemberProcess): Promise<boolean> => {
     const paths = ["kv/put", "kv/range", "maintenance/status", "cluster/member/list"];
@@ -68,7 +68,7 @@ test("a restored cluster stays open, and a bad password stops only a member with
 });
 
 test(
-  "an empty password founds no cluster, and an existing one reports it until authentication is on",
+  "an empty password bootstraps no cluster, and an existing one reports it until authentication is on",
   SLOW,
   async () => {
     const env: Record<string, string> = { ETCD_ROOT_PASSWORD: "" };
@@ -97,41 +97,46 @@ test(
   },
 );
 
-test("etcd works with the files of `quorate certs`, and one late founder enables authentication", SLOW, async () => {
-  const cluster = await create(
-    3,
-    ({ client, peer }, all, directory) => [
-      ...["listen", "advertise"].map((kind) => `--${kind}-client-urls=https://127.0.0.1:${client}`),
-      ...["listen", "initial-advertise"].map((kind) => `--${kind}-peer-urls=https://127.0.0.1:${peer}`),
-      `--initial-cluster=${all.map((each) => `${each.name}=https://127.0.0.1:${each.peer}`)}`,
-      ...["--", "--peer-"].flatMap((prefix) => [
-        `${prefix}cert-file=${directory}/all/tls.crt`,
-        `${prefix}key-file=${directory}/all/tls.key`,
-        `${prefix}client-cert-auth`,
-      ]),
-      `--trusted-ca-file=${directory}/all/trusted-ca.crt`,
-      `--peer-trusted-ca-file=${directory}/all/ca.crt`,
-    ],
-    [etcdBinary, etcdBinary, quorate],
-    ENV,
-  );
-  const { directory } = cluster;
-  const made = await run(quorate, ["certs", "--dir", directory, "all=*.db.invalid", "--client=root,app"]);
-  expect(made).toMatchObject({ code: 0 });
-  const as = (name: string): string[] =>
-    Object.entries({ cacert: "ca.crt", cert: "tls.crt", key: "tls.key" }).flatMap(([flag, file]) => [
-      `--${flag}`,
-      `${directory}/${name}/${file}`,
-    ]);
-  for (const group of [cluster.members.slice(0, 2), cluster.members.slice(2)]) {
-    for (const member of group) member.start();
-    await Promise.all(group.map((member) => member.ready()));
-  }
-  const { endpoint, peerUrl } = cluster.member(0);
-  await expect(etcdctl([endpoint], ...as("app"), "put", "k", "v")).rejects.toThrow(/permission denied|name is empty/);
-  expect(await etcdctl([endpoint], ...as("root"), "put", "k", "v")).toBe("OK\n");
-  expect(await etcdctl([endpoint], ...as("app"), `--user=root:${PASSWORD}`, "get", "k")).toBe("k\nv\n");
-  const askPeerPort = (name: string) => run("curl", ["--http1.1", "--noproxy", "*", ...as(name), `${peerUrl}/members`]);
-  expect((await askPeerPort("all")).stdout).toContain('"name":"m3"');
-  expect((await askPeerPort("root")).stdout).toBe("");
-});
+test(
+  "etcd works with the files of `quorate certs`, and one late initial member enables authentication",
+  SLOW,
+  async () => {
+    const cluster = await create(
+      3,
+      ({ client, peer }, all, directory) => [
+        ...["listen", "advertise"].map((kind) => `--${kind}-client-urls=https://127.0.0.1:${client}`),
+        ...["listen", "initial-advertise"].map((kind) => `--${kind}-peer-urls=https://127.0.0.1:${peer}`),
+        `--initial-cluster=${all.map((each) => `${each.name}=https://127.0.0.1:${each.peer}`)}`,
+        ...["--", "--peer-"].flatMap((prefix) => [
+          `${prefix}cert-file=${directory}/all/tls.crt`,
+          `${prefix}key-file=${directory}/all/tls.key`,
+          `${prefix}client-cert-auth`,
+        ]),
+        `--trusted-ca-file=${directory}/all/trusted-ca.crt`,
+        `--peer-trusted-ca-file=${directory}/all/ca.crt`,
+      ],
+      [etcdBinary, etcdBinary, quorate],
+      ENV,
+    );
+    const { directory } = cluster;
+    const made = await run(quorate, ["certs", "--dir", directory, "all=*.db.invalid", "--client=root,app"]);
+    expect(made).toMatchObject({ code: 0 });
+    const as = (name: string): string[] =>
+      Object.entries({ cacert: "ca.crt", cert: "tls.crt", key: "tls.key" }).flatMap(([flag, file]) => [
+        `--${flag}`,
+        `${directory}/${name}/${file}`,
+      ]);
+    for (const group of [cluster.members.slice(0, 2), cluster.members.slice(2)]) {
+      for (const member of group) member.start();
+      await Promise.all(group.map((member) => member.ready()));
+    }
+    const { endpoint, peerUrl } = cluster.member(0);
+    await expect(etcdctl([endpoint], ...as("app"), "put", "k", "v")).rejects.toThrow(/permission denied|name is empty/);
+    expect(await etcdctl([endpoint], ...as("root"), "put", "k", "v")).toBe("OK\n");
+    expect(await etcdctl([endpoint], ...as("app"), `--user=root:${PASSWORD}`, "get", "k")).toBe("k\nv\n");
+    const askPeerPort = (name: string) =>
+      run("curl", ["--http1.1", "--noproxy", "*", ...as(name), `${peerUrl}/members`]);
+    expect((await askPeerPort("all")).stdout).toContain('"name":"m3"');
+    expect((await askPeerPort("root")).stdout).toBe("");
+  },
+);

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { readPulse } from "../../../src/server/archive/pulse.ts";
+import { readHeartbeat } from "../../../src/server/archive/heartbeat.ts";
 import { ThreadedArchive } from "../../../src/server/archive/thread/threaded-archive.ts";
 import { parseArchiveUrl } from "../../../src/server/config/archive.ts";
 import type { Backend } from "../../../storage/backend.ts";
@@ -189,5 +189,5 @@ test("the archive's heartbeat of 34bf4af3 says how long a cluster may be quiet",
   const archive = new ThreadedArchive({ place, recipients: [], identities: [] });
   onTestFinished(() => archive.close());
   await released.writePulse(archive, { random: () => 1 }, 13_000);
-  expect(await readPulse(archive)).toMatchObject({ quietMs: 13_000 });
+  expect(await readHeartbeat(archive)).toMatchObject({ quietMs: 13_000 });
 });

@@ -10,7 +10,7 @@ import { until } from "../../support/until.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "../damage/damage.ts";
 
 const flip = async (member: MemberProcess) => changeLargest(await filesIn(stateOf(member), /\.seg$/), flipped);
-const historyOf = async (member: MemberProcess) =>
+const timelineOf = async (member: MemberProcess) =>
   (await metricsOf(member)).get("quorate_history_keys")?.[0]?.labels["history"];
 
 test("a cluster upgrades from the last release under writes, heals across versions, and a member can go back", {
@@ -31,9 +31,9 @@ test("a cluster upgrades from the last release under writes, heals across versio
     return next;
   };
 
-  const histories = async () => [...new Set(await Promise.all(cluster.members.map(historyOf)))].join();
-  await expect.poll(histories, { timeout: 60_000 }).toMatch(/^[0-9a-f]{16}$/);
-  const history = await histories();
+  const timelines = async () => [...new Set(await Promise.all(cluster.members.map(timelineOf)))].join();
+  await expect.poll(timelines, { timeout: 60_000 }).toMatch(/^[0-9a-f]{16}$/);
+  const timeline = await timelines();
 
   // The release has written the index files, and both donors run it.
   expect((await restart(0, quorate, flip)).log).toContain('"replaced":"damaged parts"');
@@ -42,7 +42,7 @@ test("a cluster upgrades from the last release under writes, heals across versio
     "healed this member",
   );
   const last = await restart(2, quorate);
-  await expect.poll(histories, { timeout: 60_000 }).toBe(history);
+  await expect.poll(timelines, { timeout: 60_000 }).toBe(timeline);
 
   await until(
     "the scrub has run",

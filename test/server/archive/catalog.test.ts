@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import type { Logger } from "../../../src/platform/logging/log.ts";
 import { BadObjectError } from "../../../src/server/archive/archive.ts";
-import { type Moment, NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
+import { NEWEST, type PointInTime, readCatalogs } from "../../../src/server/archive/catalog.ts";
 import { addRecord, readRegister, withId } from "../../../src/server/archive/lineage.ts";
 import { Marks } from "../../../src/server/archive/marks.ts";
 import { basePath, logPath, newBranch, type Seal, type Sealed, sealPath } from "../../../src/server/archive/objects.ts";
@@ -10,7 +10,7 @@ import { probe } from "../../../src/server/archive/probe.ts";
 import type { Replayed } from "../../../src/server/archive/replay.ts";
 import { replayedText } from "../../../src/server/archive/restore.ts";
 import { oldestNeededBase, prune } from "../../../src/server/archive/what-to-prune.ts";
-import { chooseHistory } from "../../../src/server/archive/which-history-to-restore.ts";
+import { chooseTimeline } from "../../../src/server/archive/which-timeline-to-restore.ts";
 import { parseArchiveUrl } from "../../../src/server/config/archive.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import type { Applied } from "../../../src/server/state/machine.ts";
@@ -28,8 +28,8 @@ const sealOf = (path: string, seal: Partial<Seal> = {}) =>
     path,
     seal: { checksum: "1".repeat(32), previous: "0", digest: 0, ageMs: 0, writer: "1-1", keys: "0", ...seal },
   } as Sealed);
-const revision = (revision: number): Moment => ({ kind: "revision", revision });
-const hour = (hours: number): Moment => ({ kind: "time", time: hours * HOUR });
+const revision = (revision: number): PointInTime => ({ kind: "revision", revision });
+const hour = (hours: number): PointInTime => ({ kind: "time", time: hours * HOUR });
 
 function archiveOf(...paths: string[]): MemoryArchive {
   const archive = new MemoryArchive();
@@ -37,9 +37,9 @@ function archiveOf(...paths: string[]): MemoryArchive {
   return archive;
 }
 
-const catalogOf = async (...paths: string[]) => chooseHistory("", await readCatalogs(archiveOf(...paths)), NEWEST);
+const catalogOf = async (...paths: string[]) => chooseTimeline("", await readCatalogs(archiveOf(...paths)), NEWEST);
 
-test("a route begins at the last base before its moment, and passes objects that overlap", async () => {
+test("a route begins at the last base before its point in time, and passes objects that overlap", async () => {
   const catalog = await catalogOf(
     base(1),
     log(2, 5),
@@ -56,14 +56,14 @@ test("a route begins at the last base before its moment, and passes objects that
   expect(catalog.spans()).toMatchObject([{ from: { index: 1 }, to: { index: 9 } }]);
 });
 
-test("a moment that the archive lacks is an error with the nearest ones", async () => {
+test("a point in time that the archive lacks is an error with the nearest ones", async () => {
   const catalog = await catalogOf(base(2), log(3, 4), base(7, true), log(8, 9), log(12, 13));
   const gap = /could not archive the entries 5 to 7.*revision 4 at 1970-01-01T04:00:00Z, and revision 7 at/;
   expect(() => catalog.routeTo(revision(5))).toThrow(gap);
   expect(() => catalog.routeTo(hour(4.5))).toThrow(gap);
   expect(() => catalog.routeTo(revision(1))).toThrow(/begins later.*restored: revision 2 /);
-  for (const moment of [NEWEST, hour(20), revision(12)]) {
-    expect(() => catalog.routeTo(moment)).toThrow(/entry 10 is missing or damaged.*restored: revision 9 /);
+  for (const pointInTime of [NEWEST, hour(20), revision(12)]) {
+    expect(() => catalog.routeTo(pointInTime)).toThrow(/entry 10 is missing or damaged.*restored: revision 9 /);
   }
   expect(() => catalog.routeTo(revision(9))).not.toThrow();
 });
@@ -78,36 +78,33 @@ test("a bad object is passed only if the same state can be reached without it", 
   );
 });
 
-test("without records, a restored cluster continues its history, and one that was founded again does not hide it", async () => {
+test("without records, a restored cluster continues its timeline, and one that was bootstrapped again does not hide it", async () => {
   const old = [base(1), log(2, 5)];
   const restored = await readCatalogs(archiveOf(...old, basePath(B, point(6, 2e9), false)));
-  expect([NEWEST, hour(3), hour(7), revision(4)].map((moment) => chooseHistory("", restored, moment).history)).toEqual([
-    B,
-    A,
-    B,
-    A,
-  ]);
-  expect(() => chooseHistory("", restored, hour(5.5))).toThrow(
-    /between two histories.*revision 5 at.*revision 2000000000 at/,
+  expect(
+    [NEWEST, hour(3), hour(7), revision(4)].map((pointInTime) => chooseTimeline("", restored, pointInTime).history),
+  ).toEqual([B, A, B, A]);
+  expect(() => chooseTimeline("", restored, hour(5.5))).toThrow(
+    /between two timelines.*revision 5 at.*revision 2000000000 at/,
   );
-  const founded = await readCatalogs(archiveOf(...old, basePath(B, point(6, 1), false)));
-  expect(() => chooseHistory("", founded, NEWEST)).toThrow(/do not continue each other.*--history/);
-  expect(chooseHistory("", founded, NEWEST, A).last.revision).toBe(5);
+  const bootstrapped = await readCatalogs(archiveOf(...old, basePath(B, point(6, 1), false)));
+  expect(() => chooseTimeline("", bootstrapped, NEWEST)).toThrow(/do not continue each other.*--timeline/);
+  expect(chooseTimeline("", bootstrapped, NEWEST, A).last.revision).toBe(5);
 });
 
 async function record(
   archive: MemoryArchive,
-  history: string,
+  timeline: string,
   replaced: Record<string, number> = {},
   event = "restored",
 ) {
-  const replaces = Object.entries(replaced).map(([history, index]) => ({ history, index }));
+  const replaces = Object.entries(replaced).map(([timeline, index]) => ({ history: timeline, index }));
   const register = await withId(archive, await readRegister(archive), { random: () => 1 });
-  await addRecord(archive, register, { history, event, writer: "", parent: replaces[0], replaces });
+  await addRecord(archive, register, { history: timeline, event, writer: "", parent: replaces[0], replaces });
 }
 
-const chosen = async (archive: MemoryArchive, moment = NEWEST) =>
-  chooseHistory("", await readCatalogs(archive), moment).history;
+const chosen = async (archive: MemoryArchive, pointInTime = NEWEST) =>
+  chooseTimeline("", await readCatalogs(archive), pointInTime).history;
 const DOUBT = /do not continue each other.*archive choose/;
 
 /** B was restored from the end of A. */
@@ -121,7 +118,7 @@ async function restoredArchive() {
   return archive;
 }
 
-test("a replaced history that grows leaves the newest state in doubt, until an operator chooses", async () => {
+test("a replaced timeline that grows leaves the newest state in doubt, until an operator chooses", async () => {
   const archive = await restoredArchive();
   archive.objects.set(log(6, 7), Buffer.alloc(0));
   await expect(chosen(archive)).rejects.toThrow(DOUBT);
@@ -129,7 +126,7 @@ test("a replaced history that grows leaves the newest state in doubt, until an o
   expect(await chosen(archive)).toBe(A);
   await record(archive, B, { [A]: 7 }, "chosen");
   expect([await chosen(archive), await chosen(archive, hour(4))]).toEqual([B, A]);
-  await expect(chosen(archive, hour(6))).rejects.toThrow(/between two histories.*revision 5 at/);
+  await expect(chosen(archive, hour(6))).rejects.toThrow(/between two timelines.*revision 5 at/);
 });
 
 test("an idle cluster disputes its successor, also if that record is damaged or cut off", async () => {
@@ -143,7 +140,7 @@ test("an idle cluster disputes its successor, also if that record is damaged or 
   await expect(chosen(archive)).rejects.toThrow(DOUBT);
 });
 
-test("a history replaces another only once it has a base, and still does after its own removal", async () => {
+test("a timeline replaces another only once it has a base, and still does after its own removal", async () => {
   const archive = await restoredArchive();
   await record(archive, C, { [B]: 9 });
   expect(await chosen(archive)).toBe(B);
@@ -152,11 +149,11 @@ test("a history replaces another only once it has a base, and still does after i
   expect(await chosen(archive)).toBe(C);
 });
 
-test("the loss of the newest history does not make the one before it the newest", async () => {
+test("the loss of the newest timeline does not make the one before it the newest", async () => {
   const archive = await restoredArchive();
   await record(archive, B, {}, "running");
   for (const path of archive.objects.keys()) if (path.startsWith(B)) archive.objects.delete(path);
-  await expect(chosen(archive)).rejects.toThrow(`has lost the objects of history ${B}`);
+  await expect(chosen(archive)).rejects.toThrow(`has lost the objects of timeline ${B}`);
   await record(archive, A, { [B]: 0 }, "chosen");
   expect(await chosen(archive)).toBe(A);
 });
@@ -187,7 +184,7 @@ test("a copy without the hidden folder has the branch, and does not prefer its p
 
 test("a copy without the branch names what it lacks", async () => {
   const copy = without(await branchedArchive(), BRANCH);
-  await expect(chosen(copy)).rejects.toThrow(`has lost the objects of history ${BRANCH}`);
+  await expect(chosen(copy)).rejects.toThrow(`has lost the objects of timeline ${BRANCH}`);
   await record(copy, A, { [B]: 9, [BRANCH]: 0 }, "chosen");
   expect(await chosen(copy)).toBe(A);
 });
@@ -237,7 +234,7 @@ async function pruned(archive: MemoryArchive, hours: number, ageHours = hours) {
   return [...archive.objects.keys()];
 }
 
-test("pruning keeps the base before the retention, the newest state, and other histories", async () => {
+test("pruning keeps the base before the retention, the newest state, and other timelines", async () => {
   const other = basePath(B, point(1), false);
   const seals = [1, 4, 8].map((index) => sealOf(base(index), { ageMs: index * HOUR }));
   const all = [other, base(1), log(2, 4), base(4), log(3, 6), log(7, 8), base(8), log(9, 9), ...seals];

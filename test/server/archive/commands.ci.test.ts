@@ -62,9 +62,9 @@ export ETCDCTL_USER=root:secret`);
   expect(listed).toMatch(/from revision \d at .* to revision 6 at/);
   expect(await type(block("bin/quorate archive verify"))).toMatch(/Verified.*Keys: 3/);
   const choose = block("bin/quorate archive choose");
-  const [history = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
-  const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, history)));
-  expect(chosen).toContain(`Restores now take history ${history}`);
+  const [timeline = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
+  const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, timeline)));
+  expect(chosen).toContain(`Restores now take history ${timeline}`);
   expect(await type(block("bin/quorate restore s3:"))).toMatch(
     /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );
@@ -140,7 +140,7 @@ test("recover refuses a time that a stalled archive has not reached, and restore
   expect(several.stderr).toMatch(/give all of them --to-time \d{4}-/);
 });
 
-test("a damaged or missing object is an error with the nearest moment, and the next leader repairs a hole", async () => {
+test("a damaged or missing object is an error with the nearest point in time, and the next leader repairs a hole", async () => {
   const { cluster, member, objects, put, restore } = await loneMember();
   for (const key of "abc") await put(key);
   const [path = ""] = objects("log").filter((name) => name.includes("-r3-"));
@@ -230,7 +230,7 @@ test("old objects are pruned, and an idle cluster adds none", async () => {
   expect((await restore()).stdout).toContain("1 key");
 });
 
-test("empty founders do not start an empty cluster, and restore the archive each time they lose all disks", async () => {
+test("empty initial members do not start an empty cluster, and restore the archive each time they lose all disks", async () => {
   const place = await directoryPlace();
   const flags = [`--archive=${place.url}`, OFTEN];
   const { cluster, start, startThree, expectKey, voters } = await joinCluster();
@@ -261,7 +261,7 @@ test("empty founders do not start an empty cluster, and restore the archive each
   }
 });
 
-test("a founder gives up its restore if the others get their disks back meanwhile", async () => {
+test("an initial member gives up its restore if the others get their disks back meanwhile", async () => {
   const place = await directoryPlace();
   const { cluster, startThree, expectKey } = await joinCluster();
   const members = await startThree([`--archive=${place.url}`, OFTEN, "--archive-restore"]);

@@ -27,8 +27,8 @@ import {
 } from "../../../src/server/archive/member/state.ts";
 
 const HOUR = 3_600_000;
-const history = "0123456789abcdef";
-const through = { history, index: 10 };
+const timeline = "0123456789abcdef";
+const through = { history: timeline, index: 10 };
 const seal = { checksum: "", previous: "0", digest: 1, ageMs: 0, writer: "", keys: "0" };
 const BASE = { index: 10, revision: 5, time: 0, fingerprint: 1, path: "base", followsGap: false, seal };
 const TASK = { id: "1", verifier: "1", after: 0, through, kept: BASE.path };
@@ -38,7 +38,7 @@ const FACTS: Facts = {
   now: 5_000,
   time: 5_000,
   leadingTerm: 2,
-  hasHistoryId: true,
+  hasTimelineId: true,
   appliedIndex: 20,
   storeBytes: 1 << 20,
   isCorrupt: false,
@@ -60,10 +60,17 @@ interface Changes {
 function leader(...changes: Changes[]) {
   const all = <K extends keyof Changes>(part: K): Changes[K] => Object.assign({}, ...changes.map((each) => each[part]));
   const overview = { names: [], ids: [], records: [], lastNumber: 0, tips: [] };
-  const place = { overview, history, tip: undefined, record: undefined, isUnsure: false, obstacle: undefined };
+  const place = {
+    overview,
+    history: timeline,
+    tip: undefined,
+    record: undefined,
+    isUnsure: false,
+    obstacle: undefined,
+  };
   const facts = { ...FACTS, ...all("facts") };
   const position = { ...newPosition(place, 0), isClaimed: true, bases: [BASE], end: BASE, ...all("position") };
-  const upkeep = { ...newUpkeep(history), searchedAt: 0, ...all("upkeep") };
+  const upkeep = { ...newUpkeep(timeline), searchedAt: 0, ...all("upkeep") };
   const failures = Object.entries(all("failed") ?? {});
   const state: State = {
     ...initialState(0),
@@ -169,7 +176,7 @@ describe("the next step", () => {
 const MUCH_LOG = { sinceBase: { index: 10, learnedAt: 0, logBytes: 512 << 20 } };
 
 test.each<[string, Changes, ReturnType<typeof reasonForBase>]>([
-  ["an empty history", { position: { bases: [], end: undefined } }, "no log to continue"],
+  ["an empty timeline", { position: { bases: [], end: undefined } }, "no log to continue"],
   ["a day by the wall clock", { facts: { time: 24 * HOUR } }, "age"],
   ["half of a short retention", { facts: { retentionMs: 10_000 } }, "age"],
   ["a day without entries", { facts: { time: 24 * HOUR, appliedIndex: 10 } }, undefined],

@@ -4,19 +4,19 @@ import { must } from "../../../raft/assert.ts";
 import { type Stage, until } from "../../simulator/joining/stage.ts";
 import { startAll } from "../../simulator/schedules/steps.ts";
 import { ARCHIVE_URL } from "../../simulator/sim-archive.ts";
-import { FOUNDERS, type Host, play } from "../member/lifecycle/history/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../member/lifecycle/timeline/branch-scene.ts";
 
-const room = vi.hoisted(() => ({ hasMemory: false }));
+const budget = vi.hoisted(() => ({ hasMemory: false }));
 vi.mock(import("../../simulator/sim-archive.ts"), async (load) => {
   const original = await load();
-  const drawReplayRoom: typeof original.drawReplayRoom = (random) => ({
-    ...original.drawReplayRoom(random),
-    hasMemory: () => room.hasMemory,
+  const drawReplayBudget: typeof original.drawReplayBudget = (random) => ({
+    ...original.drawReplayBudget(random),
+    hasMemory: () => budget.hasMemory,
   });
-  return { ...original, drawReplayRoom };
+  return { ...original, drawReplayBudget };
 });
 
-const FLAGS = [FOUNDERS, `--archive=${ARCHIVE_URL}`, "--archive-interval=1s", "--archive-retention=20s"];
+const FLAGS = [INITIAL_MEMBERS, `--archive=${ARCHIVE_URL}`, "--archive-interval=1s", "--archive-retention=20s"];
 
 const pathsIn = ({ archive }: Stage, pattern: RegExp): string[] =>
   [...archive.stored.objects.keys()].filter((path) => pattern.test(path)).sort();
@@ -48,9 +48,9 @@ test("checksums do not overrule a failed replay in a full store, also under the 
     stored.objects.set(broken, must(stored.objects.get(usable), "the first base"));
     stored.checksum = async (path) => (path === broken ? sealed : await checksum(path));
     stage.archive.putsLeft = 0;
-    room.hasMemory = true;
+    budget.hasMemory = true;
     await leader.logs("it has another state");
-    room.hasMemory = false;
+    budget.hasMemory = false;
     await stage.sleep(3_000);
     leader.kill();
     await restart(followers);

@@ -32,7 +32,7 @@ async function openPlace() {
     flags: [`--archive=${url}`, "--archive-interval=100ms"],
     restore: (...words: string[]) => run(quorate, ["restore", url, `--data-dir=${scratch()}/new`, ...words]),
     histories: async () => JSON.parse((await run(quorate, ["archive", "list", url, "--json"])).stdout),
-    choose: (history: string) => run(quorate, ["archive", "choose", url, `--history=${history}`]),
+    choose: (timeline: string) => run(quorate, ["archive", "choose", url, `--history=${timeline}`]),
   };
 }
 
@@ -63,7 +63,7 @@ async function lone(flags: readonly string[]) {
   return { ...joined, member };
 }
 
-test("staging on the URL of idle production is noticed, and founders wait for a choice", SLOW, async () => {
+test("staging on the URL of idle production is noticed, and initial members wait for a choice", SLOW, async () => {
   const place = await openPlace();
   const production = await lone(place.flags);
   await put(production.cluster, "key");
@@ -82,7 +82,7 @@ test("staging on the URL of idle production is noticed, and founders wait for a 
   expect(production.member.log).not.toContain(RIVAL);
 });
 
-test("drills change nothing, and a read-only cluster is never founded empty", SLOW, async () => {
+test("drills change nothing, and a read-only cluster is never bootstrapped empty", SLOW, async () => {
   const place = await openPlace();
   const drill = await joinCluster(1);
   const member = drill.start(1, [...place.flags, "--archive-restore", "--archive-read-only"]);
@@ -102,7 +102,7 @@ test("drills change nothing, and a read-only cluster is never founded empty", SL
   expect(stamps()).toEqual(before);
 });
 
-test("a cluster that was set back says so before it serves, and continues in a branch", SLOW, async () => {
+test("a cluster that was rolled back says so before it serves, and continues in a branch", SLOW, async () => {
   const place = await openPlace();
   const cluster = await started(1, place.flags);
   const [member, copy] = [cluster.member(0), `${scratch()}/copy`];
@@ -128,7 +128,7 @@ test("a cluster that was set back says so before it serves, and continues in a b
   const partial = await openPlace();
   for (const name of [".archive", original.history])
     cpSync(join(place.path, name), join(partial.path, name), { recursive: true });
-  expect((await partial.restore()).stderr).toContain(`has lost the objects of history ${branch.history}`);
+  expect((await partial.restore()).stderr).toContain(`has lost the objects of timeline ${branch.history}`);
 
   rmSync(join(place.path, original.history), { recursive: true });
   await put(cluster, "after the deletion");

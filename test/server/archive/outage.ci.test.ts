@@ -10,7 +10,7 @@ const { World, createStage } = simulator;
 /** Enough for an election and several rounds of the archive, in simulated time. */
 const SETTLE_MS = 20_000;
 
-test("members that restart in turn during a long outage continue their history", { timeout: 300_000 }, async () => {
+test("members that restart in turn during a long outage continue their timeline", { timeout: 300_000 }, async () => {
   const failures: unknown[] = [];
   const fail = (_: unknown, failure: unknown): void => {
     failures.push(failure);
@@ -21,7 +21,7 @@ test("members that restart in turn during a long outage continue their history",
   const stage = createStage("1", { ...drawSetup("1"), ...settings, founders: 2, members: 2, faults: [] }, world, fail);
   const { archive, fleet, sleep } = stage;
   Object.assign(stage.hardware, { keepSegments: 1, segmentBytes: 4_096, windowEntries: 10 });
-  const [leader, follower] = fleet.founders() as [Pod, Pod];
+  const [leader, follower] = fleet.initialMembers() as [Pod, Pod];
   // The leader wins again after its first restart. So one member must learn the last writer as a leader, and one as a follower.
   leader.flags = { "election-timeout": "500" };
   follower.flags = { "election-timeout": "5000" };
@@ -30,7 +30,7 @@ test("members that restart in turn during a long outage continue their history",
 
   const play = async () => {
     for (const pod of [leader, follower]) fleet.switchOn(pod);
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     await sleep(SETTLE_MS);
     // The outage begins before the leader sees its next seal. So only the writer's name in that seal shows whose it is.
     const [list, confirmed] = [stored.list.bind(stored), seals()];

@@ -9,11 +9,11 @@ const HERE = `${hexId(memberIdOf(config.advertisePeerUrls, config.initialCluster
 const ELSEWHERE = "1-1";
 const [A, B, C] = ["a".repeat(16), "b".repeat(16), "c".repeat(16)];
 
-function record(history: string, event: string, writer: string, ...replaced: string[]): LineageRecord {
-  return { history, event, writer, replaces: replaced.map((each) => ({ history: each, index: 5 })) };
+function record(timeline: string, event: string, writer: string, ...replaced: string[]): LineageRecord {
+  return { history: timeline, event, writer, replaces: replaced.map((each) => ({ history: each, index: 5 })) };
 }
 
-test("the choice of a former history replaces all that were restored from it, whichever member has written it", () => {
+test("the choice of a former timeline replaces all that were restored from it, whichever member has written it", () => {
   const records = [
     record(A, "founded", ELSEWHERE),
     record(B, "restored", HERE, A),
@@ -23,7 +23,7 @@ test("the choice of a former history replaces all that were restored from it, wh
   expect([A, B, C].map((own) => currentSuccessor(records, own, config))).toEqual([undefined, A, A]);
 });
 
-test("if the history that was given up runs again, it is the outdated one", () => {
+test("if the timeline that was given up runs again, it is the outdated one", () => {
   const records = [
     record(A, "founded", HERE),
     record(B, "restored", HERE, A),

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { claimRoom, noRoom } from "../../../src/api/response-room.ts";
+import { claimBudget, overBudget } from "../../../src/api/response-budget.ts";
 import { UnreadResponses } from "../../../src/server/client-port/unread-responses.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { silent } from "../../support/silent-logger.ts";
@@ -14,16 +14,16 @@ function member() {
   const sent: string[] = [];
   const closed: string[] = [];
   const connect = (name: string) => {
-    const room = unread.open(name, () => {
+    const budget = unread.open(name, () => {
       closed.push(name);
-      room.count(-MIB);
+      budget.count(-MIB);
     });
     const send = async (signal = new AbortController().signal): Promise<void> => {
-      await claimRoom({ room, signal }, MIB);
-      room.count(MIB);
+      await claimBudget({ budget, signal }, MIB);
+      budget.count(MIB);
       sent.push(name);
     };
-    return { room, send };
+    return { budget, send };
   };
   return { env, sent, closed, connect };
 }
@@ -35,10 +35,10 @@ test("a connection that does not read delays only its own large responses, which
   const results = Promise.allSettled([slow.send(), slow.send(gone.signal), slow.send(), other.send()]);
   await env.settle();
   expect(sent).toEqual(["slow", "other"]);
-  expect(slow.room.claim(100)).toBe(true);
+  expect(slow.budget.claim(100)).toBe(true);
   gone.abort("gone");
   await env.advance(60_000);
-  expect(await results).toMatchObject([{}, { reason: "gone" }, { reason: noRoom }, {}]);
+  expect(await results).toMatchObject([{}, { reason: "gone" }, { reason: overBudget }, {}]);
   expect(closed).toEqual([]);
 });
 
@@ -51,7 +51,7 @@ test("connections take turns when the room is full", async () => {
   for (let read = 0; read <= 8; read++) {
     await env.settle();
     expect(sent.length).toBe(4 + read);
-    clients.get(sent[read] as string)?.room.count(-MIB);
+    clients.get(sent[read] as string)?.budget.count(-MIB);
   }
   expect(sent.join("")).toBe("abcdefabcdef");
 });
@@ -62,7 +62,7 @@ test("stalled connections are closed only when others wait, and one that reads s
   for (const { send } of [...[..."abc"].map(connect), reading]) void send();
   await env.advance(10_000);
   expect(closed).toEqual([]);
-  for (const bytes of [-MIB / 2, MIB / 2]) reading.room.count(bytes);
+  for (const bytes of [-MIB / 2, MIB / 2]) reading.budget.count(bytes);
   void connect("late").send();
   await env.advance(1_000);
   expect([closed, sent.at(-1)]).toEqual([["c"], "late"]);

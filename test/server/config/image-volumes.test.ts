@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { readConfigFile } from "../../../src/server/config/config-file.ts";
 import { FlagReader } from "../../../src/server/config/flag-reader.ts";
 import { type Container, withImageDataDir } from "../../../src/server/config/image-volumes.ts";
-import { openGaps, protectionGaps, refuseUnprotectedFounding } from "../../../src/server/config/protection.ts";
+import { openGaps, protectionGaps, refuseUnprotectedBootstrap } from "../../../src/server/config/protection.ts";
 import type { Settings } from "../../../src/server/config/settings.ts";
 import { type Environment, readCommandLine } from "../../../src/server/config/sources.ts";
 
@@ -111,9 +111,9 @@ test.each<[string, Scene]>([
   [`${BITNAMI} has data`, { volumes: ["/bitnami/etcd"], data: ["/data", BITNAMI] }],
   ["/data has data", { ...BESIDE, volumes: ["/etcd_data"], data: ["/data"], env: WITHOUT_ENTRY_POINT }],
   [`cannot see whether ${BITNAMI} has data`, { ...BESIDE, unreadable: "/bitnami/etcd" }],
-])("no cluster is founded, and an existing one runs: %s", (reason, scene) => {
+])("no cluster is bootstrapped, and an existing one runs: %s", (reason, scene) => {
   const gaps = gapsOf(scene);
-  expect(() => refuseUnprotectedFounding(gaps)).toThrow(`would lack existing data: ${reason}`);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(`would lack existing data: ${reason}`);
   expect(openGaps(gaps, false)).toEqual([]);
 });
 
@@ -122,7 +122,7 @@ test.each<Scene>([
   { ...BESIDE, flags: [`--data-dir=${BITNAMI}/`], data: [BITNAMI] },
   { ...BESIDE, data: [BITNAMI], env: {} },
   { ...BESIDE, volumes: [], unreadable: "/var/lib/etcd" },
-])("a cluster may be founded: %j", (scene) => {
+])("a cluster may be bootstrapped: %j", (scene) => {
   expect(gapsOf(scene)).toEqual([]);
 });
 
@@ -136,7 +136,7 @@ test.each([[[]], [[BITNAMI]], [["/etcd_data"]]])("a data directory beside the vo
 test("the configuration file of Bitnami's image counts as missing protection until the member reads a file", () => {
   const file = "/opt/bitnami/etcd/conf/etcd.yaml";
   const gaps = gapsOf({ file }, new Map([["name", { name: "name", value: "a", source: "ETCD_NAME" }]]));
-  expect(() => refuseUnprotectedFounding(gaps)).toThrow("name it in ETCD_CONFIG_FILE");
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow("name it in ETCD_CONFIG_FILE");
   expect(openGaps(gaps, true)).toHaveLength(1);
   const read = readConfigFile(file, () => "name: a", { warnings: [], ignored: [] });
   expect(gapsOf({ file }, read)).toEqual([]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { openGaps, refuseUnprotectedFounding } from "../../../src/server/config/protection.ts";
+import { openGaps, refuseUnprotectedBootstrap } from "../../../src/server/config/protection.ts";
 import { config } from "./parse.ts";
 
 /** `line` has variables and flags, as in a shell. */
@@ -61,9 +61,9 @@ test.each<[string, string, string?]>([
   ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_CFG_LISTEN_CLIENT_URLS=http://127.0.0.1:1`],
   ["replace it by ETCD_LISTEN_CLIENT_URLS", `${OPEN} ETCD_LISTEN_CLIENT_URLS_FILE=sesame`],
   ["it comes after ---", "", `${FILE}---\nclient-cert-auth: true`],
-])("no cluster is founded: %s", (reason, line, file) => {
+])("no cluster is bootstrapped: %s", (reason, line, file) => {
   const gaps = gapsOf(line, file);
-  expect(() => refuseUnprotectedFounding(gaps)).toThrow(reason);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(reason);
   expect(openGaps(gaps, false)).toEqual([expect.not.stringContaining("sesame")]);
 });
 
@@ -93,9 +93,9 @@ test.each([
   "ETCD_ROOT_PASSWORD=sesame ETCD_ROOT_PASSWORD_FILE=",
   "ETCD_ROOT_PASSWORD_FILE=p ETCD_ROOT_PASSWORD=",
   "ETCD_DAEMON_USER=etcd ALLOW_NONE_AUTHENTICATION=no",
-])("%s founds a cluster, and is reported while authentication is off", (line) => {
+])("%s bootstraps a cluster, and is reported while authentication is off", (line) => {
   const gaps = gapsOf(line);
-  expect(() => refuseUnprotectedFounding(gaps)).not.toThrow();
+  expect(() => refuseUnprotectedBootstrap(gaps)).not.toThrow();
   expect([openGaps(gaps, false), openGaps(gaps, true)]).toEqual([[expect.stringContaining("which is off")], []]);
 });
 
@@ -108,13 +108,15 @@ test.each([
   ["ETCD_CFG_INITIAL_CLUSTER is ignored", "ETCD_CFG_INITIAL_CLUSTER=a"],
   ["ETCD_CFG_INITIAL_CLUSTER_STATE is ignored", "ETCD_CFG_INITIAL_CLUSTER_STATE=existing"],
   ["ETCD_INITIAL_CLUSTER_FILE is ignored", "ETCD_INITIAL_CLUSTER_FILE=f"],
-])("no empty cluster is founded, and an existing one lacks nothing: %s", (reason, line) => {
+])("no empty cluster is bootstrapped, and an existing one lacks nothing: %s", (reason, line) => {
   const gaps = gapsOf(line);
-  expect(() => refuseUnprotectedFounding(gaps)).toThrow(`a new cluster would lack existing data: ${reason}`);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(`a new cluster would lack existing data: ${reason}`);
   expect(openGaps(gaps, false)).toEqual([]);
 });
 
 test("one refusal names both the data and the protection", () => {
   const gaps = gapsOf("ETCD_START_FROM_SNAPSHOT=yes ETCD_CFG_AUTO_TLS=true");
-  expect(() => refuseUnprotectedFounding(gaps)).toThrow(/ETCD_START_FROM_SNAPSHOT.*lack protection.*ETCD_CFG_AUTO_TLS/);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(
+    /ETCD_START_FROM_SNAPSHOT.*lack protection.*ETCD_CFG_AUTO_TLS/,
+  );
 });

@@ -16,7 +16,7 @@ import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { type Stage, until } from "../../simulator/joining/stage.ts";
 import { joining, restartEmpty, tryPut } from "../../simulator/schedules/steps.ts";
 import { ARCHIVE_URL } from "../../simulator/sim-archive.ts";
-import { type Host, type Hosts, play } from "./lifecycle/history/branch-scene.ts";
+import { type Host, type Hosts, play } from "./lifecycle/timeline/branch-scene.ts";
 import { configOf } from "./lone-member.ts";
 
 const { NONE, NOSPACE, CORRUPT } = AlarmType;
@@ -98,7 +98,7 @@ test("the alarm of a voter stops the cluster until that voter becomes a replica"
     expect(alarmsAt(voter)).toEqual([{ memberID: memberId, alarm: NOSPACE }]);
   }));
 
-test("a replica is unhealthy while it is cut off, and while it is far behind", () =>
+test("a replica is unhealthy while it is partitioned, and while it is far behind", () =>
   withReplica([], async ([voter, replica], stage) => {
     replica.links("cut");
     await until(stage, "the replica has no leader", () => replica.server.status().leader === 0n);

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createNodeEnv } from "../../../src/platform/node-env.ts";
-import { JOIN_PATH } from "../../../src/server/peer/history-claim.ts";
 import { openPeerTransport } from "../../../src/server/peer/http-transport.ts";
 import { PeerListener } from "../../../src/server/peer/peer-listener.ts";
 import type { PeerRouter } from "../../../src/server/peer/peer-router.ts";
+import { JOIN_PATH } from "../../../src/server/peer/timeline-claim.ts";
 import type { PeerCallbacks } from "../../../src/server/peer/transport.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { collectGarbage } from "../../support/garbage.ts";

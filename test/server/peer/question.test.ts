@@ -14,8 +14,8 @@ import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
 import { COPIES, WANTED } from "../../../src/server/member/lifecycle/healing/copies.ts";
-import { HISTORY } from "../../../src/server/member/lifecycle/history/report.ts";
 import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
+import { TIMELINE } from "../../../src/server/member/lifecycle/timeline/report.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
 import { ECHO, LINKS, SERVICE } from "../../../src/server/member/service/service-questions.ts";
 import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
@@ -65,8 +65,8 @@ const rows: Record<string, Row> = {
     answer: { hash: { hash: 7, compactRevision: -1 }, revision: 3 },
     invalid: '{"hash":"7"}',
   },
-  HISTORY: {
-    question: HISTORY,
+  TIMELINE: {
+    question: TIMELINE,
     valid: (voter) => ({ voter, claim: "new", standing: "has run", entries: [], index: 5, revision: 1, keys: 0 }),
     answer: { index: 5 },
     invalid: '{"claim":"new"}',

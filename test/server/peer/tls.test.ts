@@ -174,9 +174,12 @@ describe("a peer port that requires certificates", () => {
     expect(await ask(hosted, shown(two))).toBe("closed");
   });
 
-  it("with --join, accepts a certificate for a founder's host from any address, unless another check refuses it", async () => {
-    const { founderHosts = [] } = config(["--join=https://db-0.db.invalid:2380", "--join-token-file=token"]).peerTls;
-    const member = await open(1n, "one", { founderHosts, allowedNames: ["two"] });
+  it("with --join, accepts a certificate for an initial member's host from any address, unless another check refuses it", async () => {
+    const { initialMemberHosts = [] } = config([
+      "--join=https://db-0.db.invalid:2380",
+      "--join-token-file=token",
+    ]).peerTls;
+    const member = await open(1n, "one", { initialMemberHosts, allowedNames: ["two"] });
     const askAs = (name: string, host: string, issuer = authority) =>
       ask(member, shown(issuer.issue(name, "both", 30, { names: [host], addresses: [] })));
     expect(await askAs("two", "*.db.invalid")).toBe("HTTP/1.1 200 OK");

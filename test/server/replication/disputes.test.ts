@@ -45,13 +45,13 @@ function append(text: string, index: number, through?: number): Message {
 test.each([
   ["the same log", "2a 2b", 2, "2a 2b 5c", 2, 0],
   ["an ordinary conflict", "2a 2b", 1, "2a 5c", 1, 0],
-  ["other founding entries", "1a", 1, "1b 5", 1, 0],
+  ["other bootstrap entries", "1a", 1, "1b 5", 1, 0],
   ["another committed entry", "2a 2b", 2, "2a 2x 5c", 2, 2],
   ["another uncommitted entry", "2a 2b", 1, "2a 2x 5c", 2, 2],
   ["another entry before equal empty ones", "2a 2b 3 4", 4, "2a 2x 3 4 5", 4, 4],
   ["another entry that has left the memory", "2a 2b 3", 3, "2a 2x 3 5", 1, 3],
   ["another committed term", "2a 3", 2, "2a 4 5", 2, 2],
-  ["a leader that was set back with its memory", "5a 5b 5c", 1, "5a 5x", 1, 2],
+  ["a leader that was rolled back with its memory", "5a 5b 5c", 1, "5a 5x", 1, 2],
 ])("an append with %s", (_, own, commit, other, previous, disputed) => {
   expect(disputedIndex(member(own, commit), append(other, previous))).toBe(disputed);
 });

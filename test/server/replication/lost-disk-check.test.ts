@@ -19,7 +19,7 @@ let scope: Scope;
 /** Peers are down until they get a response to give. */
 let answers: Map<bigint, PeerResponse>;
 /** Requests are lost, and end with their timeout. */
-let isCutOff: boolean;
+let isPartitioned: boolean;
 let refused: unknown[];
 let lostDiskCheck: LostDiskCheck;
 
@@ -27,10 +27,10 @@ function start(callMs: number): void {
   env = new FakeEnv();
   scope = new Scope(env);
   answers = new Map();
-  isCutOff = false;
+  isPartitioned = false;
   refused = [];
   const request: PeerTransport["request"] = async (id, { timeoutMs }) => {
-    const takesMs = isCutOff ? Number.POSITIVE_INFINITY : callMs;
+    const takesMs = isPartitioned ? Number.POSITIVE_INFINITY : callMs;
     if (takesMs > 0) await sleep(env, Math.min(takesMs, timeoutMs));
     if (takesMs > timeoutMs) throw new PeerCallError("no answer in time", true);
     return answers.get(id) ?? Promise.reject(new PeerCallError("connection refused", false));
@@ -40,7 +40,7 @@ function start(callMs: number): void {
     log: silent,
     transport: { request },
     electionMs: 1_000,
-    isFounding: true,
+    isBootstrapping: true,
     peers: OTHERS,
     check: (members) => {
       if (members.some(({ id, clientURLs }) => id === 1n && clientURLs.length > 0)) throw new Error("has run");
@@ -81,10 +81,10 @@ describe("a member with only the first entries of the cluster in its log", () =>
     "accepts a peer soon after a partition of %i ms has lost its requests",
     async (partitionMs) => {
       await env.advance(100);
-      isCutOff = true;
+      isPartitioned = true;
       knows(2n, []);
       await env.advance(partitionMs);
-      isCutOff = false;
+      isPartitioned = false;
       await env.advance(1_250);
       expect(lostDiskCheck.admits(2n)).toBe(true);
     },
@@ -148,7 +148,7 @@ describe("a member with only the first entries of the cluster in its log", () =>
     ]);
   });
 
-  test("accepts messages of a member that is no founder", () => {
+  test("accepts messages of a member that is no initial member", () => {
     expect(lostDiskCheck.admits(9n)).toBe(true);
   });
 });

@@ -174,7 +174,7 @@ test("proposals that a leader drops during its handover succeed, in their order 
   expect(c.outcomes).toEqual(Array(6).fill("ok"));
 });
 
-test("a leader that was cut off proposes its overwritten entries again", async () => {
+test("a leader that was partitioned proposes its overwritten entries again", async () => {
   isDelayed = ({ from, to }) => from === a.id || to === a.id;
   await a.put("k");
   await env.advance(4_000);

@@ -29,10 +29,10 @@ beforeEach(() => {
   caughtUp = Promise.resolve();
 });
 
-function call(hindrance?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
+function call(notServingReason?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
   const server = {
     state: {},
-    service: { hindrance },
+    service: { hindrance: notServingReason },
     status: () => ({ leader }),
     readBarrier: (limits: CallLimits) => withLimits(env, caughtUp, limits),
     versions: () => ({ storage: "3.6.0" }),

@@ -7,7 +7,7 @@ import { ArchiveChecker } from "./archive.ts";
 import { FakeCluster, messages } from "./fake-cluster.ts";
 
 const RETENTION_MS = 10_000;
-const NEEDED = "which a moment within the retention needs";
+const NEEDED = "which a point in time within the retention needs";
 
 interface Pruning {
   /** The clock of the member that prunes, compared with those of the two others. */

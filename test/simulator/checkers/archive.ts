@@ -5,13 +5,19 @@
  * - Each object continues what the archive has, except for a base that records a gap. A gap needs a log that was cut, or a failed
  *   verification.
  * - A branch begins only if neither the leader's log nor the last writer can say whose the archive is.
- * - Pruning leaves what a moment within the retention needs.
+ * - Pruning leaves what a point in time within the retention needs.
  * - The newest state is that of the members. Each revision has the keys of the model, and each time a state of that second.
  */
 import { decode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
-import { type Catalog, type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../src/server/archive/catalog.ts";
+import {
+  type Catalog,
+  NEWEST,
+  NoPointInTimeError,
+  type PointInTime,
+  readCatalogs,
+} from "../../../src/server/archive/catalog.ts";
 import { REGISTER } from "../../../src/server/archive/lineage.ts";
 import { LogReader } from "../../../src/server/archive/log-object.ts";
 import { CLOCK_TOLERANCE_MS } from "../../../src/server/archive/marks.ts";
@@ -24,13 +30,13 @@ import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import type { Counter } from "../collections.ts";
 import type { Life } from "../member-life.ts";
-import { type ArchiveEvents, historyAt, isObject, MemoryArchive, SimArchive } from "../sim-archive.ts";
+import { type ArchiveEvents, isObject, MemoryArchive, SimArchive, timelineAt } from "../sim-archive.ts";
 import { type Clock, wallClockOf } from "../sim-env.ts";
 import type { Simulation } from "../simulation.ts";
 import { logEntryOf } from "../wire.ts";
 import { buildTruth } from "./truth.ts";
 
-const RESTORED_MOMENTS = 3;
+const RESTORED_POINTS = 3;
 /** One second, the error of the machines' clocks, and the time that a member may need to apply an entry. */
 const TIME_ERROR_MS = 2_500;
 /** The largest error with which a member adopts the time of a peer. */
@@ -83,7 +89,7 @@ export class ArchiveChecker {
     if (!isObject(path)) return;
     const alone = new MemoryArchive();
     alone.objects.set(path, bytes);
-    const id = historyAt(path);
+    const id = timelineAt(path);
     const [base] = await basesOf(alone, id);
     const { value: log } = await logsOf(alone, id).next();
     const isFirst = (await basesOf(this.archive.stored, id)).length === 0 || this.#sent.size === 0;
@@ -154,10 +160,10 @@ export class ArchiveChecker {
     const looksOld = (base: string): boolean =>
       plan.faults.includes("clockJump") || timeOf(base) <= latestTime - retentionMs;
     const replaces = (each: string): boolean =>
-      each.startsWith(`${historyAt(path)}/base/`) && isLater(each) && isOld(each) && looksOld(each);
+      each.startsWith(`${timelineAt(path)}/base/`) && isLater(each) && isOld(each) && looksOld(each);
     this.#checked.add("archive: removals");
     if ([...this.archive.stored.objects.keys()].some(replaces)) return;
-    this.#report(`${name} removes ${path}, which a moment within the retention needs`);
+    this.#report(`${name} removes ${path}, which a point in time within the retention needs`);
   }
 
   /** Called after the run. `member` has applied all entries, and reports that they are archived. */
@@ -165,8 +171,8 @@ export class ArchiveChecker {
     const { random, history, plan } = this.#deps;
     const [catalog, ...others] = (await readCatalogs(this.archive.stored)).sort((a, b) => b.last.index - a.last.index);
     if (catalog === undefined || (others.length > 0 && !this.#hasBranched))
-      return this.#report("the archive has not exactly one history");
-    const restore = (moment: Moment) => restored(this.archive.stored, catalog, moment, config);
+      return this.#report("the archive has not exactly one timeline");
+    const restore = (pointInTime: PointInTime) => restored(this.archive.stored, catalog, pointInTime, config);
     const truth = buildTruth(history);
     try {
       const [found, wanted] = [stateText(await restore(NEWEST)), stateText(member)];
@@ -174,7 +180,7 @@ export class ArchiveChecker {
       const spans = catalog.spans();
       for (const { from } of spans.slice(1))
         if (!from.followsGap) this.#report(`no gap is recorded before ${from.path}`);
-      for (let round = 0; round < RESTORED_MOMENTS; round++) {
+      for (let round = 0; round < RESTORED_POINTS; round++) {
         const { from, to } = random.pick(spans);
         const revision = random.between(from.revision, to.revision);
         const found = keysText(await restore({ kind: "revision", revision }));
@@ -196,7 +202,7 @@ export class ArchiveChecker {
       }
     } catch (error) {
       // A member that has joined or restarted does not know the time of its first entries.
-      if (!(error instanceof NoMomentError && error.message.includes("does not know the state")))
+      if (!(error instanceof NoPointInTimeError && error.message.includes("does not know the state")))
         this.#report(`a restore fails: ${error}`);
     }
     for (const problem of catalog.problems) this.#report(problem);
@@ -206,7 +212,7 @@ export class ArchiveChecker {
 export async function restored(
   archive: MemoryArchive,
   catalog: Catalog,
-  moment: Moment,
+  pointInTime: PointInTime,
   config: Config,
   now = Infinity,
 ): Promise<StateMachine> {
@@ -215,10 +221,10 @@ export async function restored(
     () => 0,
   );
   const deps = { archive, config, progress, signal: new AbortController().signal, wallClock: () => now };
-  return await byAnyRoute(catalog, moment, deps, async (route) => {
+  return await byAnyRoute(catalog, pointInTime, deps, async (route) => {
     const disk = new MemoryDisk();
     const backend = await openMemoryStore({ disk, directory: "/state", now: () => 0 });
-    return (await replay(route, moment, { backend, part: "/state/base" }, { ...deps, disk })).machine;
+    return (await replay(route, pointInTime, { backend, part: "/state/base" }, { ...deps, disk })).machine;
   });
 }
 

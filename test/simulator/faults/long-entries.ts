@@ -4,7 +4,7 @@ import { cut } from "./links.ts";
 import type { Scene } from "./scene.ts";
 
 const INTERRUPTIONS = ["nothing", "kill", "powerLoss", "stop", "transfer", "snapshot"] as const;
-/** The longest time that a member is cut off so that it needs a snapshot. */
+/** The longest time that a member is partitioned so that it needs a snapshot. */
 const ISOLATION_MS = 12_000;
 
 interface Isolation {

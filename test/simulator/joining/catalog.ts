@@ -38,7 +38,7 @@ export function episodesOf({ archives, replicas }: Setup): readonly Episode[] {
 
 /** The least number of checks per seed, see EXPECTED_LOOKS. */
 export const EXPECTED_WITH_JOIN: Readonly<Record<string, number>> = {
-  "histories compared": 50,
+  "timelines compared": 50,
   "acknowledged writes found": 1_000,
   "crashes while founding": 0.1,
   "crashes while joining": 0.05,

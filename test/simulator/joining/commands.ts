@@ -38,7 +38,7 @@ function run({ world, network, fleet, random }: Stage, pod: Pod, command: Comman
   const env = createSimEnv(world, owner, pod.clock, random);
   const askPeer: Host["askPeer"] = (...request) => network.ask(pod.number, owner, ...request);
   const channel = new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined);
-  const urls = [...fleet.founders(), pod].map(({ url }) => url);
+  const urls = [...fleet.initialMembers(), pod].map(({ url }) => url);
   const lines: string[] = [];
   return new Promise((resolve, reject) => {
     const finish = (): void => resolve(lines.join("\n"));

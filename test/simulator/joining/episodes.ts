@@ -30,12 +30,12 @@ export interface Episode {
   readonly sign: RegExp;
 }
 
-export const FOUNDING: Episode = { name: "founding", minMembers: 1, play: found, sign: /is ready/ };
+export const BOOTSTRAP: Episode = { name: "founding", minMembers: 1, play: found, sign: /is ready/ };
 
 export const ORDINARY: readonly Episode[] = [
   { name: "restart of all", minMembers: 1, play: restartAll, sign: /ends stop/ },
   { name: "lost minority", minMembers: 3, play: loseMinority, sign: /loses its disk/ },
-  { name: "lost majority", minMembers: 2, play: loseMajority, sign: /forcing a new cluster/ },
+  { name: "lost majority", minMembers: 2, play: loseQuorum, sign: /forcing a new cluster/ },
   { name: "new size", minMembers: 1, play: resize, sign: /scales from (\d) to (?!\1)/ },
   { name: "new size, taken back", minMembers: 1, play: resizeAndReturn, sign: /scales from (\d) to (?!\1)/ },
   { name: "member remove", minMembers: 2, play: removeMember, sign: /was removed by the operator/ },
@@ -54,7 +54,7 @@ async function found(stage: Stage): Promise<void> {
   await sleep(random.logReal(1, 2_000));
   fleet.loseDisk(victim);
   await sleep(faults.leftMs + 15_000);
-  // A founder that has not founded yet counts as lost once a leader was elected.
+  // An initial member that has not bootstrapped yet counts as lost once a leader was elected.
   const survivors = fleet.wanted.filter(({ hasLog }) => hasLog);
   if (survivors.length < majority(fleet.size)) await recoverFrom(stage, survivors, false);
   await relieveReplica(stage);
@@ -69,38 +69,38 @@ export function choose({ fleet, random }: Stage, least: number, most: number): P
   return random.shuffled(fleet.wanted).slice(0, random.between(least, most));
 }
 
-/** If all founders are empty, only the calls of the other members prevent a second cluster. So these must arrive. */
-export function leavesFounder({ fleet }: Stage, lost: readonly Pod[]): boolean {
-  return fleet.founders().some((pod) => pod.isOn && !lost.includes(pod));
+/** If all initial members are empty, only the calls of the other members prevent a second cluster. So these must arrive. */
+export function leavesInitialMember({ fleet }: Stage, lost: readonly Pod[]): boolean {
+  return fleet.initialMembers().some((pod) => pod.isOn && !lost.includes(pod));
 }
 
 /** A machine that does not answer must not delay those calls. */
-function cutOffOne({ fleet, faults }: Stage, lost: readonly Pod[]): void {
-  const pod = lost.find((each) => !fleet.founders().includes(each));
+function partitionOne({ fleet, faults }: Stage, lost: readonly Pod[]): void {
+  const pod = lost.find((each) => !fleet.initialMembers().includes(each));
   if (pod !== undefined) faults.hide(pod);
 }
 
 async function loseMinority(stage: Stage): Promise<void> {
   const { fleet, faults, random, sleep } = stage;
   const lost = choose(stage, 1, fleet.size - majority(fleet.size));
-  const hasFounder = leavesFounder(stage, lost);
-  if (hasFounder) faults.begin();
-  else cutOffOne(stage, lost);
+  const hasInitialMember = leavesInitialMember(stage, lost);
+  if (hasInitialMember) faults.begin();
+  else partitionOne(stage, lost);
   for (const pod of [...lost, ...lost.filter(() => random.chance(0.3))]) {
     await sleep(random.logReal(1, 5_000));
     fleet.loseDisk(pod);
-    if (hasFounder && random.chance(0.3)) changeAddress(stage, pod);
+    if (hasInitialMember && random.chance(0.3)) changeAddress(stage, pod);
   }
 }
 
-async function loseMajority(stage: Stage): Promise<void> {
+async function loseQuorum(stage: Stage): Promise<void> {
   const { fleet, faults, ledger, random, sleep } = stage;
   const lost = choose(stage, fleet.size - majority(fleet.size) + 1, fleet.size - 1);
   const survivors = fleet.wanted.filter((pod) => !lost.includes(pod));
   const servers = [...survivors, ...fleet.standby].map(({ process }) => must(process?.server, "a whole cluster"));
   // The operator confirms the loss of machines that stay off, and has made sure that all others answer.
-  const staysOff = leavesFounder(stage, lost) && random.chance(0.2);
-  if (!leavesFounder(stage, lost)) cutOffOne(stage, lost);
+  const staysOff = leavesInitialMember(stage, lost) && random.chance(0.2);
+  if (!leavesInitialMember(stage, lost)) partitionOne(stage, lost);
   else if (!staysOff) {
     faults.begin();
     if (random.chance(0.6)) faults.hide(random.pick(survivors), random.chance(0.5) ? random.pick(lost) : undefined);
@@ -123,23 +123,27 @@ export async function relieveReplica(stage: Stage): Promise<void> {
   if (fleet.standby.some((pod) => pod === ledger.origin)) await moveVoters(stage, fleet.wanted);
 }
 
-/** The operator repeats the command until it works, and then empties the disks that have the former history. */
+/** The operator repeats the command until it works, and then empties the disks that have the former timeline. */
 async function recoverFrom(stage: Stage, survivors: readonly Pod[], isLossConfirmed: boolean): Promise<void> {
   const { fleet, ledger, random, sleep } = stage;
-  const former = ledger.history;
+  const former = ledger.timeline;
   await until(stage, "force-new-cluster has worked", async () => {
     // The operator does not wait for a command whose member has crashed.
     await Promise.race([forceNewCluster(stage, random.pick(survivors), { isLossConfirmed }), sleep(10_000)]);
-    return ledger.history !== former;
+    return ledger.timeline !== former;
   });
   const outdated = [...survivors, ...fleet.pods.slice(fleet.size)].filter((pod) => pod !== ledger.origin);
-  const hasFounder = fleet.founders().some((pod) => pod === ledger.origin);
-  await emptyDisks(stage, outdated, hasFounder);
+  const hasInitialMember = fleet.initialMembers().some((pod) => pod === ledger.origin);
+  await emptyDisks(stage, outdated, hasInitialMember);
 }
 
-/** See `leavesFounder`. */
-async function emptyDisks({ fleet, faults, sleep }: Stage, pods: readonly Pod[], hasFounder: boolean): Promise<void> {
-  if (!hasFounder) await sleep(faults.leftMs + RESTARTED_MS);
+/** See `leavesInitialMember`. */
+async function emptyDisks(
+  { fleet, faults, sleep }: Stage,
+  pods: readonly Pod[],
+  hasInitialMember: boolean,
+): Promise<void> {
+  if (!hasInitialMember) await sleep(faults.leftMs + RESTARTED_MS);
   for (const pod of pods) fleet.loseDisk(pod);
 }
 
@@ -149,7 +153,7 @@ async function resize(stage: Stage): Promise<void> {
   // If a majority stops, its members wait only for some seconds for their removal.
   if (size >= majority(fleet.size)) faults.begin();
   // Three voters can do without one disk at any time.
-  const losesDisk = fleet.size >= 3 && size > fleet.size && fleet.founders().length > 1 && random.chance(0.5);
+  const losesDisk = fleet.size >= 3 && size > fleet.size && fleet.initialMembers().length > 1 && random.chance(0.5);
   scale(stage, size);
   const loss = losesDisk && stage.sleep(random.real(0, 10_000)).then(() => fleet.loseDisk(random.pick(fleet.wanted)));
   await Promise.all([roll(stage), loss]);
@@ -204,7 +208,7 @@ async function removeMember(stage: Stage): Promise<void> {
   if (random.chance(0.3)) await fleet.loseStore(pod);
   if (setup.flags !== "plain") return;
   await sleep(random.real(0, 8_000));
-  if (needsEmptyDisk) await emptyDisks(stage, [pod], leavesFounder(stage, [pod]));
+  if (needsEmptyDisk) await emptyDisks(stage, [pod], leavesInitialMember(stage, [pod]));
   else pod.process?.stop();
 }
 
@@ -259,7 +263,7 @@ async function startTwin(stage: Stage): Promise<void> {
   await expectRefusal(stage, machine, fleet.configOf({ ...pod, url }), `the member ${pod.name} already runs`);
 }
 
-/** While it is cut off, a machine founds a cluster of its own. Then it gets its former settings back. */
+/** While it is partitioned, a machine bootstraps a cluster of its own. Then it gets its former settings back. */
 async function bringOtherData(stage: Stage): Promise<void> {
   const { fleet, faults, random, sleep, fail } = stage;
   const pod = random.pick(fleet.wanted.slice(1));

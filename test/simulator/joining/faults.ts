@@ -19,7 +19,7 @@ const CHANGES: readonly DiskOperation["kind"][] = [
 
 /** The log lines that precede work on the data directory, and about how many changes that work makes. */
 const DELICATE = [
-  { work: "founding", line: "all founders are empty", changes: 30 },
+  { work: "founding", line: "all initial members are empty", changes: 30 },
   { work: "joining", line: "the cluster has a seat", changes: 80 },
   { work: "healing", line: "healing this member", changes: 60 },
   { work: "forcing", line: "forcing a new cluster", changes: 50 },
@@ -78,7 +78,7 @@ export class Faults {
     }
   }
 
-  /** Cuts a pod off for longer than a founding takes. With `heir`, its name leads to that pod meanwhile. */
+  /** Partitions a pod for longer than a bootstrap takes. With `heir`, its name leads to that pod meanwhile. */
   hide(pod: Pod, heir?: Pod): void {
     this.hideAll([pod]);
     if (heir !== undefined) this.#mislead({ askers: this.#fleet.all, pod, host: heir.number }, HIDDEN_MS);
@@ -90,7 +90,7 @@ export class Faults {
     this.#cut(side, this.#fleet.all, true, HIDDEN_MS);
   }
 
-  /** Cuts these pods off from all others, until the returned function is called. */
+  /** Partitions these pods from all others, until the returned function is called. */
   separate(side: readonly Pod[]): () => void {
     const { network, world } = this.#scene;
     const links = linksBetween(side, this.#fleet.all, true);

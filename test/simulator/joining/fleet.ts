@@ -89,7 +89,7 @@ export class Fleet {
     return this.all.flatMap(({ process }) => (process?.server ? process : []));
   }
 
-  founders(size = this.size): Pod[] {
+  initialMembers(size = this.size): Pod[] {
     const { flags, founders } = this.#scene.setup;
     return this.pods.slice(0, flags === "chart" ? size : founders);
   }
@@ -128,12 +128,12 @@ export class Fleet {
 
   configOf({ name, url, size, flags: own, asReplica, priority, disk }: Settings, listed?: readonly Pod[]): Config {
     const { setup, hardware } = this.#scene;
-    const founders = listed ?? this.founders(size);
+    const initialMembers = listed ?? this.initialMembers(size);
     const flags = {
       name,
       "data-dir": "/data",
       "initial-advertise-peer-urls": url,
-      join: founders.map((founder) => founder.staleUrl ?? founder.url),
+      join: initialMembers.map((initialMember) => initialMember.staleUrl ?? initialMember.url),
       ...(setup.namesStandby && !listed && { standby: this.standby.map((pod) => pod.url).join() }),
       "join-token-file": "/token",
       ...(setup.flags !== "plain" && { "cluster-size": size }),

@@ -12,13 +12,13 @@ test("five idle members make fewer than 5,000 requests to their archive in a day
   const { archive, fleet, sleep } = createStage("1", setup, world, (_, message) => failures.push(message));
   let verifiedAgoMs: number | undefined;
   const play = async () => {
-    for (const pod of fleet.founders()) {
+    for (const pod of fleet.initialMembers()) {
       // With the usual timing, the heartbeats of a day would take an hour to simulate.
       pod.flags = { "heartbeat-interval": "10000", "election-timeout": "50000" };
       fleet.switchOn(pod);
     }
     await sleep(24 * 3_600_000);
-    verifiedAgoMs = fleet.founders()[0]?.process?.server?.measure().archive?.verified?.agoMs;
+    verifiedAgoMs = fleet.initialMembers()[0]?.process?.server?.measure().archive?.verified?.agoMs;
     world.finish();
   };
   world.schedule(undefined, 0, "begin", () => void play());

@@ -10,7 +10,7 @@ const SIZES = [
   { founders: 5, members: 5 },
 ];
 
-test.each(SIZES)("$members members with $founders founders survive five episodes", async (size) => {
+test.each(SIZES)("$members members with $founders initial members survive five episodes", async (size) => {
   const aim = { ...size, flags: "sized", episodes: 5, archives: false } as const;
   const { checked } = passing(await simulator.runJoining(`${size.members} members`, {}, aim));
   expect(checked["acknowledged writes found"]).toBeGreaterThan(1_000);

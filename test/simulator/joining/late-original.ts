@@ -29,10 +29,10 @@ export async function cloneWhileDown(stage: Stage): Promise<void> {
   await converge(stage, "the start of a clone");
 
   world.note(original.name, "returns", `as the original of ${pod.name}`);
-  const isCutOff = random.chance(0.5);
-  if (isCutOff) faults.hide(original);
+  const isPartitioned = random.chance(0.5);
+  if (isPartitioned) faults.hide(original);
   await expectRefusal(stage, original, config, `the member ${pod.name} already runs`);
-  checked.add(isCutOff ? "originals refused after a partition" : "originals refused at their start");
+  checked.add(isPartitioned ? "originals refused after a partition" : "originals refused at their start");
   fleet.strangers = [];
   network.namesChanged();
 }

@@ -8,28 +8,28 @@ import { SeenRevisions } from "./seen-revisions.ts";
 
 const pastOf = (key: string, keys: readonly string[]): string => keys.slice(0, keys.indexOf(key)).join();
 
-/** Writes keys, and checks that one history serves them and keeps them. */
+/** Writes keys, and checks that one timeline serves them and keeps them. */
 export class Ledger {
   acknowledged = 0;
   /** The clients pause. */
   isIdle = false;
-  /** The cluster id and the history id of the members that may serve. */
-  history: string | undefined;
+  /** The cluster id and the timeline id of the members that may serve. */
+  timeline: string | undefined;
   /** The machine that served it first. */
   origin: Process["machine"] | undefined;
   /** Set while the log may have two branches. The writes that these machines acknowledge may be lost with their branch. */
   branch: readonly Process["machine"][] | undefined;
   readonly #scene: Scene;
   readonly #seen: SeenRevisions;
-  /** The ids that recoveries have drawn since the history last changed. */
+  /** The ids that recoveries have drawn since the timeline last changed. */
   readonly #forced = new Set<unknown>();
   /** The revision of each acknowledged write. Each has its own key. */
   readonly #revisions = new Map<string, number>();
   /** For each write that was acknowledged on one of two branches: all keys that were written before it there. */
   readonly #pasts = new Map<string, string>();
-  /** The machines that the operator has given up. They may serve a history of their own, whose writes are lost with it. */
+  /** The machines that the operator has given up. They may serve a timeline of their own, whose writes are lost with it. */
   readonly #givenUp = new Set<Process["machine"]>();
-  /** The history that has acknowledged each write, for the writes that began after the last call of `giveUp`. */
+  /** The timeline that has acknowledged each write, for the writes that began after the last call of `giveUp`. */
   #apart: Map<string, string> | undefined;
 
   constructor(scene: Scene) {
@@ -43,16 +43,16 @@ export class Ledger {
 
   /** The process has become ready, or has acknowledged a write. */
   serves(process: Process): void {
-    const { name, history, machine } = process;
+    const { name, timeline, machine } = process;
     if (this.#givenUp.has(machine)) return;
-    if (this.history === undefined || this.#forced.has(history.split("/")[1])) {
-      this.history = history;
+    if (this.timeline === undefined || this.#forced.has(timeline.split("/")[1])) {
+      this.timeline = timeline;
       this.origin = machine;
       this.#forced.clear();
       this.#seen.recovered(process);
     }
-    this.#scene.checked.add("histories compared");
-    if (history !== this.history) this.#scene.fail("histories", `${name} serves ${history} after ${this.history}`);
+    this.#scene.checked.add("timelines compared");
+    if (timeline !== this.timeline) this.#scene.fail("timelines", `${name} serves ${timeline} after ${this.timeline}`);
   }
 
   /** Returns whether the write was acknowledged. The member must then have all earlier ones. Stays pending if the process ends. */
@@ -71,7 +71,7 @@ export class Ledger {
       const put = PutRequest.create({ key, value: Buffer.alloc(100) });
       const { header } = (await server.propose({ put }, PATIENT)) as PutResponse;
       witness.writes.set(key, { from, to: world.now });
-      apart?.set(key, process.history);
+      apart?.set(key, process.timeline);
       if (this.#givenUp.has(process.machine)) return true;
       this.#seen.written(process, key, Number(header?.revision));
       if (this.branch !== undefined) this.#pasts.set(key, pastOf(key, this.#keysAt(server)));
@@ -102,13 +102,13 @@ export class Ledger {
     }
   }
 
-  /** These machines must be down or cut off from the others. */
+  /** These machines must be down or partitioned from the others. */
   giveUp(machines: readonly Process["machine"][]): void {
     this.#apart = new Map();
     for (const machine of machines) this.#givenUp.add(machine);
   }
 
-  /** From now on, these machines must not serve another history. */
+  /** From now on, these machines must not serve another timeline. */
   takeBack(machines: readonly Process["machine"][]): void {
     for (const machine of machines) this.#givenUp.delete(machine);
     if (this.#givenUp.size === 0) this.#apart = undefined;
@@ -119,19 +119,19 @@ export class Ledger {
     return this.#keysAt(server).filter((key) => this.#scene.witness.writes.get(key)?.to !== undefined);
   }
 
-  /** All disks are lost. One new history may serve, with the writes up to this revision. */
+  /** All disks are lost. One new timeline may serve, with the writes up to this revision. */
   keepArchived(revision: number): void {
-    this.history = undefined;
+    this.timeline = undefined;
     for (const [key, written] of this.#revisions) if (written > revision) this.#revisions.delete(key);
   }
 
-  /** The writes of machines that were given up stay in their history, and that history gets no write of its successor. */
-  #refuseWritesOfOtherSite({ name, history }: Process, { state: { mvcc } }: Server): void {
+  /** The writes of machines that were given up stay in their timeline, and that timeline gets no write of its successor. */
+  #refuseWritesOfOtherSite({ name, timeline }: Process, { state: { mvcc } }: Server): void {
     for (const [key, written] of this.#apart ?? []) {
-      if (written === history) continue;
+      if (written === timeline) continue;
       this.#scene.checked.add("sites compared");
       if (mvcc.get(key, mvcc.currentRevision))
-        this.#scene.fail("histories", `${name} of ${history} has ${key} of ${written}`);
+        this.#scene.fail("timelines", `${name} of ${timeline} has ${key} of ${written}`);
     }
   }
 

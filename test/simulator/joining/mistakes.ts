@@ -2,7 +2,7 @@
 import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { textOf } from "../supervisor.ts";
-import { changeAddress, choose, type Episode, expectRefusal, leavesFounder, roll, scale } from "./episodes.ts";
+import { changeAddress, choose, type Episode, expectRefusal, leavesInitialMember, roll, scale } from "./episodes.ts";
 import type { Pod } from "./fleet.ts";
 import { cloneWhileDown } from "./late-original.ts";
 import { Process } from "./process.ts";
@@ -11,12 +11,12 @@ import { startSecondCluster } from "./second-cluster.ts";
 import { converge, type Stage, until, writeAt } from "./stage.ts";
 
 export const MISTAKES: readonly Episode[] = [
-  { name: "disk set back", minMembers: 3, play: setBackMinority, sign: /is set back/ },
+  { name: "disk set back", minMembers: 3, play: rollBackMinority, sign: /is set back/ },
   {
     name: "set back to before a growth",
     minMembers: 1,
     maxMembers: MAX_MEMBERS - 1,
-    play: setBackBeforeGrowth,
+    play: rollBackBeforeGrowth,
     sign: /is set back/,
   },
   { name: "set back while another is down", minMembers: 3, play: fork, sign: /has withdrawn from its branch/ },
@@ -56,19 +56,19 @@ async function continueWithout(stage: Stage, pods: readonly Pod[]): Promise<void
   );
 }
 
-async function setBackMinority(stage: Stage): Promise<void> {
+async function rollBackMinority(stage: Stage): Promise<void> {
   const { fleet, faults, random } = stage;
   const pods = choose(stage, 1, fleet.size - majority(fleet.size));
-  const setBack = snapshot(stage, pods);
+  const rollBack = snapshot(stage, pods);
   if (random.chance(0.3)) rotateAddresses(stage);
   else faults.begin();
   await converge(stage, "a snapshot of disks");
   await continueWithout(stage, pods);
   faults.begin();
-  setBack();
+  rollBack();
 }
 
-async function setBackBeforeGrowth(stage: Stage): Promise<void> {
+async function rollBackBeforeGrowth(stage: Stage): Promise<void> {
   const { fleet, faults, ledger, random, setup } = stage;
   const resizeTo = async (size: number): Promise<void> => {
     scale(stage, size);
@@ -78,11 +78,11 @@ async function setBackBeforeGrowth(stage: Stage): Promise<void> {
   if (setup.flags !== "plain" && random.chance(0.5)) await resizeTo(1);
   const wasAlone = fleet.size === 1;
   const pod = random.pick(fleet.wanted);
-  const setBack = snapshot(stage, [pod]);
+  const rollBack = snapshot(stage, [pod]);
   faults.begin();
   await resizeTo(random.between(Math.max(3, fleet.size + 1), MAX_MEMBERS));
   await continueWithout(stage, [pod]);
-  setBack();
+  rollBack();
   if (!wasAlone) return faults.begin();
   if (random.chance(0.6)) {
     await until(stage, `${pod.name} heals`, () => ["healing", "serving"].includes(pod.process?.state ?? ""));
@@ -97,7 +97,7 @@ async function setBackBeforeGrowth(stage: Stage): Promise<void> {
 
 /**
  * 1. The members `behind` go down, and the others take writes.
- * 2. The members `ahead` go down, and the rest is set back to step 1.
+ * 2. The members `ahead` go down, and the rest is rolled back to step 1.
  * 3. The members `behind` return. With the rest, they are a majority that lacks those writes, and may use their term again.
  * 4. The members `ahead` return.
  */
@@ -107,13 +107,13 @@ async function fork(stage: Stage): Promise<void> {
   const minority = fleet.size - majority(fleet.size);
   const [behind, ahead] = [rest.splice(0, minority), rest.splice(0, minority)];
   ahead.push(...fleet.standby);
-  const setBack = snapshot(stage, rest);
+  const rollBack = snapshot(stage, rest);
   ledger.branch = [...ahead, ...rest];
   await continueWithout(stage, behind);
   await sleep(random.logReal(100, 5_000));
   for (const pod of [...ahead, ...rest]) fleet.powerOff(pod);
   ledger.branch = [];
-  setBack();
+  rollBack();
   for (const pod of behind) fleet.switchOn(pod);
   await writeAt(stage, [...behind, ...rest]);
   faults.begin();
@@ -134,7 +134,7 @@ async function endBranch(stage: Stage, pods: readonly Pod[]): Promise<void> {
     stage.world.note(pod.name, "has withdrawn from its branch");
     fleet.switchOff(pod);
     await until(stage, `${pod.name} has stopped`, () => pod.process === undefined);
-    await healByCommand(stage, pod, fleet.founders());
+    await healByCommand(stage, pod, fleet.initialMembers());
     fleet.switchOn(pod);
   }
   ledger.branch = [];
@@ -163,7 +163,7 @@ async function cloneDisk(stage: Stage): Promise<void> {
   pod.disk = original.copyDisk();
   if (random.chance(0.5)) faults.hide(pod);
   await expectRefusal(stage, pod, fleet.configOf(pod), `the member ${original.name} already runs`);
-  if (leavesFounder(stage, [pod])) faults.begin();
+  if (leavesInitialMember(stage, [pod])) faults.begin();
   fleet.loseDisk(pod);
   fleet.switchOn(pod);
 }
@@ -189,7 +189,7 @@ function rotateAddresses(stage: Stage): Pod[] {
 
 async function swapAndLoseDisk(stage: Stage): Promise<void> {
   const { fleet, random, sleep } = stage;
-  const pod = rotateAddresses(stage).find((each) => leavesFounder(stage, [each]));
+  const pod = rotateAddresses(stage).find((each) => leavesInitialMember(stage, [each]));
   if (random.chance(0.5)) await sleep(random.logReal(100, 10_000));
   fleet.loseDisk(must(pod, "a pod that is not the only founder"));
 }

@@ -10,7 +10,7 @@ import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../server/member/auth/fake-passwords.ts";
 import type { Machine } from "../machine.ts";
 import { PendingTimers } from "../pending-timers.ts";
-import { ARCHIVE_URL, drawReplayRoom } from "../sim-archive.ts";
+import { ARCHIVE_URL, drawReplayBudget } from "../sim-archive.ts";
 import { driveDisk, tear } from "../sim-disk.ts";
 import { createSimEnv } from "../sim-env.ts";
 import type { Owner } from "../world.ts";
@@ -64,8 +64,8 @@ export class Process implements Owner {
     return this.#state.name;
   }
 
-  get history(): string {
-    return `${hexId(this.#identity?.clusterId ?? 0n)}/${this.#identity?.history?.claim}`;
+  get timeline(): string {
+    return `${hexId(this.#identity?.clusterId ?? 0n)}/${this.#identity?.timeline?.claim}`;
   }
 
   /** Like SIGTERM. */
@@ -138,7 +138,7 @@ export class Process implements Owner {
         this.applied = booted.machine;
         return booted;
       },
-      replayRoom: drawReplayRoom(random),
+      replayBudget: drawReplayBudget(random),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
         openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),
@@ -152,7 +152,7 @@ export class Process implements Owner {
       attachPorts: async ({ server }) => ({
         ready: () => {
           this.server = server;
-          world.note(this.name, "is ready", this.history);
+          world.note(this.name, "is ready", this.timeline);
           this.#events.onReady?.(this);
         },
         close: async () => {

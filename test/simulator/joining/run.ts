@@ -11,7 +11,7 @@ import { keepListening, keepRestoring, settleArchive } from "./archive/episodes.
 import { expectUpkeep } from "./archive/upkeep.ts";
 import { Witness } from "./archive/witness.ts";
 import { episodesOf } from "./catalog.ts";
-import { FOUNDING, TWIN_HOST } from "./episodes.ts";
+import { BOOTSTRAP, TWIN_HOST } from "./episodes.ts";
 import { Faults } from "./faults.ts";
 import { Fleet } from "./fleet.ts";
 import { Ledger } from "./ledger.ts";
@@ -82,7 +82,7 @@ function createCluster(shared: Omit<Scene, "network">): Stage {
   const alerts: Alerts = new Alerts(
     scene,
     ledger,
-    () => faults.isCalm && fleet.founders().some(({ process }) => process?.server),
+    () => faults.isCalm && fleet.initialMembers().some(({ process }) => process?.server),
   );
   const fleet: Fleet = new Fleet(scene, {
     onReady: (process) => ledger.serves(process),
@@ -115,7 +115,7 @@ async function play(stage: Stage): Promise<void> {
         minReplicas <= setup.replicas &&
         name === (setup.only ?? name),
     );
-    const episode = number === 0 ? FOUNDING : random.pick(possible);
+    const episode = number === 0 ? BOOTSTRAP : random.pick(possible);
     world.note("world", "episode", episode.name);
     await episode.play({ ...stage, random });
     await converge(stage, episode.name);

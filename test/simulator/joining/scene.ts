@@ -20,16 +20,16 @@ export type Fault = (typeof FAULTS)[number];
 
 export function drawSetup(seed: string) {
   const random = new Random(seed).split("join");
-  const founders = random.pick([1, 2, 3, 3, 3, 5]);
+  const initialMembers = random.pick([1, 2, 3, 3, 3, 5]);
   /** `chart` has --cluster-size too, and lists all members in --join. */
   const flags = random.pick(["plain", "sized", "chart"] as const);
   const ofArchive = new Random(seed).split("archive");
   return {
     flags,
-    founders,
-    members: flags === "chart" || random.chance(0.5) ? founders : random.between(founders, MAX_MEMBERS),
+    founders: initialMembers,
+    members: flags === "chart" || random.chance(0.5) ? initialMembers : random.between(initialMembers, MAX_MEMBERS),
     episodes: random.between(2, 5),
-    /** If set, all episodes after the founding have this name. */
+    /** If set, all episodes after the bootstrap have this name. */
     only: undefined as string | undefined,
     /** Members run with --archive-restore. */
     archives: ofArchive.chance(0.2),

@@ -1,14 +1,14 @@
 /** A second cluster with its own names and its own --join shares the token, and gets the address of a dead member. */
 import { must } from "../../../raft/assert.ts";
 import { textOf } from "../supervisor.ts";
-import { changeAddress, leavesFounder, remove, TWIN_HOST } from "./episodes.ts";
+import { changeAddress, leavesInitialMember, remove, TWIN_HOST } from "./episodes.ts";
 import { Pod } from "./fleet.ts";
 import { Process } from "./process.ts";
 import type { Stage } from "./stage.ts";
 
 export async function startSecondCluster(stage: Stage): Promise<void> {
   const { fleet, faults, hardware, network, random, world } = stage;
-  const dead = random.pick(fleet.wanted.filter((pod) => leavesFounder(stage, [pod])));
+  const dead = random.pick(fleet.wanted.filter((pod) => leavesInitialMember(stage, [pod])));
   const id = must(dead.process?.server, "a whole cluster").memberId;
   const strangers = Array.from(
     { length: random.between(1, 3) },
@@ -20,7 +20,7 @@ export async function startSecondCluster(stage: Stage): Promise<void> {
   fleet.strangers = strangers;
   dead.staleUrl = dead.url;
   changeAddress(stage, dead);
-  // The second cluster is founded only if the calls of the first one do not reach it before.
+  // The second cluster is bootstrapped only if the calls of the first one do not reach it before.
   if (random.chance(0.5)) faults.hideAll(strangers);
   faults.begin();
   for (const pod of strangers) {
@@ -31,7 +31,7 @@ export async function startSecondCluster(stage: Stage): Promise<void> {
   if (random.chance(0.7)) await remove(stage, dead, id);
   await expectApart(stage, faults.leftMs + 5_000);
 
-  // The machine is replaced, and its --join still has the former address. If a cluster of one runs there and no other founder
+  // The machine is replaced, and its --join still has the former address. If a cluster of one runs there and no other initial member
   // answers, that looks exactly like the growth of that cluster. So the links stay intact then.
   if (strangers.length > 1) faults.begin();
   fleet.switchOn(dead);

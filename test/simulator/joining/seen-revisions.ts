@@ -4,11 +4,11 @@ import type { Scene } from "./scene.ts";
 
 /**
  * Checks that no recovery lets the clients of a cluster see a revision twice with different contents. Each recovery begins a new
- * history. Within one history, only an operator who sets a disk back can make revisions repeat, which ledger.ts judges.
+ * timeline. Within one timeline, only an operator who rolls a disk back can make revisions repeat, which ledger.ts judges.
  */
 export class SeenRevisions {
   readonly #scene: Pick<Scene, "checked" | "fail">;
-  readonly #writes = new Map<number, { readonly key: string; readonly history: string }>();
+  readonly #writes = new Map<number, { readonly key: string; readonly timeline: string }>();
   #highest = 0;
 
   constructor(scene: Pick<Scene, "checked" | "fail">) {
@@ -16,16 +16,16 @@ export class SeenRevisions {
   }
 
   /** The process has acknowledged a write. */
-  written({ name, history }: Process, key: string, revision: number): void {
+  written({ name, timeline }: Process, key: string, revision: number): void {
     const earlier = this.#writes.get(revision);
-    if (earlier !== undefined && earlier.history !== history) {
+    if (earlier !== undefined && earlier.timeline !== timeline) {
       this.#scene.fail("revisions", `${name} gives ${key} the revision ${revision}, which ${earlier.key} has had`);
     }
-    this.#writes.set(revision, { key, history });
+    this.#writes.set(revision, { key, timeline });
     this.#highest = Math.max(this.#highest, revision);
   }
 
-  /** The process serves a new history. A watch that resumes after any known revision must fail, and fencing tokens must grow. */
+  /** The process serves a new timeline. A watch that resumes after any known revision must fail, and fencing tokens must grow. */
   recovered({ name, server }: Process): void {
     if (this.#writes.size === 0) return;
     const { currentRevision, compactRevision } = must(server, "a process that serves").state.mvcc;

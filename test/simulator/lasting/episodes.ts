@@ -167,8 +167,8 @@ class LastingEpisode {
   /** What a balancer would learn from its probe. */
   #whyUnready({ life }: Machine): string | undefined {
     if (!life?.isServing || life.isStopping || life.heldUntil > this.#deps.world.now) return "does not answer";
-    const hindrance = life.member?.server.service.hindrance;
-    return hindrance && `says that it cannot serve: ${hindrance.cause}`;
+    const notServingReason = life.member?.server.service.hindrance;
+    return notServingReason && `says that it cannot serve: ${notServingReason.cause}`;
   }
 
   /** Returns why the write or the read has failed. */

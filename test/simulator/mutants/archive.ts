@@ -32,11 +32,11 @@ export const archiveMutants: readonly Mutant[] = [
     file: "src/server/archive/what-to-prune.ts",
     from: `? undefined : base;`,
     to: `? undefined : bases[bases.indexOf(base) + 1];`,
-    why: "The oldest moments of the retention need the last base before it.",
+    why: "The oldest points in time of the retention need the last base before it.",
     seenBy: ["archive"],
     scenario: [
       "server/archive/catalog",
-      "pruning keeps the base before the retention, the newest state, and other histories",
+      "pruning keeps the base before the retention, the newest state, and other timelines",
     ],
     direct: only([], { archive: archive(4_000) }),
   },
@@ -49,7 +49,7 @@ export const archiveMutants: readonly Mutant[] = [
     seenBy: ["archive"],
     scenario: [
       "server/archive/catalog",
-      "pruning keeps the base before the retention, the newest state, and other histories",
+      "pruning keeps the base before the retention, the newest state, and other timelines",
     ],
     direct: only([], { archive: archive(4_000) }),
   },

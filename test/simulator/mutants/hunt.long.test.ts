@@ -12,7 +12,7 @@ test("a mutant is found by its scenario", async () => {
 });
 
 test("with --from, a search finds mutants with seeds that pass without them", async () => {
-  const { stdout } = await simulate("log-reads-the-clock", "a-majority-founds", "--from=1");
-  expect(stdout).toMatch(/a-majority-founds: \d+ seeds, seed \d+, (histories|branches)/);
+  const { stdout } = await simulate("log-reads-the-clock", "a-majority-bootstraps", "--from=1");
+  expect(stdout).toMatch(/a-majority-bootstraps: \d+ seeds, seed \d+, (timelines|branches)/);
   expect(stdout).toContain("2 of 2 mutants found");
 });

@@ -19,7 +19,7 @@ export const lastingMutants: readonly Mutant[] = [
     file: "src/server/member/cluster/resignation.ts",
     from: "if (echoMs === undefined) return false;",
     to: "if (echoMs === undefined || echoMs >= 0) return false;",
-    why: "A leader whose heartbeats arrive stays in office, although its entries do not arrive.",
+    why: "A leader whose heartbeats arrive keeps the leadership, although its entries do not arrive.",
     seenBy: ["lasting faults"],
     scenario: "harms no data",
     direct: playing([["leader", "cannot send large messages"]]),

@@ -26,13 +26,13 @@ export const membershipMutants: readonly Mutant[] = [
     direct: changing(["slowDisk"], { promotes: 0.05, sizes: [3, 1, 2, 4, 3] }),
   },
   {
-    name: "learners-keep-a-leader-in-office",
+    name: "learners-count-for-check-quorum",
     file: "raft/election.ts",
     from: `if (!pr.learner && (pr.recentActive || pr.id === raft.id)) active++;`,
     to: `if (pr.recentActive || pr.id === raft.id) active++;`,
     why: "A leader that hears only its learners never steps down, so its clients do not look for the new one.",
     seenBy: ["stranded leader"],
-    scenario: ["raft/scripts", "learners keep no leader in office"],
+    scenario: ["raft/scripts", "leader with only learners steps down"],
     direct: withStrandedLeaders,
   },
   {

@@ -60,7 +60,7 @@ export type Checker =
   | "store"
   | "slices"
   | "archive"
-  | "histories"
+  | "timelines"
   | "branches"
   | "second cluster"
   | "false alert"

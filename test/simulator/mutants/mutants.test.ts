@@ -30,7 +30,7 @@ test("each scenario names a test that CI runs", async () => {
 
 test("a mutant that a checker of data sees has a scenario", () => {
   const ofData =
-    /leader-per-term|log-matching|commit|durability|hash|revisions|linearizability|serializable|permi|store|slices|archive|histories|branches|second|damaged/;
+    /leader-per-term|log-matching|commit|durability|hash|revisions|linearizability|serializable|permi|store|slices|archive|timelines|branches|second|damaged/;
   const without = mutants.filter(({ scenario, seenBy }) => scenario === "harms no data" && ofData.test(seenBy.join()));
   expect(without.map(({ name }) => name)).toEqual([]);
 });

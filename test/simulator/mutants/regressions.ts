@@ -97,7 +97,7 @@ export const regressions: readonly Regression[] = [
     file: "raft/election.ts",
     from: `type !== "MsgVote" || raft.role !== "candidate" || term !== raft.term`,
     to: `raft.role === "follower" || raft.role === "leader"`,
-    scenario: [SCRIPTS, "a deaf one that asks is not waited for"],
+    scenario: [SCRIPTS, "candidate does not yield to a member that cannot receive"],
   },
   {
     name: "loser-waits-as-long-as-its-rival",

@@ -144,7 +144,7 @@ async function huntFor(mutant: Mutant, control: Control, options: MutantsOptions
 /** Other checkers that may report the same violation. */
 const ALSO: Readonly<Partial<Record<Checker, readonly string[]>>> = {
   durability: ["commit"],
-  histories: ["branches"],
+  timelines: ["branches"],
   "log-matching": ["branches"],
   linearizability: ["general-linearizability"],
   liveness: ["progress"],

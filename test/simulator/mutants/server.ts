@@ -265,7 +265,7 @@ export const serverMutants: readonly Mutant[] = [
     why: "A scan that is interrupted by a lost leadership is the last one of this member.",
     seenBy: ["leases"],
     scenario: "harms no data",
-    // A leader that is cut off waits for its confirmation, and leads again later in the same process.
+    // A leader that is partitioned waits for its confirmation, and leads again later in the same process.
     direct: (plan) => ({ ...shortLeases(plan), faults: ["isolate"], faultLastsMs: 1_000, calmMs: 30_000 }),
   },
   {
@@ -324,7 +324,7 @@ export const serverMutants: readonly Mutant[] = [
     direct: (plan) => ({ ...shortLeases(plan), faults: [], safetyMs: 20_000, calmMs: 30_000 }),
   },
 
-  // A member whose log contains only the founding of the cluster.
+  // A member whose log contains only the bootstrap of the cluster.
   {
     name: "former-life-asked-for-after-the-announcement",
     file: "src/server/replication/lost-disk-check.ts",
@@ -332,14 +332,14 @@ export const serverMutants: readonly Mutant[] = [
     this.#unanswered.clear();`,
     to: "",
     why:
-      "A founder that starts late knows what this member has announced in the meantime. The member takes this for a " +
+      "An initial member that starts late knows what this member has announced in the meantime. The member takes this for a " +
       "former life, and stops.",
     seenBy: ["member"],
     scenario: [
       "server/replication/lost-disk-check",
       "does not stop if a late peer knows what it has announced in this life",
     ],
-    // One of many founders is late. It catches up fast, and the others ask it at different times.
+    // One of many initial members is late. It catches up fast, and the others ask it at different times.
     direct: (plan) => ({
       ...plan,
       members: 7,

@@ -1,7 +1,6 @@
 import { UsageError } from "../../support/harness.ts";
 import { archiveMutants } from "./archive.ts";
 import { healingMutants } from "./healing.ts";
-import { historyMutants } from "./histories.ts";
 import { joiningMutants } from "./joining.ts";
 import { lastingMutants } from "./lasting.ts";
 import { membershipMutants } from "./membership.ts";
@@ -15,6 +14,7 @@ import { snapshotMutants } from "./snapshots.ts";
 import { stateMutants } from "./state.ts";
 import { storageMutants } from "./storage.ts";
 import { storeMutants } from "./store.ts";
+import { timelineMutants } from "./timelines.ts";
 import { watchMutants } from "./watch.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...snapshotMutants,
   ...healingMutants,
-  ...historyMutants,
+  ...timelineMutants,
   ...archiveMutants,
   ...joiningMutants,
   ...stateMutants,

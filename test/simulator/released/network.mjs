@@ -9,6 +9,8 @@ export function networkOf(host) {
   return {
     askPeer: (...request) => withOwnErrors(host.askPeer(...request)),
     async createTransport(identity, callbacks) {
+      // The releases call this field `history`.
+      Object.defineProperty(identity, "timeline", { get: () => identity.history, configurable: true });
       const receive = callbacks.onMessage.bind(callbacks);
       callbacks.onMessage = (message) => receive(decodeMessage(encode(Message, toWire(message))));
       const transport = await host.createTransport(identity, callbacks);

@@ -1,7 +1,7 @@
 /** Schedules in which two idle clusters write to the register of one archive at the same time. */
 import { expect, test, vi } from "vitest";
-import { openHistories, readOverview } from "../../../src/server/archive/overview.ts";
-import { Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { openTimelines, readOverview } from "../../../src/server/archive/overview.ts";
+import { Host, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining } from "./steps.ts";
@@ -44,7 +44,7 @@ test.for(SEEDS)("production and staging notice each other, and neither replaces 
     await stage.sleep(NOTICED_MS);
 
     const { tips, records } = await overview();
-    expect(openHistories(tips, records)).toHaveLength(2);
+    expect(openTimelines(tips, records)).toHaveLength(2);
     for (const { server } of [production, staging]) {
       expect(server.measure().archive?.problems.get("rival") ?? "no rival").toMatch(/^the archive also has/);
     }

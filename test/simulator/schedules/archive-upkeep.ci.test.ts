@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
-import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, startAll } from "./steps.ts";
@@ -94,7 +94,7 @@ test("a quiet cluster that restarts more often than its retention is pruned", ()
   }));
 
 test("the longest retention counts while its member is down, until that member shortens it", () =>
-  play([FOUNDERS, ...ARCHIVE], async (hosts, stage) => {
+  play([INITIAL_MEMBERS, ...ARCHIVE], async (hosts, stage) => {
     const [leader, other, keeper] = await startAll(hosts);
     const [first] = await addBases(leader, stage, 2);
     await restart([keeper], LONG_RETENTION);
@@ -112,7 +112,7 @@ test("the longest retention counts while its member is down, until that member s
   }));
 
 test("a member that is down does not stop the pruning, unless its retention is unknown", () =>
-  play([FOUNDERS, ...ARCHIVE], async ([one, two, three], stage) => {
+  play([INITIAL_MEMBERS, ...ARCHIVE], async ([one, two, three], stage) => {
     await startAll([one, two, three]);
     await addBases(one, stage, 2);
     three.kill();
@@ -128,7 +128,7 @@ test("a member that is down does not stop the pruning, unless its retention is u
     expect(one.server.measure().archive?.problems.get("retention")).toContain("--archive-retention of m3 is unknown");
   }));
 
-test.for([0, 1, 2, 3])("a member that restarts in an outage continues its history (calls that succeed: %i)", (calls) =>
+test.for([0, 1, 2, 3])("a member that restarts in an outage continues its timeline (calls that succeed: %i)", (calls) =>
   play([...ALONE, ...SHORT_LOG, LONG_RETENTION], async ([host], stage) => {
     await restart([host]);
     await stage.sleep(UPLOADED_MS);
@@ -145,8 +145,8 @@ test.for([0, 1, 2, 3])("a member that restarts in an outage continues its histor
   }),
 );
 
-test("followers that restart in an outage continue the history of a leader that stays down", () =>
-  play([FOUNDERS, ...ARCHIVE, ...SHORT_LOG, LONG_RETENTION], async (hosts, stage) => {
+test("followers that restart in an outage continue the timeline of a leader that stays down", () =>
+  play([INITIAL_MEMBERS, ...ARCHIVE, ...SHORT_LOG, LONG_RETENTION], async (hosts, stage) => {
     const [leader, ...followers] = await startAll(hosts);
     await stage.sleep(UPLOADED_MS);
     stage.archive.putsLeft = 1;
@@ -161,15 +161,15 @@ test("followers that restart in an outage continue the history of a leader that 
     expect(await readCatalogs(stage.archive.stored)).toHaveLength(1);
   }));
 
-test("a disk that is set back during an outage does not continue the uploads that it has missed", () =>
+test("a disk that is rolled back during an outage does not continue the uploads that it has missed", () =>
   play([...ALONE, ...SHORT_LOG], async ([host], stage) => {
     await restart([host]);
     await stage.sleep(UPLOADED_MS);
-    const setBack = host.copyDisk();
+    const rollBack = host.copyDisk();
     await host.put("lost", 1);
     await stage.sleep(UPLOADED_MS);
     const logs = pathsIn(stage, "log");
-    setBack();
+    rollBack();
     stage.archive.callsLeft = 0;
     await restart([host]);
     await cutLogs([host], stage);

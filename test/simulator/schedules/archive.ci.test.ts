@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ENCRYPTED } from "../../../src/server/archive/archive.ts";
 import { readCatalogs } from "../../../src/server/archive/catalog.ts";
-import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { restored } from "../checkers/archive.ts";
 import { RECIPIENT } from "../joining/fleet.ts";
@@ -33,8 +33,8 @@ async function startAndWrite(host: Host, { sleep }: Stage, ...flags: string[]): 
   await sleep(UPLOADED_MS);
 }
 
-test("a leader that is cut off uploads no entry that it could not commit", () =>
-  play([FOUNDERS, ...ARCHIVE, "--election-timeout=5000"], async (hosts, stage) => {
+test("a leader that is partitioned uploads no entry that it could not commit", () =>
+  play([INITIAL_MEMBERS, ...ARCHIVE, "--election-timeout=5000"], async (hosts, stage) => {
     const [leader] = await startAll(hosts);
     await stage.sleep(UPLOADED_MS);
     await leader.put("key", 1);
@@ -45,7 +45,7 @@ test("a leader that is cut off uploads no entry that it could not commit", () =>
   }));
 
 test("a new leader uploads the entries that the former one has left out", () =>
-  play([FOUNDERS, ...ARCHIVE], async (hosts, stage) => {
+  play([INITIAL_MEMBERS, ...ARCHIVE], async (hosts, stage) => {
     const [former, other] = await startAll(hosts);
     await stage.sleep(UPLOADED_MS);
     await former.put("first", 3);
@@ -56,17 +56,17 @@ test("a new leader uploads the entries that the former one has left out", () =>
     expect(await archivedIndex(stage)).toBe(other.server.state.appliedIndex);
   }));
 
-test("an empty founder waits while the store answers everything with nothing", () =>
-  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+test("an empty initial member waits while the store answers everything with nothing", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([initialMember], stage) => {
     const { archive, random, counts, sleep } = stage;
-    await startAndWrite(founder, stage);
+    await startAndWrite(initialMember, stage);
     archive.stored.lie = new Lie(random, counts, "empty answer");
-    restartEmpty(founder);
-    // An empty answer also looks like the pulse of a running cluster, which delays the founder for a limited time.
+    restartEmpty(initialMember);
+    // An empty answer also looks like the heartbeat of a running cluster, which delays the initial member for a limited time.
     await sleep(90_000);
     archive.stored.lie = undefined;
-    await founder.serves();
-    expect(founder.count("key")).toBe(3);
+    await initialMember.serves();
+    expect(initialMember.count("key")).toBe(3);
   }));
 
 test("the last intact base stays while all later ones are damaged", () =>
@@ -118,6 +118,6 @@ test("a restore to the time of a restart does not run on into writes under a clo
     await host.put("later", 1);
     await stage.sleep(UPLOADED_MS);
     const { stored } = stage.archive;
-    const catalog = must((await readCatalogs(stored))[0], "a history");
+    const catalog = must((await readCatalogs(stored))[0], "a timeline");
     await expect(restored(stored, catalog, { kind: "time", time }, config)).rejects.toThrow("its clock was set back");
   }));

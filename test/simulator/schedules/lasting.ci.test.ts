@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { ECHO, LINKS } from "../../../src/server/member/service/service-questions.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
 import type { LinkLimits } from "../narrow-link.ts";
@@ -15,7 +15,7 @@ const termOf = (hosts: readonly Host[]): number => Math.max(...hosts.map(({ serv
 
 /** The script gets the leader first. */
 function inCluster(script: (hosts: Hosts, stage: Stage) => Promise<void>, missingRoutes: readonly string[] = []) {
-  return play([FOUNDERS], async (all, stage) => {
+  return play([INITIAL_MEMBERS], async (all, stage) => {
     for (const route of missingRoutes) intercept(stage, route, () => ({ status: 404, body: "" }));
     const hosts = await startAll(all);
     await stage.sleep(3_000);

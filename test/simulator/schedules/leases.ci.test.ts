@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { promised } from "../../../src/api/waiter.ts";
-import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { joining, startAll, tryPut } from "./steps.ts";
 
 const LEASE = { ID: 7n, TTL: 60 };
@@ -23,7 +23,7 @@ async function lifeOfShortLease(host: Host, world: { now: number }, step: () => 
 }
 
 test("a renewal at a follower extends the lease at the leader", () =>
-  play([FOUNDERS], async (hosts, { sleep }) => {
+  play([INITIAL_MEMBERS], async (hosts, { sleep }) => {
     const [leader, follower] = await startAll(hosts);
     await grant(leader);
     await sleep(5_000);
@@ -59,7 +59,7 @@ test.each([
   ["the leader", 1],
   ["all members", 3],
 ])("a dead lease ends in time while the disks of %s are slow", (_, count) =>
-  play([FOUNDERS], async (hosts, { world, sleep }) => {
+  play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
     const members = await startAll(hosts);
     const [leader, follower] = members;
     for (const { pod } of members.slice(0, count)) pod.diskState.slowFactor = 300 / pod.diskState.syncMs;
@@ -76,7 +76,7 @@ test.each([
 );
 
 test("a leader that cannot apply a committed entry shows that in its status, and its leases do not age", () =>
-  play([FOUNDERS, "--election-timeout=10000"], async (hosts, { world, sleep }) => {
+  play([INITIAL_MEMBERS, "--election-timeout=10000"], async (hosts, { world, sleep }) => {
     const [leader] = await startAll(hosts);
     await grant(leader);
     const { appliedIndex } = leader.server.state;
@@ -90,7 +90,7 @@ test("a leader that cannot apply a committed entry shows that in its status, and
   }));
 
 test("leases do not age while the leader is not ready, because a balancer would let no renewal through", () =>
-  play([FOUNDERS], async (hosts, { world, sleep }) => {
+  play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
     const [leader, ...followers] = await startAll(hosts);
     await grant(leader);
     for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 40_000;

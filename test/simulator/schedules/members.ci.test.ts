@@ -1,10 +1,10 @@
-/** Schedules in which a mistake would lose writes, or let a second history serve. */
+/** Schedules in which a mistake would lose writes, or let a second timeline serve. */
 import { expect, test, vi } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
-import { HISTORY_FILE } from "../../../src/server/datadir/history/history-file.ts";
+import { TIMELINE_FILE } from "../../../src/server/datadir/timeline/timeline-file.ts";
 import type { Membership } from "../../../src/server/member/cluster/membership.ts";
-import { FOUNDERS, type Host, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { configOf } from "../../server/member/lone-member.ts";
 import { expectRefusal, TWIN_HOST } from "../joining/episodes.ts";
 import { Pod } from "../joining/fleet.ts";
@@ -12,10 +12,10 @@ import { Process } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { joining, restartEmpty, startAll, tryPut } from "./steps.ts";
 
-const FOUNDS = "all founders are empty";
+const BOOTSTRAPS = "all initial members are empty";
 
 test("no write is acknowledged while the disks of both followers hang", () =>
-  play([FOUNDERS], async (hosts, { sleep }) => {
+  play([INITIAL_MEMBERS], async (hosts, { sleep }) => {
     const [leader, ...followers] = await startAll(hosts);
     for (const { pod } of followers) pod.diskState.stalledUntil = Infinity;
     expect(await Promise.race([tryPut(leader, "key"), sleep(1_000)])).not.toBe("acknowledged");
@@ -23,7 +23,7 @@ test("no write is acknowledged while the disks of both followers hang", () =>
 
 test("a member does not heal from a donor that lacks a write which it has acknowledged", () =>
   play(
-    [FOUNDERS, "--heal", "--heartbeat-interval=1000", "--election-timeout=10000"],
+    [INITIAL_MEMBERS, "--heal", "--heartbeat-interval=1000", "--election-timeout=10000"],
     async (hosts, { network, sleep }) => {
       const [leader, healing, behind] = await startAll(hosts);
       network.cut(leader.number, behind.number);
@@ -40,29 +40,32 @@ test("a member does not heal from a donor that lacks a write which it has acknow
   ));
 
 test("a new member gets the data that is not in the log", () =>
-  play([], async ([founder, added]) => {
-    founder.start(`--initial-cluster=m1=${founder.pod.url}`);
-    await founder.serves();
+  play([], async ([initialMember, added]) => {
+    initialMember.start(`--initial-cluster=m1=${initialMember.pod.url}`);
+    await initialMember.serves();
     // As in data that etcdutl has restored, the log begins at entry 1, and no entry has this key.
-    const { mvcc } = founder.server.state;
+    const { mvcc } = initialMember.server.state;
     mvcc.beginChange();
     mvcc.put("key0", Buffer.from("restored"), 0n);
     mvcc.endChange();
-    await founder.server.membership.add([added.pod.url], false, PATIENT);
-    added.start(`--initial-cluster=m1=${founder.pod.url},m2=${added.pod.url}`, "--initial-cluster-state=existing");
+    await initialMember.server.membership.add([added.pod.url], false, PATIENT);
+    added.start(
+      `--initial-cluster=m1=${initialMember.pod.url},m2=${added.pod.url}`,
+      "--initial-cluster-state=existing",
+    );
     await added.serves();
     expect(added.count("key")).toBe(1);
   }));
 
-test.each(["with", "without"])("data %s a history id stays out of a cluster that was founded again", (kind) =>
-  play([FOUNDERS], async (hosts, { sleep }) => {
+test.each(["with", "without"])("data %s a timeline id stays out of a cluster that was bootstrapped again", (kind) =>
+  play([INITIAL_MEMBERS], async (hosts, { sleep }) => {
     const [old, ...emptied] = await startAll(hosts);
     await old.put("old", 3);
     await sleep(2_000);
-    const claimOf = ({ pod }: Host) => pod.process?.history;
+    const claimOf = ({ pod }: Host) => pod.process?.timeline;
     for (const host of hosts) host.kill();
     for (const folder of kind === "without" ? ["member", "member/wal"] : []) {
-      await old.pod.disk.remove(`/data/${folder}/${HISTORY_FILE}`);
+      await old.pod.disk.remove(`/data/${folder}/${TIMELINE_FILE}`);
     }
     for (const host of emptied) restartEmpty(host);
     for (const host of emptied) await host.serves();
@@ -75,44 +78,44 @@ test.each(["with", "without"])("data %s a history id stays out of a cluster that
   }),
 );
 
-test("the only founder loses its disk, and returns to its cluster", () =>
+test("the only initial member loses its disk, and returns to its cluster", () =>
   play(joining(1), async (hosts) => {
-    const [founder] = hosts;
+    const [initialMember] = hosts;
     await startAll(hosts);
-    await founder.put("key", 3);
-    restartEmpty(founder);
-    await founder.serves();
-    expect(founder.count("key")).toBe(3);
+    await initialMember.put("key", 3);
+    restartEmpty(initialMember);
+    await initialMember.serves();
+    expect(initialMember.count("key")).toBe(3);
   }));
 
-test("the only founder founds no second cluster while calls to another member hang", () =>
+test("the only initial member bootstraps no second cluster while calls to another member hang", () =>
   play(joining(1), async (hosts, { sleep }) => {
-    const [founder, , silent] = hosts;
+    const [initialMember, , silent] = hosts;
     await startAll(hosts);
-    expect(founder.logged).toContain(FOUNDS);
+    expect(initialMember.logged).toContain(BOOTSTRAPS);
     silent.links("cut");
     await sleep(10_000);
     // Each start meets another phase of the calls.
     for (let start = 0; start < 5; start++) {
-      restartEmpty(founder);
+      restartEmpty(initialMember);
       await sleep(3_000);
-      expect(founder.logged).not.toContain(FOUNDS);
+      expect(initialMember.logged).not.toContain(BOOTSTRAPS);
     }
   }));
 
-test("the only founder founds no second cluster after its removal", () =>
+test("the only initial member bootstraps no second cluster after its removal", () =>
   play(joining(1), async (hosts, { sleep }) => {
-    const [founder, other] = hosts;
+    const [initialMember, other] = hosts;
     await startAll(hosts);
-    await founder.put("key", 3);
-    const { memberId } = founder.server;
-    founder.kill();
+    await initialMember.put("key", 3);
+    const { memberId } = initialMember.server;
+    initialMember.kill();
     await sleep(6_000);
     await other.server.membership.remove(memberId, PATIENT);
     await sleep(3_000);
-    restartEmpty(founder);
-    await founder.serves();
-    expect(founder.count("key")).toBe(3);
+    restartEmpty(initialMember);
+    await initialMember.serves();
+    expect(initialMember.count("key")).toBe(3);
   }));
 
 function cloneOf({ pod }: Host, { hardware, random }: Stage): Pod {
@@ -124,7 +127,7 @@ function cloneOf({ pod }: Host, { hardware, random }: Stage): Pod {
 const thirdMemberAt = ({ url }: Pod) =>
   configOf("--name=m3", "--data-dir=/data", `--initial-advertise-peer-urls=${url}`, ...joining(1, 2, 3));
 
-test("a clone that starts while it is cut off is refused when it meets its original", () =>
+test("a clone that starts while it is partitioned is refused when it meets its original", () =>
   play(joining(1, 2, 3), async (hosts, stage) => {
     await startAll(hosts);
     const clone = cloneOf(hosts[2], stage);
@@ -132,7 +135,7 @@ test("a clone that starts while it is cut off is refused when it meets its origi
     await expectRefusal(stage, clone, thirdMemberAt(clone), "the member m3 already runs");
   }));
 
-test("an original that starts while it is cut off is refused when it meets the clone in its place", () =>
+test("an original that starts while it is partitioned is refused when it meets the clone in its place", () =>
   play(joining(1, 2, 3), async (hosts, stage) => {
     const [, , original] = hosts;
     await startAll(hosts);
@@ -158,7 +161,7 @@ test("the data of a cluster of one is refused at the address of a member of anot
   }));
 
 test("a follower does not repeat a promotion that a stopping leader may have proposed", () =>
-  play([FOUNDERS], async (hosts) => {
+  play([INITIAL_MEMBERS], async (hosts) => {
     const [leader, follower] = await startAll(hosts);
     vi.spyOn(leader.server.membership as Membership, "promoteHere").mockRejectedValueOnce(errors.stopped);
     await expect(follower.server.membership.promote(4n, PATIENT)).rejects.toBe(errors.timeoutLeaderFailure);

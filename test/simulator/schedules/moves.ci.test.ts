@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { playOnStage } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { moveVoters, orderVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { converge } from "../joining/stage.ts";
@@ -9,7 +9,7 @@ test("a move changes no role and no term until the new voters reach each other",
     const { fleet, network } = stage;
     const [voter, , first, second] = fleet.members as [Pod, Pod, Pod, Pod];
     for (const pod of fleet.members) fleet.switchOn(pod, 0);
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     const term = voter.process?.server?.status().raftTerm;
     network.cut(first.number, second.number);
     const output = await orderVoters(stage, [first, second]);

@@ -1,6 +1,6 @@
 /** Moves, promotions and reinstalled sites, during which no setting of a member changes. */
 import { expect, test } from "vitest";
-import { playOnStage } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { moveVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { giveUp, promote } from "../joining/sites/promotions.ts";
@@ -18,7 +18,7 @@ function withSites(listed: Listed, archives: boolean, script: Script): Promise<v
       if (listed === "both sites") pod.flags = { standby: fleet.standby.map(({ url }) => url).join() };
       fleet.switchOn(pod, 0);
     }
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     await script(stage, fleet.wanted, fleet.standby);
   });
 }

@@ -6,7 +6,7 @@ import { PATIENT } from "../../../src/api/call-limits.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
 import { setVoters } from "../../../src/server/member/lifecycle/sites/set-voters.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { JOIN_TOKEN } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { createSimEnv } from "../sim-env.ts";
@@ -32,7 +32,7 @@ async function restart(host: Host, priority: number): Promise<void> {
 
 /** Gives the followers of a running cluster their priorities. The script gets the leader first, which has priority 1. */
 function withFollowers(priorities: readonly number[], script: (hosts: Hosts, stage: Stage) => Promise<void>) {
-  return play([FOUNDERS], async (all, stage) => {
+  return play([INITIAL_MEMBERS], async (all, stage) => {
     const hosts = await startAll(all);
     for (const [at, priority] of priorities.entries()) await restart(must(hosts[at + 1], "a follower"), priority);
     await script(hosts, stage);
@@ -40,7 +40,7 @@ function withFollowers(priorities: readonly number[], script: (hosts: Hosts, sta
 }
 
 test("members exchange nothing until one has a priority", () =>
-  play([FOUNDERS], async (hosts, stage) => {
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
     const onRequest = vi.fn(() => undefined);
     intercept(stage, STANDING.path, onRequest);
     const [first, second] = await startAll(hosts);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { type Archive, WrongKeyError } from "../../../src/server/archive/archive.ts";
 import type { Recovery } from "../../../src/server/member/lifecycle/joining/recovery.ts";
-import { playOnStage } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { forceNewCluster } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
@@ -35,7 +35,7 @@ function withSites({ members = 1, replicas = 1, archives = true }, script: (site
   return playOnStage(setup, async (stage) => {
     const { fleet } = stage;
     for (const pod of fleet.members) fleet.switchOn(pod, 0);
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     await stage.sleep(SETTLED_MS);
     const replica = must(fleet.standby[0], "a replica");
     const archive = archives ? stage.archive.stored : undefined;

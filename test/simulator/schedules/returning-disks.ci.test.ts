@@ -1,26 +1,26 @@
 /** Schedules in which members start with disks of an earlier time. */
 import { describe, expect, test, vi } from "vitest";
-import { addRecord, endOfHistory } from "../../../src/server/archive/lineage.ts";
+import { addRecord, endOfTimeline } from "../../../src/server/archive/lineage.ts";
 import { readOverview } from "../../../src/server/archive/overview.ts";
-import { FOUNDERS, Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, restartEmpty, startAll } from "./steps.ts";
 
-describe("copies of three disks from different moments", () => {
+describe("copies of three disks from different points in time", () => {
   const WAITS = "the election waits for a peer";
 
   /** Only the copy of m3 has three keys. */
   async function restoreCopies(hosts: Hosts, { sleep }: Stage): Promise<void> {
     await startAll(hosts);
-    const setBacks = [];
+    const rollbacks = [];
     for (const host of hosts) {
       await host.put("key", host.number);
       await sleep(1_000);
-      setBacks.push(host.copyDisk());
+      rollbacks.push(host.copyDisk());
     }
-    for (const setBack of setBacks) setBack();
+    for (const rollBack of rollbacks) rollBack();
   }
 
   async function expectKeys(hosts: readonly Host[], count: number): Promise<void> {
@@ -39,20 +39,22 @@ describe("copies of three disks from different moments", () => {
     host.start();
   }
 
-  test.for([[FOUNDERS], joining(1, 2, 3)])("the newest copy leads although it would campaign last, with %s", (flags) =>
-    play(flags, async (hosts, stage) => {
-      const [m1, m2, m3] = hosts;
-      await restoreCopies(hosts, stage);
-      m3.start("--election-timeout=20000");
-      await stage.sleep(45_000);
-      m1.start();
-      m2.start();
-      await expectKeys(hosts, 3);
-    }),
+  test.for([[INITIAL_MEMBERS], joining(1, 2, 3)])(
+    "the newest copy leads although it would campaign last, with %s",
+    (flags) =>
+      play(flags, async (hosts, stage) => {
+        const [m1, m2, m3] = hosts;
+        await restoreCopies(hosts, stage);
+        m3.start("--election-timeout=20000");
+        await stage.sleep(45_000);
+        m1.start();
+        m2.start();
+        await expectKeys(hosts, 3);
+      }),
   );
 
   test("the newest copy leads although it would campaign last, and its first election fails", () =>
-    play([FOUNDERS], async (hosts, stage) => {
+    play([INITIAL_MEMBERS], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;
       await restoreCopies(hosts, stage);
       let firstTerm: number | undefined;
@@ -69,7 +71,7 @@ describe("copies of three disks from different moments", () => {
     }));
 
   test("the newest copy leads although each of its votes takes five seconds to sync", () =>
-    play([FOUNDERS], async (hosts, stage) => {
+    play([INITIAL_MEMBERS], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;
       await restoreCopies(hosts, stage);
       stage.network.loses = (message) => {
@@ -82,7 +84,7 @@ describe("copies of three disks from different moments", () => {
     }));
 
   test.for([true, false])("the newest copy leads although it opens its data last, with --pre-vote=%s", (preVote) =>
-    play([FOUNDERS, `--pre-vote=${preVote}`], async (hosts, stage) => {
+    play([INITIAL_MEMBERS, `--pre-vote=${preVote}`], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;
       await restoreCopies(hosts, stage);
       startSlowly(m3, stage, 5_000);
@@ -93,7 +95,7 @@ describe("copies of three disks from different moments", () => {
   );
 
   test.for(["hangs", "dies"])("the others elect a leader if the awaited member %s", (fate) =>
-    play([FOUNDERS], async (hosts, stage) => {
+    play([INITIAL_MEMBERS], async (hosts, stage) => {
       const [m1, m2, m3] = hosts;
       await restoreCopies(hosts, stage);
       startSlowly(m3, stage, 1_000_000);
@@ -107,7 +109,7 @@ describe("copies of three disks from different moments", () => {
   );
 });
 
-describe("a disk whose history was restored meanwhile", () => {
+describe("a disk whose timeline was restored meanwhile", () => {
   const FLAGS = [...joining(1), `--archive=${ARCHIVE_URL}`, "--archive-interval=1s", "--archive-restore"];
   const LOOKS_MS = 20_000;
 
@@ -130,10 +132,10 @@ describe("a disk whose history was restored meanwhile", () => {
   }
 
   async function chooseAsAdvised(host: Host, { archive }: Stage): Promise<void> {
-    const history = /--history (\w+)/.exec(host.logged)?.[1] ?? "";
+    const timeline = /--timeline (\w+)/.exec(host.logged)?.[1] ?? "";
     const overview = await readOverview(archive.stored);
-    const replaces = overview.tips.filter((tip) => tip.history !== history).map(endOfHistory);
-    await addRecord(archive.stored, overview, { history, event: "chosen", writer: "command", replaces });
+    const replaces = overview.tips.filter((tip) => tip.history !== timeline).map(endOfTimeline);
+    await addRecord(archive.stored, overview, { history: timeline, event: "chosen", writer: "command", replaces });
   }
 
   test("does not serve until the operator chooses it, even if the archive fails later", () =>
@@ -219,17 +221,17 @@ describe("a disk whose history was restored meanwhile", () => {
         expect(staging.server.memberId).toBe(production.server.memberId);
         if (load === "busy") await write(production, stage, "later");
 
-        const expectOwnHistoryAdvised = async (): Promise<void> => {
+        const expectOwnTimelineAdvised = async (): Promise<void> => {
           const advice = () => production.server.measure().archive?.problems.get("rival");
-          await until(stage, "production reports the other history", () => advice() !== undefined);
-          expect(advice()).toMatch(new RegExp(`^the archive also has .*staging.*--history ${own}`));
+          await until(stage, "production reports the other timeline", () => advice() !== undefined);
+          expect(advice()).toMatch(new RegExp(`^the archive also has .*staging.*--timeline ${own}`));
         };
-        await expectOwnHistoryAdvised();
+        await expectOwnTimelineAdvised();
         await stage.sleep(4_000);
         production.kill();
         production.start();
         await production.serves();
-        await expectOwnHistoryAdvised();
+        await expectOwnTimelineAdvised();
       }),
   );
 
@@ -238,13 +240,13 @@ describe("a disk whose history was restored meanwhile", () => {
       production.start();
       await write(production, stage, "production");
       production.kill();
-      let isCutOff = true;
+      let isPartitioned = true;
       const seenBy = stage.archive.seenBy.bind(stage.archive);
       vi.spyOn(stage.archive, "seenBy").mockImplementationOnce((...settings) => {
         const archive = seenBy(...settings);
         return {
           ...archive,
-          list: (...range) => (isCutOff ? Promise.reject(new Error("no route")) : archive.list(...range)),
+          list: (...range) => (isPartitioned ? Promise.reject(new Error("no route")) : archive.list(...range)),
         };
       });
       production.start();
@@ -256,7 +258,7 @@ describe("a disk whose history was restored meanwhile", () => {
       staging.start();
       await staging.serves();
       await stage.sleep(4_000);
-      isCutOff = false;
+      isPartitioned = false;
       await production.logs("staging");
       await stage.sleep(LOOKS_MS);
       expect(production.pod.process?.state).toBe("serving");

@@ -4,9 +4,9 @@ import { must } from "../../../raft/assert.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
 import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
 import { restoreArchive } from "../../../src/server/archive/restore.ts";
-import { chooseHistory } from "../../../src/server/archive/which-history-to-restore.ts";
+import { chooseTimeline } from "../../../src/server/archive/which-timeline-to-restore.ts";
 import { configWith, Machine } from "../../server/datadir/machine.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
 import { forceNewCluster } from "../joining/commands.ts";
 import { SeenRevisions } from "../joining/seen-revisions.ts";
@@ -30,7 +30,7 @@ async function write(host: Host, seen: SeenRevisions, key: string): Promise<void
 }
 
 /** Returns a stopped survivor that lacks the last write. The other two members are lost. */
-async function loseMajority(hosts: Hosts, stage: Stage) {
+async function loseQuorum(hosts: Hosts, stage: Stage) {
   const seen = new SeenRevisions(stage);
   const [leader, other, survivor] = await startAll(hosts);
   await write(leader, seen, "kept");
@@ -53,7 +53,7 @@ async function startAndForce(stage: Stage, host: Host, options: Parameters<typeo
 
 test("a forced cluster continues above the lost revisions, also on members that join, and when it is forced again", () =>
   play(THREE, async (hosts, stage) => {
-    const { seen, survivor, lost } = await loseMajority(hosts, stage);
+    const { seen, survivor, lost } = await loseQuorum(hosts, stage);
     const said = await startAndForce(stage, survivor);
     seen.recovered(processOf(survivor));
     expect(said).toContain(`The revision is now ${revisionOf(survivor)},`);
@@ -72,18 +72,18 @@ test("a forced cluster continues above the lost revisions, also on members that 
 
 test("--keep-revision continues with the revision and the former values of the survivor", () =>
   play(THREE, async (hosts, stage) => {
-    const { survivor } = await loseMajority(hosts, stage);
+    const { survivor } = await loseQuorum(hosts, stage);
     expect(await startAndForce(stage, survivor, { keepsRevision: true })).toMatch(/join by themselves\.$/);
     expect(survivor.server.state.mvcc).toMatchObject({ currentRevision: 2, compactRevision: -1 });
   }));
 
 test("a copy from before an earlier raise is forced above that raise", () =>
   play(THREE, async (hosts, stage) => {
-    const { seen, survivor } = await loseMajority(hosts, stage);
-    const setBack = survivor.copyDisk();
+    const { seen, survivor } = await loseQuorum(hosts, stage);
+    const rollBack = survivor.copyDisk();
     await startAndForce(stage, survivor);
     await write(survivor, seen, "first");
-    setBack();
+    rollBack();
     await startAndForce(stage, survivor);
     seen.recovered(processOf(survivor));
     expect(survivor.count("first")).toBe(0);
@@ -92,73 +92,74 @@ test("a copy from before an earlier raise is forced above that raise", () =>
 test("the archive continues across a raise, and keeps a clock that is behind from lowering the next raise", () =>
   play([...THREE, ...ARCHIVE], async (hosts, stage) => {
     const { stored: archive } = stage.archive;
-    const { seen, survivor } = await loseMajority(hosts, stage);
-    const setBack = survivor.copyDisk();
+    const { seen, survivor } = await loseQuorum(hosts, stage);
+    const rollBack = survivor.copyDisk();
     await startAndForce(stage, survivor, { archive, skipsArchived: true });
     await stage.sleep(UPLOADED_MS);
     await write(survivor, seen, "first");
     await stage.sleep(UPLOADED_MS);
-    const catalog = chooseHistory(ARCHIVE_URL, await readCatalogs(archive), NEWEST, undefined);
+    const catalog = chooseTimeline(ARCHIVE_URL, await readCatalogs(archive), NEWEST, undefined);
     const now = wallClockOf(stage.world, survivor.pod.clock);
     const { mvcc } = await restored(archive, catalog, NEWEST, processOf(survivor).config, now);
     const revisions = ["kept0", "lost0", "first0"].map((key) => mvcc.get(key, mvcc.currentRevision)?.createRevision);
     expect(revisions).toEqual([2, undefined, revisionOf(survivor)]);
 
-    setBack();
+    rollBack();
     survivor.pod.clock.wallOffsetMs -= 20 * YEAR_MS;
     await startAndForce(stage, survivor, { archive, skipsArchived: true });
     seen.recovered(processOf(survivor));
   }));
 
 test("a second restore of the archive continues above a first one that has archived nothing", () =>
-  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([initialMember], stage) => {
     const seen = new SeenRevisions(stage);
-    founder.start();
-    await founder.serves();
-    await write(founder, seen, "archived");
+    initialMember.start();
+    await initialMember.serves();
+    await write(initialMember, seen, "archived");
     await stage.sleep(UPLOADED_MS);
     for (const key of ["first", "second"]) {
-      restartEmpty(founder, "--archive-read-only");
-      await founder.serves();
-      seen.recovered(processOf(founder));
-      await write(founder, seen, key);
+      restartEmpty(initialMember, "--archive-read-only");
+      await initialMember.serves();
+      seen.recovered(processOf(initialMember));
+      await write(initialMember, seen, key);
     }
   }));
 
 test("the command waits for a survivor that needs ten seconds to answer", () =>
   play(THREE, async (hosts, stage) => {
-    const { survivor } = await loseMajority(hosts, stage);
+    const { survivor } = await loseQuorum(hosts, stage);
     survivor.start();
     await survivor.logs("joined the cluster's peers");
     stage.world.hold(processOf(survivor), 10_000);
     expect(await forceNewCluster(stage, survivor.pod, { isLossConfirmed: true })).toContain("The revision is now");
   }));
 
-test("a restore of three members continues above a history of which only the records are left", () =>
-  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([founder], stage) => {
+test("a restore of three members continues above a timeline of which only the records are left", () =>
+  play([...joining(1), ...ARCHIVE, "--archive-restore"], async ([initialMember], stage) => {
     const { stored: archive } = stage.archive;
     for (const key of ["first", "second"]) {
-      restartEmpty(founder);
-      await founder.serves();
-      await founder.put(key, 1);
+      restartEmpty(initialMember);
+      await initialMember.serves();
+      await initialMember.put(key, 1);
       await stage.sleep(UPLOADED_MS);
     }
-    const seen = revisionOf(founder);
+    const seen = revisionOf(initialMember);
     expect(seen).toBeGreaterThan(1e12);
-    founder.kill();
-    const [history, lost] = (await readCatalogs(archive)).map((catalog) => catalog.history);
+    initialMember.kill();
+    const [timeline, lost] = (await readCatalogs(archive)).map((catalog) => catalog.history);
     for (const path of archive.objects.keys()) if (path.startsWith(`${lost}/`)) archive.objects.delete(path);
 
     const restoreAt = async (time: number): Promise<number> => {
-      const config = configWith(FOUNDERS, "--name=m1", `--initial-advertise-peer-urls=${peerUrl(1)}`);
+      const config = configWith(INITIAL_MEMBERS, "--name=m1", `--initial-advertise-peer-urls=${peerUrl(1)}`);
       const progress = createProgress(
         () => undefined,
         () => 0,
       );
       const deps = { ...new Machine().deps, archive, config, progress, signal: new AbortController().signal };
-      return (await restoreArchive({ moment: NEWEST, history }, { ...deps, wallClock: () => time })).revision;
+      return (await restoreArchive({ pointInTime: NEWEST, history: timeline }, { ...deps, wallClock: () => time }))
+        .revision;
     };
-    const now = wallClockOf(stage.world, founder.pod.clock);
+    const now = wallClockOf(stage.world, initialMember.pod.clock);
     const revision = await restoreAt(now);
     expect(revision).toBeGreaterThan(seen + 1e9);
     expect(await restoreAt(now + YEAR_MS)).toBe(revision);
@@ -166,7 +167,7 @@ test("a restore of three members continues above a history of which only the rec
 
 test("a survivor without room for a log file refuses the raise, and can still be forced with --keep-revision", () =>
   play(THREE, async (hosts, stage) => {
-    const { survivor } = await loseMajority(hosts, stage);
+    const { survivor } = await loseQuorum(hosts, stage);
     survivor.start();
     await survivor.logs("joined the cluster's peers");
     const { disk } = survivor.pod;

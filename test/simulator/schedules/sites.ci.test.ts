@@ -1,7 +1,7 @@
-/** Schedules with replicas. The fleet restarts each process that ends, and `converge` checks the roles, the history and the writes. */
+/** Schedules with replicas. The fleet restarts each process that ends, and `converge` checks the roles, the timeline and the writes. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
-import { playOnStage } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { forceNewCluster, moveVoters, orderVoters } from "../joining/commands.ts";
 import { changeAddress, roll, scale, TWIN_HOST } from "../joining/episodes.ts";
 import { Pod } from "../joining/fleet.ts";
@@ -9,7 +9,7 @@ import { snapshot } from "../joining/mistakes.ts";
 import { Process } from "../joining/process.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
 import { emptyAllVoters, giveUp, NOTICED_MS, promote } from "../joining/sites/promotions.ts";
-import { cloneOntoReplica, loseHistoryFiles, setBackReplicas } from "../joining/sites/replicas.ts";
+import { cloneOntoReplica, loseTimelineFiles, rollBackReplicas } from "../joining/sites/replicas.ts";
 import { converge, type Stage, until, writeAt } from "../joining/stage.ts";
 
 /** Members have restarted and have called each other several times after this time. */
@@ -26,7 +26,7 @@ function withMachines(voters: number, replicas: number, script: Script): Promise
 function withCluster(voters: number, replicas: number, script: Script): Promise<void> {
   return withMachines(voters, replicas, async (stage, pods) => {
     for (const pod of pods) stage.fleet.switchOn(pod, 0);
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     await script(stage, pods);
   });
 }
@@ -94,7 +94,7 @@ test("empty voters wait for the replica with the only copy, and all join it desp
 test("a forced copy of a replica at another address does not stop production", () =>
   withCluster(1, 2, async (stage, [voter, replica, other]) => {
     const { fleet, faults, hardware, random, sleep, fail } = stage;
-    // Production keeps calling a founder that is no member. The copy gets that address.
+    // Production keeps calling an initial member that is no member. The copy gets that address.
     const copy = new Pod(TWIN_HOST, hardware, random.split("copy"));
     copy.url = voter.url;
     voter.staleUrl = voter.url;
@@ -115,7 +115,7 @@ test("a forced copy of a replica at another address does not stop production", (
     expect(membersAt(copy).map(({ name }) => name)).toEqual([replica.name]);
   }));
 
-test("a late replica keeps its newer writes aside, and the old voter stays retired while it is cut off again", () =>
+test("a late replica keeps its newer writes aside, and the old voter stays retired while it is partitioned again", () =>
   withCluster(1, 2, async (stage, [voter, promoted, late]) => {
     const reconnect = giveUp(stage, [voter, late], [promoted]);
     await promote(stage, [promoted]);
@@ -125,7 +125,7 @@ test("a late replica keeps its newer writes aside, and the old voter stays retir
     await stage.sleep(NOTICED_MS);
     await writeAt(stage, [late]);
     await expectRetired(stage, [voter]);
-    expect(late.process?.history).toBe(promoted.process?.history);
+    expect(late.process?.timeline).toBe(promoted.process?.timeline);
     stage.faults.separate([voter]);
     voter.process?.end("power loss");
     await expectRetired(stage, [voter]);
@@ -156,42 +156,42 @@ test("a replica can still be promoted if the promoted member is lost before it h
     await promote(stage, [last]);
   }));
 
-test("a replica that has lost its history files does not take its old state into the promoted cluster", () =>
+test("a replica that has lost its timeline files does not take its old state into the promoted cluster", () =>
   withCluster(1, 2, async (stage, [voter, promoted, late]) => {
     const { fleet, sleep } = stage;
     giveUp(stage, [voter], [promoted]);
     const expectCopies = noteCopies(stage, [late]);
     fleet.powerOff(late);
-    await loseHistoryFiles(stage, late);
+    await loseTimelineFiles(stage, late);
     await promote(stage, [promoted]);
     fleet.switchOn(late, 0);
     await sleep(SETTLED_MS);
-    expect(late.process?.history).toMatch(/unnamed$/);
+    expect(late.process?.timeline).toMatch(/unnamed$/);
     expect(late.process?.state).toBe("starting");
     expectCopies();
     fleet.loseDisk(late);
     await writeAt(stage, [late]);
   }));
 
-test("a replica catches up after its disk was set back, and refuses a cloned disk", () =>
+test("a replica catches up after its disk was rolled back, and refuses a cloned disk", () =>
   withCluster(1, 2, async (stage) => {
-    await setBackReplicas(stage);
+    await rollBackReplicas(stage);
     await converge(stage, "older disks");
     await cloneOntoReplica(stage);
     await converge(stage, "a cloned disk");
   }));
 
-test("a replica that is set back to when it was the only voter does not lead again", () =>
+test("a replica that is rolled back to when it was the only voter does not lead again", () =>
   withCluster(1, 1, async (stage, [former, voter]) => {
-    const setBack = snapshot(stage, [former]);
+    const rollBack = snapshot(stage, [former]);
     await moveVoters(stage, [voter]);
     await converge(stage, "the move", [voter]);
     stage.fleet.powerOff(former);
-    setBack();
+    rollBack();
     await converge(stage, "an older disk", [voter]);
   }));
 
-test("a founder with --replica prevents the founding", () =>
+test("an initial member with --replica prevents the bootstrap", () =>
   withMachines(2, 0, async (stage, [first, second]) => {
     second.asReplica = true;
     for (const pod of [first, second]) stage.fleet.switchOn(pod, 0);

@@ -2,14 +2,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { Scrubber } from "../../../src/server/member/lifecycle/healing/scrubber.ts";
-import { FOUNDERS, play } from "../../server/member/lifecycle/history/branch-scene.ts";
+import { INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { until } from "../joining/stage.ts";
 import { startAll } from "./steps.ts";
 
 test("a member that becomes the leader while it stops has nothing pending afterwards", () => {
   const stopOfPart = vi.spyOn(Scrubber.prototype, "stop");
   onTestFinished(() => stopOfPart.mockRestore());
-  return play([FOUNDERS], async (hosts, stage) => {
+  return play([INITIAL_MEMBERS], async (hosts, stage) => {
     const [leader, follower] = await startAll(hosts);
     const { server } = follower;
     const process = must(follower.pod.process, "the follower runs");

@@ -69,12 +69,12 @@ export class HandwrittenFiles implements SiteFiles {
     rmSync(this.#certificates.files.directory, { recursive: true, force: true });
   }
 
-  #writeConfig(place: Place, founders: readonly Place[], { replicas, hasArchive }: Layout): void {
+  #writeConfig(place: Place, initialMembers: readonly Place[], { replicas, hasArchive }: Layout): void {
     const secure = this.#certificates.flagsOf(place).map((flag) => flag.slice(2).split("="));
     const lines = [
       `name: ${place.name}`,
       `data-dir: ${this.dataDir(place.name)}`,
-      `join: ${founders.map(({ peer }) => `https://127.0.0.1:${peer}`)}`,
+      `join: ${initialMembers.map(({ peer }) => `https://127.0.0.1:${peer}`)}`,
       `root-password-file: ${join(this.directory, "password")}`,
       ...secure.map(([key, value = "true"]) => `${key}: ${value}`),
       ...(hasArchive ? [`archive: ${archiveIn(this.directory)}`] : []),

@@ -166,8 +166,8 @@ describe("quorate restore", () => {
     expect(code).toBe(0);
     expect(out).toMatch(/revision 501, 300 keys, 0 leases; member [0-9a-f]+ \(a\) of 2 in cluster [0-9a-f]+\n$/);
     const data = await started(dir);
-    const { machine, restored, isFounding, memberId } = data;
-    expect(isFounding).toBe(true);
+    const { machine, restored, isBootstrapping, memberId } = data;
+    expect(isBootstrapping).toBe(true);
     expect(machine.mvcc.currentRevision).toBe(501);
     const members = machine.cluster.members().map(({ name, clientURLs }) => [name, ...clientURLs].join());
     expect(members.sort()).toEqual(["a", "b"]);

@@ -255,7 +255,7 @@ describeConsole("the page Cluster", (stage) => {
     await cluster.leader();
     await shows(rowOf(page, "m5"), "no answer");
     await begin(page, `Remove: ${cluster.member(0).name}`);
-    await shows(dialog, "would lose its majority: 2 of 2 remaining voters will be needed");
+    await shows(dialog, "would lose quorum: 2 of 2 remaining voters will be needed");
     expect(await button(dialog, "Remove").isDisabled()).toBe(true);
     await click(dialog, "Cancel");
 

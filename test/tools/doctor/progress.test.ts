@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { HindranceCause } from "../../../src/api/condition.ts";
+import type { NotServingCause } from "../../../src/api/condition.ts";
 import { shownLifecycle } from "../../../src/tools/doctor/diagnosis.ts";
 import { type Changes, diagnose, IDS, NOW, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual, kindsOf } from "./visit.ts";
@@ -12,12 +12,14 @@ function withVitals(changes: Record<string, Changes>, history = [sample(1_000)])
   return diagnose({ changed: Object.fromEntries(members), history });
 }
 
-const hindered = (cause: HindranceCause, ...peers: string[]): Changes => ({ hindrance: { cause, text: cause, peers } });
+const notServing = (cause: NotServingCause, ...peers: string[]): Changes => ({
+  hindrance: { cause, text: cause, peers },
+});
 const LINK = "the link between m1 (http://a:2380) and m2 (http://b:2380)";
 
 test.for<Record<string, Changes>>([
-  { b: hindered("link", "a") },
-  { b: hindered("behind", "a") },
+  { b: notServing("link", "a") },
+  { b: notServing("behind", "a") },
   { a: { stalledPeers: ["b"] } },
 ])("the doctor names the link of a follower for %j", (changes) => {
   const { problems, members } = withVitals(changes);
@@ -30,17 +32,19 @@ test.for<Record<string, Changes>>([
 });
 
 test("a member that is behind keeps that finding, which then names the link", () => {
-  const { problems } = withVitals({ b: { ...hindered("behind", "a"), applied: 10 } }, [sample(1_000, { applied: 10 })]);
+  const { problems } = withVitals({ b: { ...notServing("behind", "a"), applied: 10 } }, [
+    sample(1_000, { applied: 10 }),
+  ]);
   expect(problems).toMatchObject([{ kind: "member-behind", meaning: expect.stringContaining(LINK) }]);
 });
 
 test.for(["disk", "backlog"] as const)("a %s is not blamed on the link", (cause) => {
-  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: hindered(cause) });
+  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: notServing(cause) });
   expect(problems).toMatchObject([{ nextStep: "Check the log, the disk and the processor of m2." }]);
 });
 
 test.for<Record<string, Changes>>([
-  { a: hindered("no commit", "b", "c") },
+  { a: notServing("no commit", "b", "c") },
   { a: { stalledPeers: ["b", "c"] } },
   { a: { failsReads: true }, b: { failsReads: true } },
 ])("no member is healthy for %j", (changes) => {

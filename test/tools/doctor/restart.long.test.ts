@@ -42,7 +42,7 @@ test.concurrent("a member reports each file that its next start would refuse", a
       ...changes,
     });
   const { flags } = cluster.member(1);
-  // With TLS settings that no address uses, the member would not found a cluster.
+  // With TLS settings that no address uses, the member would not bootstrap a cluster.
   files.text("config", settings({ "peer-transport-security": {} }));
   setFlags(cluster, cluster.member(1), `--config-file=${path("config")}`);
   const member = (await start(context, cluster)).member(1);

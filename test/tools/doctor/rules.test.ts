@@ -356,7 +356,7 @@ test("members that answer but wait are not called unreachable when the majority 
   expect(problem?.title).toBe("2 of 3 members unavailable, so the cluster has no majority");
 });
 
-test("a process of another history that has an old id is named once", () => {
+test("a process of another timeline that has an old id is named once", () => {
   const lines = Object.entries({ a: "1", c: "2", f: "2" }).map(
     ([id, digit]) => `quorate_history_revision{member="${id}",history="${digit.repeat(16)}"} 1`,
   );
@@ -384,7 +384,7 @@ test("a joining learner is a notice, unless it is stuck", () => {
   );
 });
 
-test("a founder that has yet to enable authentication lacks no protection", () => {
+test("an initial member that has yet to enable authentication lacks no protection", () => {
   const kindsIn = (state: "starting" | "serving") =>
     kindsOf(
       diagnose({

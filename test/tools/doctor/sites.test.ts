@@ -87,7 +87,7 @@ test.each([
   ["a", "b", []],
   ["a,b", "a", ["unfinished-move notice"]],
   ["a", "x,y,z", ["unfinished-move notice"]],
-])("the voters %s with the founders %s give %j", (voters, join, expected) => {
+])("the voters %s with the initial members %s give %j", (voters, join, expected) => {
   const member = (id: string) => ({
     peerUrls: [id],
     metrics: new Metrics(`quorate_setting_info{member="${id}",setting="join",value="${join}"} 1`),
@@ -118,7 +118,7 @@ test.each([
   },
 );
 
-test("a move that has stopped at three voters shows in the founders", () => {
+test("a move that has stopped at three voters shows in the initial members", () => {
   const members = [..."abcd"].map((id) => ({
     ...SILENT,
     ...{

@@ -3,7 +3,7 @@ groups:
   - name: quorate
     rules:
       # One name for each id. The id stands in if the member has never started, or if no member reports names.
-      # A member that is cut off reports old roles. So a member counts as a voter if any member says so.
+      # A member that is partitioned reports old roles. So a member counts as a voter if any member says so.
       - record: quorate:member_name
         expr: |
           topk by (job, server_id) (1, quorate_member_info{job="@JOB@",name!="",role="voter"})
@@ -59,7 +59,7 @@ groups:
           severity: critical
         annotations:
           summary: The member {{ $labels.instance }} knows no leader.
-          description: It serves neither writes nor linearizable reads. It is cut off, or the cluster has no majority.
+          description: It serves neither writes nor linearizable reads. It is partitioned, or the cluster has no majority.
           runbook_url: DOCS/repair.md#find-out-why-there-is-no-leader
 
       - alert: QuorateManyLeaderChanges
@@ -274,7 +274,7 @@ groups:
           severity: warning
         annotations:
           summary: The replica {{ $labels.instance }} is not up to date.
-          description: It is cut off or too slow, or the voters have no leader. As a standby, it may lack the latest writes.
+          description: It is partitioned or too slow, or the voters have no leader. As a standby, it may lack the latest writes.
           runbook_url: DOCS/sites.md#replicas
 
       # A rolling change ends sooner.

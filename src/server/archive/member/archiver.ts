@@ -120,7 +120,7 @@ export class Archiver implements Part {
     this.#run = {
       startedAt: env.now(),
       shipping: started.then(() => this.#driver.runShipping()),
-      upkeep: started.then(() => Promise.all([this.#driver.runUpkeep(), this.#driver.runPulse()])),
+      upkeep: started.then(() => Promise.all([this.#driver.runUpkeep(), this.#driver.runHeartbeat()])),
     };
   }
 

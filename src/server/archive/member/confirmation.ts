@@ -1,4 +1,4 @@
-import type { HistoryPoint } from "../../datadir/history/descent.ts";
+import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { listAll } from "../archive.ts";
 import { idsIn, REGISTER } from "../lineage.ts";
 import { sealsOf } from "../objects.ts";
@@ -18,7 +18,7 @@ export class Confirmation {
   #confirmed = { term: 0, index: 0, at: 0 };
   #lookedAt = 0;
   /** A seal of the leader that this member has not found. It keeps looking for the same seal, less and less often. */
-  #missing: { readonly point: HistoryPoint; readonly since: number } | undefined;
+  #missing: { readonly point: TimelinePoint; readonly since: number } | undefined;
 
   constructor(context: Context) {
     this.#context = context;
@@ -66,7 +66,7 @@ export function checkArchiveId({ problems, state }: Context, ids: readonly strin
   state.archiveId ??= ids[0];
   const isReplaced = state.archiveId !== undefined && !ids.includes(state.archiveId);
   const text =
-    `the archive ${state.archiveId} with the earlier moments is no longer at this URL: mount it again, or restart the ` +
+    `the archive ${state.archiveId} with the earlier points in time is no longer at this URL: mount it again, or restart the ` +
     "members if it was emptied on purpose";
   problems.set("replaced", isReplaced ? text : undefined);
 }

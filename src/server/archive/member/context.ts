@@ -2,7 +2,7 @@ import type { Backend } from "../../../../storage/backend.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import type { Wal } from "../../../../storage/wal/wal.ts";
 import type { ArchiveConfig } from "../../config/archive.ts";
-import type { History } from "../../datadir/history/history-file.ts";
+import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { KnownPeers } from "../../replication/known-peers.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Databases } from "../../replication/snapshots/databases.ts";
@@ -12,7 +12,7 @@ import type { Problems } from "./problems.ts";
 import type { State } from "./state.ts";
 
 /** What a member needs to replay its archive beside its own state. */
-export interface ReplayRoom {
+export interface ReplayBudget {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly freeBytes: (directory: string) => Promise<number>;
   readonly hasMemory: () => boolean;
@@ -25,14 +25,14 @@ export interface ArchiverDeps {
   readonly disk: Disk;
   readonly wal: Pick<Wal, "read" | "firstIndex" | "segmentCount">;
   readonly databases: Pick<Databases, "open">;
-  readonly replayRoom: ReplayRoom | undefined;
+  readonly replayBudget: ReplayBudget | undefined;
   /** The part of the memory quota that the member's own state leaves. */
   readonly freeHeapBytes: () => number;
-  /** Gets each overview before the member declares its history in use. Throws if the member stops instead. */
-  readonly stopIfOutdated?: ((overview: Overview, historyId: string) => void) | undefined;
+  /** Gets each overview before the member declares its timeline in use. Throws if the member stops instead. */
+  readonly stopIfOutdated?: ((overview: Overview, timelineId: string) => void) | undefined;
   readonly isCorrupt: () => boolean;
-  readonly history: () => History | undefined;
-  /** Resolves when a new cluster has its history id and its root user. */
+  readonly timeline: () => Timeline | undefined;
+  /** Resolves when a new cluster has its timeline id and its root user. */
   readonly ready: Promise<void>;
 }
 

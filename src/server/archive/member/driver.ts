@@ -11,7 +11,7 @@ import {
 } from "./decisions/next-step.ts";
 import { type Activity, isShippingStuck, newLeadership } from "./state.ts";
 import { attempt, endFailure } from "./steps/attempt.ts";
-import { showLife } from "./steps/pulse.ts";
+import { showLife } from "./steps/heartbeat.ts";
 import { STEPS } from "./steps/table.ts";
 import type { Tools } from "./steps/tools.ts";
 
@@ -60,8 +60,8 @@ export class Driver {
     }
   }
 
-  /** The pulse has its own loop, because a long upload must not look like the end of the cluster. */
-  async runPulse(): Promise<void> {
+  /** The heartbeat has its own loop, because a long upload must not look like the end of the cluster. */
+  async runHeartbeat(): Promise<void> {
     const scope = this.#tools.replicator.scope.child();
     while (!scope.hasEnded) {
       await attempt(this.#tools, "pulse", () => showLife(this.#tools));
@@ -97,12 +97,12 @@ export class Driver {
   }
 
   #facts(): Facts {
-    const { clock, history, isCorrupt, keys, replicator, retentions, settings } = this.#tools;
+    const { clock, isCorrupt, keys, replicator, retentions, settings, timeline } = this.#tools;
     return {
       now: replicator.env.now(),
       time: clock.time(),
       leadingTerm: replicator.isLeader ? replicator.role.term : undefined,
-      hasHistoryId: history() !== undefined,
+      hasTimelineId: timeline() !== undefined,
       appliedIndex: replicator.machine.appliedIndex,
       storeBytes: replicator.backend.inUseBytes,
       isCorrupt: isCorrupt(),

@@ -2,7 +2,7 @@ import type { Entry } from "../../../../raft/types.ts";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import { WalDamagedError } from "../../../../storage/wal/wal.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
-import type { HistoryPoint } from "../../datadir/history/descent.ts";
+import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { areOtherLogs, digestAt } from "../log-object.ts";
 import type { ArchiveObject } from "../objects.ts";
 import type { Context } from "./context.ts";
@@ -16,8 +16,8 @@ const KNOWN_WRITERS = 16;
 export type Ownership = "own" | "other" | "unknown";
 
 /**
- * Reads the log of this member, and says whether an object has entries of that log. The history id cannot say it, because a clone
- * of the cluster has the same one, and so does a cluster that was set back to copies of its disks.
+ * Reads the log of this member, and says whether an object has entries of that log. The timeline id cannot say it, because a clone
+ * of the cluster has the same one, and so does a cluster that was rolled back to copies of its disks.
  */
 export class OwnLog {
   readonly #context: Context;
@@ -47,7 +47,7 @@ export class OwnLog {
     this.#shipped.set(shipped.history, shipped.index);
   }
 
-  #isShipped({ history, index }: HistoryPoint): boolean {
+  #isShipped({ history, index }: TimelinePoint): boolean {
     return index <= (this.#shipped.get(history) ?? 0);
   }
 
@@ -80,7 +80,7 @@ export class OwnLog {
   }
 
   /** Called when the archive is known to end at this point. */
-  async noteEnd(shipped: HistoryPoint): Promise<void> {
+  async noteEnd(shipped: TimelinePoint): Promise<void> {
     const { index } = shipped;
     this.learn({ shipped });
     if (index <= 0 || index > this.#context.replicator.machine.appliedIndex) return;
@@ -93,7 +93,7 @@ export class OwnLog {
   }
 
   /** Compares the object's last entry with the log, or else with the notes. If both lack it, the object's writer may be known. */
-  async ownership(history: string, { index, fingerprint, seal }: ArchiveObject): Promise<Ownership> {
+  async ownership(timeline: string, { index, fingerprint, seal }: ArchiveObject): Promise<Ownership> {
     const { machine, reads } = this.#context.replicator;
     // Only committed entries are shipped, so this member has all of its cluster's after the barrier.
     if (index > machine.appliedIndex) await reads.barrier(PATIENT);
@@ -102,6 +102,8 @@ export class OwnLog {
     const own = logged.fingerprint === 0 ? (this.#noted(index) ?? logged) : logged;
     if (areOtherLogs(own.fingerprint, fingerprint) || areOtherLogs(own.digest, seal?.digest)) return "other";
     if (own.fingerprint !== 0 && fingerprint !== 0) return "own";
-    return this.#isShipped({ history, index }) || this.writers.includes(seal?.writer ?? "") ? "own" : "unknown";
+    return this.#isShipped({ history: timeline, index }) || this.writers.includes(seal?.writer ?? "")
+      ? "own"
+      : "unknown";
   }
 }

@@ -1,11 +1,11 @@
 /** What members tell each other about the archive. Followers ask the leader in each round. */
 
 import { type Check, count, flag, list, optional, parseAs, shape } from "../../../platform/json-shape.ts";
-import type { HistoryPoint } from "../../datadir/history/descent.ts";
+import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { ClusterMember } from "../../state/machine.ts";
-import { isHistoryPoint } from "../lineage.ts";
+import { isTimelinePoint } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
 
 /** Identifies a committed entry, with `Point.fingerprint` and `Seal.digest`. */
@@ -18,7 +18,7 @@ export interface Task {
   readonly verifier: string;
   /** The objects after this index have not been verified yet. */
   readonly after: number;
-  readonly through: HistoryPoint;
+  readonly through: TimelinePoint;
   /** The path of the base before which the leader wants to prune. */
   readonly kept?: string | undefined;
 }
@@ -44,7 +44,7 @@ export interface FailedReplay {
   readonly newestBase: string;
   readonly failure: string;
   readonly neededBase: NonNullable<Outcome["neededBase"]>;
-  /** A new base has been verified since. That makes the newest state safe, but not the moments before that base. */
+  /** A new base has been verified since. That makes the newest state safe, but not the points in time before that base. */
   readonly isReplaced: boolean;
 }
 
@@ -54,16 +54,16 @@ export interface Report {
   /** Its --archive-retention. Only members of 0.5 use it. */
   readonly retentionMs?: number | undefined;
   readonly archiveId?: string | undefined;
-  readonly shipped?: HistoryPoint | undefined;
+  readonly shipped?: TimelinePoint | undefined;
   /** Only from the leader: the end of the archive, if it has a seal. */
-  readonly sealed?: HistoryPoint | undefined;
+  readonly sealed?: TimelinePoint | undefined;
   readonly ageMs: number;
   /** The recent writers of this cluster. */
   readonly writers: readonly string[];
   /** The entries of this cluster with which the archive may end. 0.4.0 does not report them. */
   readonly entries?: readonly EntryId[] | undefined;
   readonly content: ArchiveStatus["content"];
-  readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: HistoryPoint }) | undefined;
+  readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: TimelinePoint }) | undefined;
   /** The problems that concern the whole cluster. */
   readonly rival?: string | undefined;
   readonly verification?: string | undefined;
@@ -91,20 +91,20 @@ const isReport = shape<Report>({
   time,
   retentionMs: optional((value) => count(value) && Number(value) > 0),
   archiveId: optional(text),
-  shipped: optional(isHistoryPoint),
-  sealed: optional(isHistoryPoint),
+  shipped: optional(isTimelinePoint),
+  sealed: optional(isTimelinePoint),
   ageMs: count,
   writers: list(text),
   entries: optional(list(isEntryId)),
   content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
   verified: optional(
-    shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isHistoryPoint }),
+    shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isTimelinePoint }),
   ),
   rival: optional(text),
   verification: optional(text),
   failedReplay: optional(isFailedReplay),
   task: optional(
-    shape<Task>({ id: text, verifier: text, after: count, through: isHistoryPoint, kept: optional(text) }),
+    shape<Task>({ id: text, verifier: text, after: count, through: isTimelinePoint, kept: optional(text) }),
   ),
   isFit: flag,
   hasKeys: flag,

@@ -2,7 +2,7 @@
  * What a member knows about its archive, as plain data. The functions in decisions/ read it, and the steps in steps/ change it.
  * Fields that end in `At`, `Since` or `until` are times of the monotonic clock (`env.now()`).
  */
-import type { HistoryPoint } from "../../datadir/history/descent.ts";
+import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { ENCRYPTED } from "../archive.ts";
 import type { LineageRecord } from "../lineage.ts";
 import { type ArchiveObject, type Base, firstOfSpan } from "../objects.ts";
@@ -15,19 +15,19 @@ export const NEVER = Number.NEGATIVE_INFINITY;
 export interface State {
   /** Whether this member has proved that the store keeps, lists and returns an object. It uploads nothing before that. */
   hasProbed: boolean;
-  /** Whether this member has looked for its history and for other writers since its start. */
+  /** Whether this member has looked for its timeline and for other writers since its start. */
   hasSurveyed: boolean;
-  /** The histories that were already restored when this member first read a complete register. */
+  /** The timelines that were already restored when this member first read a complete register. */
   restoredAtStart: readonly string[] | undefined;
   /** The id that the archive had when this member first saw one. */
   archiveId: string | undefined;
   /** The archive has the log up to this entry. Undefined until a survey or the leader has told it. */
-  shipped: HistoryPoint | undefined;
+  shipped: TimelinePoint | undefined;
   /** The age in the newest seal (`Seal.ageMs`), and when this member learned of that seal. */
   sealedAge: { readonly ms: number; readonly learnedAt: number };
   content: ArchiveStatus["content"];
   /** The last verification that has passed. Followers copy it from the leader, so that the next leader need not repeat it. */
-  verified: { readonly passedAt: number; readonly isReplayed: boolean; readonly through: HistoryPoint } | undefined;
+  verified: { readonly passedAt: number; readonly isReplayed: boolean; readonly through: TimelinePoint } | undefined;
   hasVerificationFailed: boolean;
   /** The newest base, when this member learned of it, and how much log this member has uploaded since. */
   sinceBase: { readonly index: number; readonly learnedAt: number; logBytes: number };
@@ -76,15 +76,15 @@ export interface Leadership {
   logRoundAt: number;
   /** Undefined before the first survey, and after the archive has changed in a way that this leader did not expect. */
   position: Position | undefined;
-  /** Undefined before the first survey. It is replaced when the cluster continues in another history. */
+  /** Undefined before the first survey. It is replaced when the cluster continues in another timeline. */
   upkeep: Upkeep | undefined;
 }
 
-/** The result of a survey: the history that this cluster continues. */
+/** The result of a survey: the timeline that this cluster continues. */
 export interface Place {
   readonly overview: Overview;
   readonly history: string;
-  /** Undefined if the history has no objects yet. */
+  /** Undefined if the timeline has no objects yet. */
   readonly tip: Tip | undefined;
   /** The leader must add this record to the register before it uploads an object. */
   readonly record: LineageRecord | undefined;
@@ -98,7 +98,7 @@ export interface Place {
 export interface Position {
   readonly place: Place;
   readonly surveyedAt: number;
-  /** Whether the register names this history, so that uploads may begin. Verifying and pruning do not need that. */
+  /** Whether the register names this timeline, so that uploads may begin. Verifying and pruning do not need that. */
   isClaimed: boolean;
   /** The next round must survey again before it uploads. */
   isOutdated: boolean;
@@ -113,7 +113,7 @@ export interface Position {
   unconfirmedUploads: number;
 }
 
-/** The leader's plans to verify and prune one history. */
+/** The leader's plans to verify and prune one timeline. */
 export interface Upkeep {
   readonly history: string;
   /** The verification in progress, and when its verifier last said that it works on it. */
@@ -188,9 +188,9 @@ export function newPosition(place: Place, now: number): Position {
   };
 }
 
-export function newUpkeep(history: string): Upkeep {
+export function newUpkeep(timeline: string): Upkeep {
   return {
-    history,
+    history: timeline,
     assignment: undefined,
     suspect: undefined,
     verificationPause: undefined,
@@ -201,8 +201,8 @@ export function newUpkeep(history: string): Upkeep {
   };
 }
 
-/** How long the cluster has run with this history (`Seal.ageMs`). */
-export function historyAgeMs({ sealedAge }: State, now: number): number {
+/** How long the cluster has run with this timeline (`Seal.ageMs`). */
+export function timelineAgeMs({ sealedAge }: State, now: number): number {
   return Math.floor(sealedAge.ms + now - sealedAge.learnedAt);
 }
 

@@ -8,7 +8,7 @@ import type { Config } from "../../config/config.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import { Scope } from "../../replication/scope.ts";
 import { type Archive, BadObjectError, ENCRYPTED, WrongKeyError } from "../archive.ts";
-import { holeText, NEWEST, NoMomentError, type Route, readCatalog } from "../catalog.ts";
+import { holeText, NEWEST, NoPointInTimeError, type Route, readCatalog } from "../catalog.ts";
 import {
   type ArchiveObject,
   type Base,
@@ -21,13 +21,13 @@ import {
   sealsOf,
 } from "../objects.ts";
 import { OtherEffectError, replay } from "../replay.ts";
-import type { Context, ReplayRoom } from "./context.ts";
+import type { Context, ReplayBudget } from "./context.ts";
 import type { Outcome, Task } from "./report.ts";
 
 /** A replay takes at most this share of the member's thread. */
 const WORK_MS = 4;
 const PAUSE_MS = 16;
-const ROOM_CHECK_MS = 250;
+const BUDGET_CHECK_MS = 250;
 /** The downloaded base, its store, and the rewrite of that. */
 const COPIES = 4;
 /** A replay leaves the member room for a rewrite of its own store, and this much for its log. */
@@ -35,7 +35,7 @@ const SPARE_BYTES = 256 << 20;
 
 const NO_KEPT_BASE = "the base or its seal is missing";
 
-class NoRoomError extends Error {}
+class OverBudgetError extends Error {}
 /** Its cause is a fault of the archive that checksums do not show. */
 class ReplayError extends Error {}
 
@@ -60,17 +60,17 @@ export async function verify(context: Context, task: Task): Promise<Outcome> {
 const failureText = (error: unknown): string => messageOf(error).slice(0, 800);
 
 /** Rejects unless the base restores everything after it that an earlier base could restore. Returns false if only its checksum was compared. */
-async function restoreKept(context: Context, history: string, path: string): Promise<boolean> {
+async function restoreKept(context: Context, timeline: string, path: string): Promise<boolean> {
   const { archive } = context;
-  const [base, next] = (await basesOf(archive, history)).filter((each) => each.path >= path);
-  if (base?.path !== path || !(await compareChecksum(archive, history, base))) throw new Error(NO_KEPT_BASE);
+  const [base, next] = (await basesOf(archive, timeline)).filter((each) => each.path >= path);
+  if (base?.path !== path || !(await compareChecksum(archive, timeline, base))) throw new Error(NO_KEPT_BASE);
   const logs: LogObject[] = [];
-  for await (const log of logsOf(archive, history, base.index)) {
+  for await (const log of logsOf(archive, timeline, base.index)) {
     if (next !== undefined && log.first > next.index) break;
     if (continues(log, (logs.at(-1) ?? base).index)) logs.push(log);
   }
   try {
-    return await tryReplay(context, history, { base, logs });
+    return await tryReplay(context, timeline, { base, logs });
   } catch (error) {
     const cause = causeOf(error);
     // A replay from an earlier base would end at the same object.
@@ -119,16 +119,17 @@ async function verifyNewest(context: Context, { after, through, kept }: Task): P
 
 /** Returns undefined if the error says nothing about the objects, like a timeout. */
 function baseNeededAfter(error: unknown): Outcome["neededBase"] {
-  if ([BadObjectError, NoMomentError, OtherEffectError].some((kind) => error instanceof kind)) return "after damage";
+  if ([BadObjectError, NoPointInTimeError, OtherEffectError].some((kind) => error instanceof kind))
+    return "after damage";
   return error instanceof WrongKeyError ? "plain" : undefined;
 }
 
 /** Whether a verifier that only compares checksums may miss the fault at which a replay has failed. */
-async function escapesChecksums(archive: Archive, history: string, route: Route, error: unknown): Promise<boolean> {
+async function escapesChecksums(archive: Archive, timeline: string, route: Route, error: unknown): Promise<boolean> {
   const object = [route.base, ...route.logs].find(({ path }) => error instanceof BadObjectError && error.path === path);
   if (object === undefined) return baseNeededAfter(error) !== undefined;
   try {
-    await compareChecksum(archive, history, object);
+    await compareChecksum(archive, timeline, object);
     return true;
   } catch (checksumError) {
     return !(checksumError instanceof BadObjectError);
@@ -136,29 +137,29 @@ async function escapesChecksums(archive: Archive, history: string, route: Route,
 }
 
 /** Checks that no log is missing between two bases, and reads the oldest objects, which a rule of the bucket reaches first. */
-async function checkPast(archive: Archive, history: string, oldest: Base, newest: Base): Promise<void> {
-  await compareChecksum(archive, history, oldest);
+async function checkPast(archive: Archive, timeline: string, oldest: Base, newest: Base): Promise<void> {
+  await compareChecksum(archive, timeline, oldest);
   let end: Point = oldest;
-  for await (const log of logsOf(archive, history, oldest.index)) {
+  for await (const log of logsOf(archive, timeline, oldest.index)) {
     if (end.index >= newest.index) break;
     if (!continues(log, end.index)) continue;
-    if (end === oldest) await compareChecksum(archive, history, log);
+    if (end === oldest) await compareChecksum(archive, timeline, log);
     end = log;
   }
-  if (end.index < newest.index) throw new NoMomentError(holeText(end, undefined));
+  if (end.index < newest.index) throw new NoPointInTimeError(holeText(end, undefined));
 }
 
 /** Returns false if the object has no seal. */
 async function compareChecksum(
   archive: Archive,
-  history: string,
+  timeline: string,
   { path, index, seal }: ArchiveObject,
 ): Promise<boolean> {
   const checksum = await archive.checksum(path);
   if (checksum === seal?.checksum) return true;
   let isSealed = seal !== undefined;
   // An upload that is repeated has other bytes, and its own seal.
-  for await (const other of sealsOf(archive, history, index - 1)) {
+  for await (const other of sealsOf(archive, timeline, index - 1)) {
     if (other.index > index) break;
     if (other.path === path && other.seal.checksum === checksum) return true;
     isSealed ||= other.path === path;
@@ -167,9 +168,9 @@ async function compareChecksum(
   return false;
 }
 
-async function damageOf(archive: Archive, history: string, base: Base | undefined): Promise<string | undefined> {
+async function damageOf(archive: Archive, timeline: string, base: Base | undefined): Promise<string | undefined> {
   try {
-    return base && (await compareChecksum(archive, history, base)) ? undefined : NO_KEPT_BASE;
+    return base && (await compareChecksum(archive, timeline, base)) ? undefined : NO_KEPT_BASE;
   } catch (error) {
     if (error instanceof BadObjectError) return error.message;
     throw error;
@@ -177,18 +178,18 @@ async function damageOf(archive: Archive, history: string, base: Base | undefine
 }
 
 /** Returns false if this member lacks the key, the memory or the disk space. */
-async function tryReplay(context: Context, history: string, route: Route): Promise<boolean> {
-  const { archive, settings, replayRoom, disk, replicator } = context;
+async function tryReplay(context: Context, timeline: string, route: Route): Promise<boolean> {
+  const { archive, settings, replayBudget, disk, replicator } = context;
   const isEncrypted = [route.base, ...route.logs].some(({ path }) => path.endsWith(ENCRYPTED));
   const hasKeys = settings.identityFile !== undefined && archive.keyProblem === undefined;
-  if (replayRoom === undefined || (isEncrypted && !hasKeys)) return false;
+  if (replayBudget === undefined || (isEncrypted && !hasKeys)) return false;
   try {
-    await replayWithin(replayRoom, context, route);
+    await replayWithin(replayBudget, context, route);
     return true;
   } catch (error) {
-    if (await escapesChecksums(archive, history, route, error))
+    if (await escapesChecksums(archive, timeline, route, error))
       throw new ReplayError(messageOf(error), { cause: error });
-    if (!(error instanceof NoRoomError || ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? ""))) throw error;
+    if (!(error instanceof OverBudgetError || ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? ""))) throw error;
     replicator.log.info({ reason: messageOf(error) }, "no room to replay the archive; comparing its checksums");
     return false;
   } finally {
@@ -196,22 +197,22 @@ async function tryReplay(context: Context, history: string, route: Route): Promi
   }
 }
 
-async function replayWithin(room: ReplayRoom, context: Context, route: Route): Promise<void> {
+async function replayWithin(budget: ReplayBudget, context: Context, route: Route): Promise<void> {
   const { archive, disk, replicator, freeHeapBytes } = context;
   const { env, config, machine, backend: own } = replicator;
   const [directory, scope, ending] = [replayDirOf(config), new Scope(env), new AbortController()];
   const { signal } = ending;
   const checkHeap = (bytes: number): void => {
     signal.throwIfAborted();
-    if (bytes > freeHeapBytes() || !room.hasMemory()) throw new NoRoomError("too little memory");
+    if (bytes > freeHeapBytes() || !budget.hasMemory()) throw new OverBudgetError("too little memory");
   };
   const checkDisk = async (copies: number): Promise<void> => {
     const needed = (copies + 1) * own.inUseBytes + SPARE_BYTES;
-    if ((await room.freeBytes(memberDirOf(config))) < needed) throw new NoRoomError("too little disk space");
+    if ((await budget.freeBytes(memberDirOf(config))) < needed) throw new OverBudgetError("too little disk space");
   };
   // The archived state may be much larger than the member's own, and that may grow meanwhile.
   const watch = async (): Promise<void> => {
-    for (; !scope.hasEnded; await scope.sleep(ROOM_CHECK_MS)) await checkDisk(0).then(() => checkHeap(0));
+    for (; !scope.hasEnded; await scope.sleep(BUDGET_CHECK_MS)) await checkDisk(0).then(() => checkHeap(0));
   };
   let pauseAt = 0;
   const resume = (): void => {
@@ -232,7 +233,7 @@ async function replayWithin(room: ReplayRoom, context: Context, route: Route): P
       env.now,
     );
     const deps = { archive, disk, config, progress, signal, wallClock: env.wallClock, trial: { pause, checkHeap } };
-    await closing(await room.openBackend(`${directory}/state`), (backend) =>
+    await closing(await budget.openBackend(`${directory}/state`), (backend) =>
       replay(route, NEWEST, { backend, part: `${directory}/base` }, deps),
     );
   } finally {

@@ -9,7 +9,7 @@ import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../../../storage/is-error.ts";
 import { giveDirectory, giveFile, isRoot, type Owner, otherOwner } from "../../../platform/process/file-owner.ts";
 import { BadObjectError } from "../archive.ts";
-import { HISTORY } from "../objects.ts";
+import { TIMELINE_NAME } from "../objects.ts";
 import { MISSING, type Storage } from "./storage.ts";
 
 const PAGE_NAMES = 20_000;
@@ -85,9 +85,9 @@ export function openDirectory(root: string): Storage {
  */
 function otherWriter(root: string): Owner | undefined {
   if (!isRoot()) return undefined;
-  // A copy of an archive may have only the folders of its histories.
-  const histories = namesIn(root).filter((name) => HISTORY.test(name));
-  return otherOwner(...[PARTS, ...histories].map((name) => join(root, name)));
+  // A copy of an archive may have only the folders of its timelines.
+  const timelines = namesIn(root).filter((name) => TIMELINE_NAME.test(name));
+  return otherOwner(...[PARTS, ...timelines].map((name) => join(root, name)));
 }
 
 function removeEmptyGroups(path: string): void {

@@ -2,14 +2,14 @@ import { ApiError, Code, errors } from "../../../api/errors.ts";
 import type { CallContext } from "../../../api/rpc.ts";
 import type { Env, Timer } from "../../../platform/env.ts";
 import { MAX_TIMER_MS, parseGrpcTimeout } from "../rpc/call-rules.ts";
-import type { ConnectionRoom } from "../unread-responses.ts";
+import type { ConnectionBudget } from "../unread-responses.ts";
 import type { Exchange } from "./exchange.ts";
 
 /** A request to the gateway as services see it. */
 export class GatewayContext implements CallContext {
   readonly deadline: number | undefined;
   delayMs = 0;
-  readonly room: ConnectionRoom;
+  readonly budget: ConnectionBudget;
   /** Set for unary calls. */
   sendPart?: (part: Buffer) => Promise<void>;
   readonly #exchange: Exchange;
@@ -18,8 +18,8 @@ export class GatewayContext implements CallContext {
   readonly #cancel = (): void => this.#abort.abort(errors.canceled);
 
   /** Throws an ApiError if the timeout of the client is malformed. */
-  constructor(env: Env, exchange: Exchange, room: ConnectionRoom) {
-    this.room = room;
+  constructor(env: Env, exchange: Exchange, budget: ConnectionBudget) {
+    this.budget = budget;
     this.#exchange = exchange;
     const timeout = exchange.header("grpc-timeout") ?? "";
     const timeoutMs = parseGrpcTimeout(timeout);

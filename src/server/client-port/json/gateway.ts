@@ -74,8 +74,8 @@ export class Gateway {
     try {
       const handler = this.#handlerOf(exchange);
       cost = this.#charge(handler, exchange);
-      const room = this.#options.unread.open(exchange.peer, () => exchange.disconnect());
-      context = new GatewayContext(this.#options.env, exchange, room);
+      const budget = this.#options.unread.open(exchange.peer, () => exchange.disconnect());
+      context = new GatewayContext(this.#options.env, exchange, budget);
       if (handler.kind === "unary") {
         const body = new PacedBody(this.#options.env, this.#uploads, exchange, context);
         await this.#unary(handler, exchange, body, context, cors).finally(() => body.close());
@@ -136,7 +136,7 @@ export class Gateway {
     const headers = { ...cors, ...OK_HEADERS };
     const response = new UnaryResponse(responseName, rpc.response, {
       exchange,
-      room: context.room,
+      budget: context.budget,
       headers,
       env: this.#options.env,
     });

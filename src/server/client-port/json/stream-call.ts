@@ -98,16 +98,16 @@ export class JsonStreamCall implements ResponseStream<unknown> {
 
   send(response: unknown, restBytes = 0): void {
     if (this.#isOver) return;
-    const { room } = this.#options.context;
+    const { budget } = this.#options.context;
     const bytes = this.#handler.rpc.response.size(response);
     const beginsLine = this.#unfinished === undefined;
     const endsLine = restBytes === 0;
     const line = this.#unfinished ?? {
       parts: new JsonParts(this.#responseName),
-      whole: endsLine || bytes + restBytes > LINE_BYTES ? undefined : new UnreadText(room, bytes + restBytes),
+      whole: endsLine || bytes + restBytes > LINE_BYTES ? undefined : new UnreadText(budget, bytes + restBytes),
     };
     this.#unfinished = endsLine ? undefined : line;
-    if (line.whole !== undefined) room.reserve(!endsLine);
+    if (line.whole !== undefined) budget.reserve(!endsLine);
     this.#push(textOf(line.parts, response as Message, beginsLine, endsLine), bytes, endsLine, line.whole);
   }
 
@@ -142,7 +142,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
 
   #push(text: Iterable<string>, bytes = 0, endsLine = true, whole?: UnreadText): void {
     this.#begin(200, OK_HEADERS);
-    this.#queue.push({ text, unread: new UnreadText(this.#options.context.room, bytes), whole, endsLine });
+    this.#queue.push({ text, unread: new UnreadText(this.#options.context.budget, bytes), whole, endsLine });
     if (!this.#isSending) this.#sendQueued().catch(this.#failed);
   }
 

@@ -1,7 +1,7 @@
 import { type Codec, decode } from "../../../../proto/codec.ts";
 import { EncodedResponse } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
-import type { ConnectionRoom } from "../unread-responses.ts";
+import type { ConnectionBudget } from "../unread-responses.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonParts } from "./message-to-json.ts";
@@ -11,7 +11,7 @@ import { UnreadText } from "./unread-text.ts";
 interface Call {
   readonly env: Env;
   readonly exchange: Exchange;
-  readonly room: ConnectionRoom;
+  readonly budget: ConnectionBudget;
   readonly headers: Headers;
 }
 
@@ -49,9 +49,9 @@ export class UnaryResponse {
   }
 
   async #send(bytes: number, text: Iterable<string>): Promise<void> {
-    const { env, exchange, room, headers } = this.#call;
+    const { env, exchange, budget, headers } = this.#call;
     const lane = env.scheduler.lanes.json;
-    const unread = new UnreadText(room, bytes);
+    const unread = new UnreadText(budget, bytes);
     const chunks = unread.track(chunksOf(text));
     try {
       if (this.hasBegun) await writeChunks(exchange, chunks, lane);

@@ -1,4 +1,4 @@
-import type { ConnectionRoom } from "../unread-responses.ts";
+import type { ConnectionBudget } from "../unread-responses.ts";
 
 /** The memory for a response, its text and the copy in the socket, in multiples of the encoded size. */
 const COPIES = 3;
@@ -7,13 +7,13 @@ const CHARS_PER_BYTE = 4 / 3;
 
 /** Counts a response as unread until its text is sent. */
 export class UnreadText {
-  readonly #room: ConnectionRoom;
+  readonly #budget: ConnectionBudget;
   #bytes: number;
 
-  constructor(room: ConnectionRoom, encodedBytes: number) {
-    this.#room = room;
+  constructor(budget: ConnectionBudget, encodedBytes: number) {
+    this.#budget = budget;
     this.#bytes = COPIES * encodedBytes;
-    room.count(this.#bytes);
+    budget.count(this.#bytes);
   }
 
   /** A chunk counts as read when the caller asks for the next one. The response itself stays until `release`. */
@@ -26,6 +26,6 @@ export class UnreadText {
 
   release(bytes = this.#bytes): void {
     this.#bytes -= bytes;
-    this.#room.count(-bytes);
+    this.#budget.count(-bytes);
   }
 }

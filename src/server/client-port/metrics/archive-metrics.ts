@@ -20,7 +20,7 @@ export function addArchiveMetrics(page: MetricPage, status: () => ArchiveStatus 
   gauge("quorate_archive_encrypted", "1 if the archive is encrypted.", ({ content }) => content?.isEncrypted);
   gauge(
     "quorate_archive_restores_from_timestamp_seconds",
-    "The time since which every moment can be restored.",
+    "The time since which every point in time can be restored.",
     ({ content }) => content && content.restoresFrom / 1_000,
   );
   gauge(

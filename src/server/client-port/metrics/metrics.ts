@@ -3,7 +3,6 @@ import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { Server } from "../../member/server.ts";
 import { addArchiveMetrics, archiveNotes } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
-import { addHistoryMetrics } from "./history-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
 import { addPeerMetrics } from "./network-metrics.ts";
 import type { ReadMetrics } from "./process-metrics.ts";
@@ -13,6 +12,7 @@ import { addSettingsMetrics } from "./settings-metrics.ts";
 import { addSnapshotMetrics } from "./snapshot-metrics.ts";
 import { addStateMetrics } from "./state-metrics.ts";
 import { addDiskMetrics, addKeyMetrics, addWatchAndLeaseMetrics } from "./store-metrics.ts";
+import { addTimelineMetrics } from "./timeline-metrics.ts";
 
 export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -31,7 +31,7 @@ export function createMetrics(
   addKeyMetrics(page, server);
   addWatchAndLeaseMetrics(page, server, observer);
   addPeerMetrics(page, server);
-  addHistoryMetrics(page, server);
+  addTimelineMetrics(page, server);
   addSettingsMetrics(page, server);
   addSnapshotMetrics(page, observer);
   const archive = () => server.measure().archive;

@@ -72,7 +72,7 @@ export function isTooMuchUnread(limits: RpcLimits, unsentBytes: number, everywhe
  * The number of queued bytes below which a stream is writable. The number is lower under memory pressure, so that many
  * stalled streams do not use up the memory.
  */
-export function streamRoomBytes(limits: RpcLimits, unsentBytes: number, everywhere: number): number {
+export function streamBudgetBytes(limits: RpcLimits, unsentBytes: number, everywhere: number): number {
   const isCramped = unsentBytes > limits.connectionQueueBytes || everywhere > limits.memberQueueBytes;
   return isCramped ? Math.min(CRAMPED_QUEUE_BYTES, limits.streamQueueBytes) : limits.streamQueueBytes;
 }

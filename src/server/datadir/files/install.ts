@@ -82,7 +82,7 @@ export async function removeStaged(disk: Disk, directory: string): Promise<void>
 export interface Plan {
   readonly marker?: Mark;
   readonly aside?: readonly Move[];
-  /** Writes what must be durable before the store is in place: the log, or the history. */
+  /** Writes what must be durable before the store is in place: the log, or the timeline. */
   readonly record?: () => Promise<unknown>;
   /** The path of the staged store. */
   readonly staged: string;

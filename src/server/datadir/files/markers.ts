@@ -9,7 +9,7 @@ import { lookAtWal } from "../../../../storage/wal/wal-look.ts";
 import { hexId } from "../../../api/ids.ts";
 import { parseAs } from "../../../platform/json-shape.ts";
 import { DRILL_MARK } from "../../config/drill.ts";
-import { isSplit, type Split } from "../history/split.ts";
+import { isSplit, type Split } from "../timeline/split.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "./state-files.ts";
 
 export const MARKS = {
@@ -34,11 +34,11 @@ export const MARKS = {
 } as const;
 /** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
 const RESTORED_NOSPACE = "nospace-restored-";
-/** The id of a history follows. Promoted replicas have superseded it, so its data must not serve clients again. */
+/** The id of a timeline follows. Promoted replicas have superseded it, so its data must not serve clients again. */
 const SUPERSEDED = "superseded-";
 export type Mark = (typeof MARKS)[keyof typeof MARKS] | `${typeof RESTORED_NOSPACE | typeof SUPERSEDED}${string}`;
 
-export const supersededMark = (historyId: string): Mark => `${SUPERSEDED}${historyId}`;
+export const supersededMark = (timelineId: string): Mark => `${SUPERSEDED}${timelineId}`;
 
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];
@@ -62,8 +62,8 @@ export async function removeMark(disk: Disk, dirs: DataDirs, name: Mark): Promis
 }
 
 /** Returns the split, which an earlier call may have stored. The empty marker comes first, because it also fits on a full disk. */
-export async function markSuperseded(disk: Disk, dirs: DataDirs, historyId: string, split: Split | undefined) {
-  const name = supersededMark(historyId);
+export async function markSuperseded(disk: Disk, dirs: DataDirs, timelineId: string, split: Split | undefined) {
+  const name = supersededMark(timelineId);
   const path = `${memberDirOf(dirs)}/${name}`;
   await setMark(disk, dirs, name);
   if (split !== undefined) await replaceFile(disk, path, Buffer.from(JSON.stringify(split)));

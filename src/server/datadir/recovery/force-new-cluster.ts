@@ -19,7 +19,7 @@
  * no other member can have been the leader, and this member has its own vote in that term. The new term also makes its
  * log newer than all others in later elections.
  *
- * The cluster gets a new history id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
+ * The cluster gets a new timeline id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
  * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
  * list, they can depose it as soon as it is not the only voter.
  *
@@ -41,18 +41,18 @@ import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import type { Cluster } from "../../state/machine.ts";
 import { memberDirOf } from "../files/state-files.ts";
-import { descentText, type HistoryPoint, parseDescent } from "../history/descent.ts";
-import { type History, MAX_SUPERSEDED, writeHistoryFile } from "../history/history-file.ts";
-import { drawHistory, writeOwnHistory } from "../history/own-history.ts";
-import { entriesOf } from "../start/founding.ts";
+import { entriesOf } from "../start/initial-members.ts";
 import { askMembers, type JoinDeps } from "../start/join.ts";
 import type { MemberData } from "../start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead.ts";
+import { descentText, parseDescent, type TimelinePoint } from "../timeline/descent.ts";
+import { drawTimeline, writeOwnTimeline } from "../timeline/own-timeline.ts";
+import { MAX_SUPERSEDED, type Timeline, writeTimelineFile } from "../timeline/timeline-file.ts";
 import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
 import { MAX_RAISABLE } from "./raised-revision.ts";
 
 /**
- * With pre-vote, terms only rise with elections. Without it, a member that is cut off raises its term after each
+ * With pre-vote, terms only rise with elections. Without it, a member that is partitioned raises its term after each
  * election timeout.
  */
 export const TERM_LEAP = 1_000;
@@ -68,7 +68,7 @@ export interface ForceOrder {
   /** The former cluster must stop even if it has run all the time. */
   readonly overridesLife?: boolean | undefined;
   /** The member first completes its log from the archive, up to this entry. */
-  readonly archived?: HistoryPoint | undefined;
+  readonly archived?: TimelinePoint | undefined;
 }
 
 type ForceDeps = JoinDeps & RaiseDeps;
@@ -121,7 +121,7 @@ async function removeOthers(
         "the data of another member; quorate inspect DATA-DIR... shows which has the most recent data",
     );
   }
-  const former = opened.history.history;
+  const former = opened.timeline.history;
   const supersedes = supersededIds(config, opened, cluster, order);
   const others = cluster.members().filter(({ id, role }) => id !== memberId && !(role === "replica" && supersedes));
   const end = restored.entries.at(-1) ?? restored.before;
@@ -142,16 +142,16 @@ async function removeOthers(
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
-  // The former history may not have reached the archive yet.
+  // The former timeline may not have reached the archive yet.
   const replaces = parseDescent(former?.descent)?.replaces ?? [];
   const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
-  const drawn = drawHistory(deps.env, "forced", descent);
-  const history = supersedes ? { ...drawn, supersedes, ...lossOf(former, end.term, order) } : drawn;
+  const drawn = drawTimeline(deps.env, "forced", descent);
+  const timeline = supersedes ? { ...drawn, supersedes, ...lossOf(former, end.term, order) } : drawn;
   deps.log.warn(
     {
       "member-id": hexId(memberId),
       "cluster-id": hexId(clusterId),
-      "history-id": history.id,
+      "history-id": timeline.id,
       "removed-members": others.map(({ id }) => hexId(id)),
       "was-committed": restored.hardState.commit,
       "last-index": end.index,
@@ -160,20 +160,20 @@ async function removeOthers(
     },
     "forcing a new cluster of this member alone: all of its log counts as committed, and all others are removed for good",
   );
-  const raiseMark = raise && { ...raise, historyId: history.id, term };
+  const raiseMark = raise && { ...raise, historyId: timeline.id, term };
   await writeRaiseMark(deps.disk, config, raiseMark);
-  await writeHistoryFile(deps.disk, memberDirOf(config), { ...opened.history, forced: { history, term } });
+  await writeTimelineFile(deps.disk, memberDirOf(config), { ...opened.timeline, forced: { history: timeline, term } });
   await wal.append({ hardState, entries, mustSync: true, startsSegment });
-  await writeOwnHistory(deps.disk, config, { history });
+  await writeOwnTimeline(deps.disk, config, { history: timeline });
   const all = { ...restored, hardState, entries: concatEntries(restored.entries, entries) };
   return {
     ...opened,
     restored: all,
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
-    history: { history },
+    timeline: { history: timeline },
     raiseMark,
     isSuperseded: false,
-    isFounding: false,
+    isBootstrapping: false,
     forcedBehind: { index: end.index, term: end.term },
   };
 }
@@ -213,10 +213,10 @@ export function tornEntry(config: Config, { memberId, machine, restored }: Membe
   return undefined;
 }
 
-/** The histories whose members must stop when they meet the forced cluster. Undefined unless this is a promotion. */
+/** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a promotion. */
 function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: ForceOrder | undefined) {
-  const former = opened.history.history;
-  // The first attempt has stored its history before the torn entries.
+  const former = opened.timeline.history;
+  // The first attempt has stored its timeline before the torn entries.
   if (order === undefined) return tornEntry(config, opened) && former?.supersedes;
   // At another address, this member may be a copy in a drill, which must not take the replicas of its original.
   const isInPlace = cluster.member(opened.memberId)?.peerURLs.some((url) => config.advertisePeerUrls.includes(url));
@@ -225,8 +225,8 @@ function supersededIds(config: Config, opened: MemberData, cluster: Cluster, ord
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
 }
 
-/** See `History.lostInTerms`. Without `order`, `former` is the history of the torn first attempt. */
-function lossOf(former: History | undefined, lastTerm: number, order: ForceOrder | undefined) {
+/** See `Timeline.lostInTerms`. Without `order`, `former` is the timeline of the torn first attempt. */
+function lossOf(former: Timeline | undefined, lastTerm: number, order: ForceOrder | undefined) {
   const earlier = former?.lostInTerms;
   if (order === undefined) return earlier && { lostInTerms: earlier };
   return order.overridesLife ? undefined : { lostInTerms: [lastTerm, ...(earlier ?? [])].slice(0, MAX_SUPERSEDED) };

@@ -7,7 +7,7 @@
  * 1. force-new-cluster.ts writes the marker `raising`, and then its entries, which begin a new segment of the log.
  * 2. The member applies the former log, so that its writes keep the revisions that clients may have seen.
  * 3. It deletes the former segments.
- * 4. A promoted member records the split in its history. It raises the revision in the store, and marks that revision as compacted.
+ * 4. A promoted member records the split in its timeline. It raises the revision in the store, and marks that revision as compacted.
  * 5. It removes the marker.
  *
  * After a crash, the next start finds the marker, and repeats steps 2 to 5. Store and log fit each other after every step.
@@ -21,14 +21,14 @@ import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { MARKS, removeMark } from "../files/markers.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "../files/state-files.ts";
-import { type HistoryDeps, writeOwnHistory } from "../history/own-history.ts";
 import { lossAfterReplay } from "../start/lost-entries.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
+import { type TimelineDeps, writeOwnTimeline } from "../timeline/own-timeline.ts";
 import { applyWhole } from "./apply-whole.ts";
 import type { EntryDeaths } from "./entry-deaths.ts";
 import { raisedByClock } from "./raised-revision.ts";
 
-export interface RaiseDeps extends HistoryDeps {
+export interface RaiseDeps extends TimelineDeps {
   readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
 }
 
@@ -58,11 +58,11 @@ export async function writeRaiseMark(disk: Disk, dirs: DataDirs, mark: RaiseMark
  * Returns the marker if the cluster has been forced, and has not run since. Other markers must have no effect, because the member
  * may have peers, whose stores would then differ from its own:
  *
- * - After a crash between the marker and the entries, the member still has its former history.
+ * - After a crash between the marker and the entries, the member still has its former timeline.
  * - An earlier release ignores the marker. If it has run with this data, its election has raised the term.
  */
-export function pendingRaise({ raiseMark, history, restored }: MemberData): RaiseMark | undefined {
-  const isPending = raiseMark?.historyId === history.history?.id && raiseMark?.term === restored.hardState.term;
+export function pendingRaise({ raiseMark, timeline, restored }: MemberData): RaiseMark | undefined {
+  const isPending = raiseMark?.historyId === timeline.history?.id && raiseMark?.term === restored.hardState.term;
   return isPending ? raiseMark : undefined;
 }
 
@@ -87,7 +87,7 @@ export async function raiseRevision(
 
   const former = machine.mvcc.currentRevision;
   const revision = raisedByClock(Math.max(former, knownRevision), env.wallClock());
-  const history = await recordSplit(disk, config, data, revision);
+  const timeline = await recordSplit(disk, config, data, revision);
   machine.mvcc.skipTo(revision);
   await backend.flush();
   await removeMark(disk, config, MARKS.raising);
@@ -97,21 +97,21 @@ export async function raiseRevision(
   return {
     ...data,
     restored: { ...restored, confState, applied: index, before: { index, term }, entries, storedFrom: index + 1 },
-    history,
+    timeline,
     raiseMark: undefined,
     forcedBehind: { index, term, revision: former },
   };
 }
 
 async function recordSplit(disk: Disk, dirs: DataDirs, data: MemberData, raisedTo: number) {
-  const { history } = data.history;
-  if (history?.supersedes === undefined) return data.history;
+  const { history } = data.timeline;
+  if (history?.supersedes === undefined) return data.timeline;
   const { appliedIndex: index, appliedTerm: term, mvcc, auth } = data.machine;
   // After a crash, the store may have the raised revision already.
   const revision = history.split?.revision ?? mvcc.currentRevision;
   const split = { index, term, revision, authRevision: auth.revision, isAuthEnabled: auth.isEnabled, raisedTo };
   const record = { history: { ...history, split } };
-  await writeOwnHistory(disk, dirs, record);
+  await writeOwnTimeline(disk, dirs, record);
   return record;
 }
 

@@ -15,12 +15,12 @@ import { type EtcdData, findEtcdData } from "../etcd/etcd-data.ts";
 import { importAdvice } from "../etcd/etcd-refusal.ts";
 import { stateToOpen } from "../files/install.ts";
 import { type DataDirs, logFilesIn } from "../files/state-files.ts";
-import type { History } from "../history/history-file.ts";
-import { HISTORY_ADVICE, historyText } from "../history/history-text.ts";
-import { historyAt, readOwnHistory } from "../history/own-history.ts";
 import { lossBeforeReplay, type StoreEnd } from "../start/lost-entries.ts";
 import { membershipsOf, notOutdated, scratchCluster } from "../start/members-ahead.ts";
 import { rowsBesideKeys } from "../start/restored-machine.ts";
+import { readOwnTimeline, timelineAt } from "../timeline/own-timeline.ts";
+import type { Timeline } from "../timeline/timeline-file.ts";
+import { TIMELINE_ADVICE, timelineText } from "../timeline/timeline-text.ts";
 
 export interface InspectionDeps {
   readonly disk: Disk;
@@ -54,7 +54,7 @@ export interface Inspected extends DataDirs {
   readonly etcd?: EtcdData | undefined;
   readonly memberId?: bigint | undefined;
   readonly clusterId?: bigint | undefined;
-  readonly history?: History | undefined;
+  readonly history?: Timeline | undefined;
   readonly log?: InspectedLog | undefined;
   readonly state?: InspectedState | undefined;
   /** The members after all entries of the log. Empty if the state store cannot be read. */
@@ -100,19 +100,19 @@ async function inspectData(place: DataDirs, { disk, openStore }: InspectionDeps)
   const cluster = memberships.at(-1)?.cluster;
   const { nodeID: memberId, clusterID: clusterId } = look?.content?.metadata ?? {};
   const log = look && logOf(look);
-  const ownHistory = await readOwnHistory(disk, place);
+  const ownTimeline = await readOwnTimeline(disk, place);
   const logDamage =
     damageOfLog(look, store, place) ?? (store.end && (await lossBeforeReplay(disk, place, store.end))?.message);
   return {
     memberId,
     clusterId,
-    history: historyAt(ownHistory, log?.lastTerm ?? 0),
+    history: timelineAt(ownTimeline, log?.lastTerm ?? 0),
     log,
     state,
     members: cluster?.members() ?? [],
     voters: memberships.map(({ index, cluster }) => ({ index, ids: confStateOf(cluster.members()).voters })),
     isRemoved: memberId !== undefined && cluster?.isRemoved(memberId) === true,
-    damage: [store.damage, logDamage, ownHistory.conflict].filter((what) => what !== undefined),
+    damage: [store.damage, logDamage, ownTimeline.conflict].filter((what) => what !== undefined),
   };
 }
 
@@ -195,8 +195,8 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   }
   const clusters = new Set(inspected.flatMap(({ clusterId }) => (clusterId === undefined ? [] : [clusterId])));
   if (clusters.size > 1) return none("these are members of different clusters: inspect one cluster at a time");
-  const histories = historiesOf(inspected);
-  if (histories.length > 1) return { ...none(...histories, HISTORY_ADVICE), hasSeveralHistories: true };
+  const timelines = timelinesOf(inspected);
+  if (timelines.length > 1) return { ...none(...timelines, TIMELINE_ADVICE), hasSeveralHistories: true };
   const usable = inspected.filter(isUsable);
   const [best] = [...usable].sort((a, b) => compareLogs(b.log, a.log));
   for (const member of inspected) {
@@ -212,12 +212,12 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   }
   if (best === undefined) return none();
   const commit = Math.max(...usable.map((member) => member.log.commit));
-  // Within one history, the most recent log has all committed entries.
+  // Within one timeline, the most recent log has all committed entries.
   if (commit > best.log.lastIndex) {
     const longer = usable.find((member) => member.log.commit === commit);
     return none(
       `${longer?.dataDir} has committed entries up to ${commit}, which ${best.dataDir} lacks despite its later term. One of them ` +
-        "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one history at a time",
+        "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one timeline at a time",
     );
   }
   const hasQuorum = notOutdated(best.voters, commit).every(({ ids }) => {
@@ -227,8 +227,8 @@ export function judge(inspected: readonly Inspected[]): Judgement {
   return { best, hasQuorum, remarks };
 }
 
-/** Describes each history. Data without an id is one of its own if its member has run, but not in a history with an id. */
-function historiesOf(inspected: readonly Inspected[]): string[] {
+/** Describes each timeline. Data without an id is one of its own if its member has run, but not in a timeline with an id. */
+function timelinesOf(inspected: readonly Inspected[]): string[] {
   const hasRunIn = ({ members }: Inspected, { memberId }: Inspected): boolean =>
     members.some(({ id, clientURLs }) => id === memberId && clientURLs.length > 0);
   const named = inspected.filter(({ history }) => history !== undefined);
@@ -243,7 +243,7 @@ function historiesOf(inspected: readonly Inspected[]): string[] {
   const newestFirst = [...named, ...strangers].sort((a, b) => (b.state?.revision ?? 0) - (a.state?.revision ?? 0));
   return [...new Set(newestFirst.map(({ history }) => history?.id))].map((id) => {
     const side = newestFirst.filter(({ history }) => history?.id === id);
-    return `${side.map(({ dataDir }) => dataDir).join(", ")}: ${historyText({ history: side[0]?.history, ...side[0]?.state })}`;
+    return `${side.map(({ dataDir }) => dataDir).join(", ")}: ${timelineText({ history: side[0]?.history, ...side[0]?.state })}`;
   });
 }
 

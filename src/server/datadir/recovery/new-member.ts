@@ -4,7 +4,7 @@
  * It follows the steps of install.ts. The log is created last, with a single write. So an incomplete directory has a
  * state but no log, and no member starts with it.
  *
- * The log starts after a snapshot at the last founding entry, and the founding entries are already applied to the
+ * The log starts after a snapshot at the last bootstrap entry, and the bootstrap entries are already applied to the
  * state. If the log contained them, a member that joins later would receive the log from its first entry on, and never
  * get the content.
  */
@@ -41,9 +41,9 @@ import {
 } from "../files/install.ts";
 import { markRestoredNospace } from "../files/markers.ts";
 import { hasLog, hasStore, memberDirOf, stateFiles } from "../files/state-files.ts";
-import { writeHistoryFile } from "../history/history-file.ts";
-import { foundingOf } from "../start/founding.ts";
+import { initialStartOf } from "../start/initial-members.ts";
 import { restoreMachine } from "../start/restored-machine.ts";
+import { writeTimelineFile } from "../timeline/timeline-file.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
@@ -133,11 +133,11 @@ async function firstMissing(disk: Disk, path: string): Promise<string | undefine
 async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: Fill) {
   const { disk, openBackend, progress, signal } = deps;
   const memberDir = memberDirOf(config);
-  const { memberId, memberIds, entries } = foundingOf(config);
+  const { memberId, memberIds, entries } = initialStartOf(config);
   await removeStaged(disk, memberDir);
   const { machine, ...found } = await closing(await openBackend(stateFiles(memberDir).building), async (backend) => {
     const descent = await fill(backend);
-    if (typeof descent === "string") await writeHistoryFile(disk, memberDir, { descent });
+    if (typeof descent === "string") await writeTimelineFile(disk, memberDir, { descent });
     signal.throwIfAborted();
     await stripCluster(backend);
     if (bumpRevision !== 0) await bump(backend, bumpRevision, progress);

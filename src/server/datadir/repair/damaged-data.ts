@@ -16,8 +16,8 @@ import { ensurePlaceholder, hasPlaceholder } from "../etcd/placeholder.ts";
 import { install, nameOf, restartAfter } from "../files/install.ts";
 import { MARKS, removeMark, STAYING, setMark, UNTIL_HEALED } from "../files/markers.ts";
 import { type DataDirs, logFilesIn, type Move, memberDirOf, move, withDataLocks } from "../files/state-files.ts";
-import { HISTORY_FILE, type History, readHistoryFile, writeHistoryFile } from "../history/history-file.ts";
-import { forgetHistory, writeOwnHistory } from "../history/own-history.ts";
+import { forgetTimeline, writeOwnTimeline } from "../timeline/own-timeline.ts";
+import { readTimelineFile, TIMELINE_FILE, type Timeline, writeTimelineFile } from "../timeline/timeline-file.ts";
 
 export type RepairPlaces = Pick<Config, "dataDir" | "walDir" | "walSegmentBytes">;
 
@@ -90,7 +90,7 @@ async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boo
 export async function replaceData(
   disk: Disk,
   places: RepairPlaces,
-  known: { ids: WalMetadata; hardState: HardState | undefined; history?: History | undefined },
+  known: { ids: WalMetadata; hardState: HardState | undefined; history?: Timeline | undefined },
   point: LogPoint,
   kind: AsideKind = "damaged",
 ): Promise<readonly string[]> {
@@ -106,8 +106,8 @@ export async function replaceData(
       marker: MARKS.healing,
       aside: former.moves,
       record: async () => {
-        await former.copyHistory();
-        await (history ? writeOwnHistory(disk, places, { history }) : forgetHistory(disk, places));
+        await former.copyTimeline();
+        await (history ? writeOwnTimeline(disk, places, { history }) : forgetTimeline(disk, places));
       },
       staged: `${incoming}/${nameOf(point)}`,
       finish: async () => move(disk, ...(await movesOf(disk, newLog, places.walDir, isOfLog))),
@@ -126,7 +126,7 @@ export function setRemovedAside(disk: Disk, dirs: DataDirs): Promise<readonly st
     const former = await formerData(disk, dirs, "removed");
     await setMark(disk, dirs, MARKS.healing);
     await move(disk, ...former.moves);
-    await former.copyHistory();
+    await former.copyTimeline();
     return former.directories;
   });
 }
@@ -135,11 +135,11 @@ export function setRemovedAside(disk: Disk, dirs: DataDirs): Promise<readonly st
 async function formerData(disk: Disk, dirs: DataDirs, kind: AsideKind) {
   const memberDir = memberDirOf(dirs);
   const [forState, forLog] = [await memberAside(disk, dirs, kind), await logAside(disk, dirs, kind)];
-  const { history } = await readHistoryFile(disk, memberDir);
+  const { history } = await readTimelineFile(disk, memberDir);
   const keepsSnap = await hasPlaceholder(disk, memberDir);
   const stays = (file: string): boolean =>
     (keepsSnap && file === "snap") ||
-    (history !== undefined && file === HISTORY_FILE) ||
+    (history !== undefined && file === TIMELINE_FILE) ||
     STAYING.includes(file) ||
     file.startsWith("lock") ||
     ASIDE.test(file) ||
@@ -149,7 +149,7 @@ async function formerData(disk: Disk, dirs: DataDirs, kind: AsideKind) {
   const used = [...(state.length > 0 ? [forState] : []), ...(log.length > 0 ? [forLog] : [])];
   return {
     moves: [...log, ...state],
-    copyHistory: async () => state.length > 0 && history && (await writeHistoryFile(disk, forState, { history })),
+    copyTimeline: async () => state.length > 0 && history && (await writeTimelineFile(disk, forState, { history })),
     directories: [...new Set(used.map((path) => path.replace(/\/member(\/wal)?$/, "")))],
   };
 }

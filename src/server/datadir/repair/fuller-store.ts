@@ -25,14 +25,18 @@ export async function objectionTo(
 ): Promise<string | undefined> {
   if (own.last === undefined) return undefined;
   const sizes = `this member has ${describe(own)}, and the other one ${describe(other)}`;
-  const history = await compareHistory(own.last, other, otherRows);
+  const timeline = await compareTimeline(own.last, other, otherRows);
   const hasMoreKeys = own.keys > other.keys;
   // More revisions do not mean more data: a transaction can succeed on a member that lacks a key, and fail on one that has it.
-  if (history === "different" || hasMoreRevisions(own, other) || (history !== "same" && hasMoreRevisions(other, own))) {
+  if (
+    timeline === "different" ||
+    hasMoreRevisions(own, other) ||
+    (timeline !== "same" && hasMoreRevisions(other, own))
+  ) {
     const verdict = hasMoreKeys ? "has MORE keys" : "may have data that the other one lacks";
-    return `the two members have different histories, and this member ${verdict}: ${sizes}`;
+    return `the two members have different timelines, and this member ${verdict}: ${sizes}`;
   }
-  const mayHaveDeleted = history === "same" && other.revision > own.revision && !hasMoreRevisions(other, own);
+  const mayHaveDeleted = timeline === "same" && other.revision > own.revision && !hasMoreRevisions(other, own);
   return hasMoreKeys && own.index <= other.index && !mayHaveDeleted ? `this member has MORE keys: ${sizes}` : undefined;
 }
 
@@ -45,7 +49,7 @@ function hasMoreRevisions(a: StoreContent, b: StoreContent): boolean {
  * Looks for this member's last change in the history of `other`. This detects a smaller store whose revision has overtaken
  * this member's while it was stopped.
  */
-async function compareHistory([place, row]: Rows[number], other: StoreContent, otherRows: RowSource) {
+async function compareTimeline([place, row]: Rows[number], other: StoreContent, otherRows: RowSource) {
   const revision = mainOf(place);
   if (revision > other.revision || revision <= other.compactRevision) return "unknown";
   const [found] = await otherRows.range("key", place, successor(place), 1);

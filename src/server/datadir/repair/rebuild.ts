@@ -25,8 +25,8 @@ export interface StateSource {
   identify(): Promise<{ readonly clusterId: bigint; readonly memberId: bigint }>;
   /** Commits a new entry. Every state from the returned index on contains it. */
   commit(): Promise<number>;
-  /** Returns the member's state (store-file.ts), followed by its SHA-256. A member of another history refuses. */
-  fetch(history: string | undefined): AsyncIterable<Uint8Array>;
+  /** Returns the member's state (store-file.ts), followed by its SHA-256. A member of another timeline refuses. */
+  fetch(timeline: string | undefined): AsyncIterable<Uint8Array>;
 }
 
 /** `signal` cancels the rebuild, which then rejects with its reason. It is ignored while the new state is put in place. */
@@ -105,7 +105,7 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
   const { part, building } = stateFiles(directory);
   const goOn = (): void => signal.throwIfAborted();
   const build = async (file: DiskFile, backend: Backend): Promise<LogPoint> => {
-    await saveStore(new ChunkReader(verified(source.fetch(repair.history.history?.id)), goOn), backend, file);
+    await saveStore(new ChunkReader(verified(source.fetch(repair.timeline.history?.id)), goOn), backend, file);
     const bolt = await openBolt(file);
     const { index, term } = await pointOfFile(bolt);
     const misfit = index < floor ? "its state is outdated; try again" : await repair.misfitOf(bolt, { index, term });

@@ -33,9 +33,9 @@ import { storedPoint } from "../../state/open-machine.ts";
 import { install, nameOf, restartAfter, settleState } from "../files/install.ts";
 import { hasMark, MARKS, settleDamagedLog } from "../files/markers.ts";
 import { hasStore, memberDirOf, move, stateFiles } from "../files/state-files.ts";
-import type { History, HistoryRecord } from "../history/history-file.ts";
-import { readOwnHistory, refuseForeignLog } from "../history/own-history.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../start/restored-machine.ts";
+import { readOwnTimeline, refuseForeignLog } from "../timeline/own-timeline.ts";
+import type { Timeline, TimelineRecord } from "../timeline/timeline-file.ts";
 import { incomingDirOf, logAside, memberAside, type RepairPlaces, replaceData } from "./damaged-data.ts";
 import { contentOf, objectionTo, type StoreContent } from "./fuller-store.ts";
 import { contains, misfitOf } from "./kept-log.ts";
@@ -49,8 +49,8 @@ export interface RepairDeps {
   /** Opens the member's own store, if possible also with lost rows. Undefined if there is none. */
   readonly openStore: (path: string) => Promise<Backend | undefined>;
   readonly signal: AbortSignal;
-  /** Only the ids are kept, and all else is replaced by a state of this history. The former data moves to `removed-N`. */
-  readonly newHistory?: History | undefined;
+  /** Only the ids are kept, and all else is replaced by a state of this timeline. The former data moves to `removed-N`. */
+  readonly newTimeline?: Timeline | undefined;
 }
 
 export interface Installed {
@@ -64,9 +64,9 @@ export interface Installed {
 export class Repair {
   /** What the member still knows about itself. */
   ids: WalMetadata | undefined;
-  history: HistoryRecord = {};
-  /** For data without a history id: the history of the state that replaces store and log. */
-  donorHistory: History | undefined;
+  timeline: TimelineRecord = {};
+  /** For data without a timeline id: the timeline of the state that replaces store and log. */
+  donorTimeline: Timeline | undefined;
   members: readonly MemberRecord[] = [];
   hardState: HardState | undefined;
   /** Undefined if it is missing or cannot be opened. */
@@ -110,12 +110,12 @@ export class Repair {
     const log = look?.damage === undefined ? look?.content : undefined;
     ({ metadata: this.ids, hardState: this.hardState } = log ?? (await knownOfWal(disk, walDir)));
     await refuseForeignLog(disk, places);
-    if (this.#deps.newHistory !== undefined) {
-      this.history = { history: this.#deps.newHistory };
+    if (this.#deps.newTimeline !== undefined) {
+      this.timeline = { history: this.#deps.newTimeline };
       this.hardState = undefined;
       return;
     }
-    this.history = await readOwnHistory(disk, places);
+    this.timeline = await readOwnTimeline(disk, places);
     if (log !== undefined) await settleState(disk, places, { segmentBytes });
     await this.#openStore();
     if ((await hasMark(disk, places, MARKS.healing)) || (await hasMark(disk, places, MARKS.lostEntries))) return;
@@ -244,9 +244,9 @@ export class Repair {
   async install(point: LogPoint, storeAside?: string): Promise<Installed> {
     await this.close();
     if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point, storeAside);
-    const history = this.history.history ?? this.donorHistory;
-    const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history };
-    const kind = this.#deps.newHistory ? "removed" : "damaged";
+    const timeline = this.timeline.history ?? this.donorTimeline;
+    const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history: timeline };
+    const kind = this.#deps.newTimeline ? "removed" : "damaged";
     return { startsAnew: true, aside: await replaceData(this.#deps.disk, this.#places, known, point, kind) };
   }
 

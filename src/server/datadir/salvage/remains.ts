@@ -19,9 +19,9 @@ import { storedPoint } from "../../state/open-machine.ts";
 import { stateToSalvage } from "../files/install.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, memberDirOf } from "../files/state-files.ts";
-import { readOwnHistory } from "../history/own-history.ts";
 import { RestoreError } from "../recovery/new-member.ts";
 import { LEAST_RAISE } from "../recovery/raised-revision.ts";
+import { readOwnTimeline } from "../timeline/own-timeline.ts";
 
 export interface SalvageDeps {
   readonly sourceDisk: Disk;
@@ -72,8 +72,8 @@ export function indexLimit(): (indexBytes: number) => void {
 /** Rejects with RestoreError if no state can be read. */
 export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promise<Remains> {
   const { sourceDisk: disk } = deps;
-  const hasOtherHistory = (await readOwnHistory(disk, source)).conflict !== undefined;
-  const log = hasOtherHistory
+  const hasOtherTimeline = (await readOwnTimeline(disk, source)).conflict !== undefined;
+  const log = hasOtherTimeline
     ? LogRemains.none(disk)
     : await LogRemains.survey(disk, source.walDir, counting("checking the log", deps));
   const hasMarker = (name: (typeof MARKS)[keyof typeof MARKS]) => hasMark(disk, source, name);
@@ -92,9 +92,9 @@ export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promis
         "that can replace the store. Use another member's data or a backup. If the log is elsewhere, set --source-wal-dir",
     );
   }
-  if (hasOtherHistory) {
+  if (hasOtherTimeline) {
     damage.push(
-      `${source.walDir}: the log is from another history, and is not used. If the member's own log is elsewhere, set --source-wal-dir`,
+      `${source.walDir}: the log is from another timeline, and is not used. If the member's own log is elsewhere, set --source-wal-dir`,
     );
   } else if (!log.exists) damage.push(`${source.walDir}: there is no log. If it is elsewhere, set --source-wal-dir`);
   else if (isForeign) damage.push(`${source.walDir}: the log does not belong to the state store, and is not used`);

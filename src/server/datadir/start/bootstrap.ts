@@ -23,9 +23,9 @@ import {
   releaseAll,
   stateFiles,
 } from "../files/state-files.ts";
-import { forgetHistory, type HistoryDeps, openHistory, readOwnHistory } from "../history/own-history.ts";
 import { readRaiseMark } from "../recovery/forced-raise.ts";
-import type { FirstStart } from "./founding.ts";
+import { forgetTimeline, openTimeline, readOwnTimeline, type TimelineDeps } from "../timeline/own-timeline.ts";
+import type { FirstStart } from "./initial-members.ts";
 import { lossBeforeReplay } from "./lost-entries.ts";
 import type { MemberData } from "./member-data.ts";
 import { membersAfter } from "./members-ahead.ts";
@@ -35,7 +35,7 @@ import { restoreMachine } from "./restored-machine.ts";
 /** Progress is logged after this many bytes, which take about two seconds to read. */
 const PROGRESS_LOG_BYTES = 256 << 20;
 
-export interface BootDeps extends HistoryDeps {
+export interface BootDeps extends TimelineDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
   readonly onWalSync?: WalOptions["onSync"];
   readonly onWalWrite?: WalOptions["onWrite"];
@@ -72,7 +72,7 @@ const blocked = (obstacle: Obstacle): Opening => ({ kind: "blocked", obstacle })
  */
 export async function bootstrap(config: Config, deps: BootDeps, source: Source = {}): Promise<Opening> {
   const { disk, log } = deps;
-  // An empty disk must stay empty until the member is allowed to found or enter a cluster.
+  // An empty disk must stay empty until the member is allowed to bootstrap or enter a cluster.
   if (source.start === undefined && !(await hasLog(disk, config)) && !(await hasStore(disk, config)))
     return { kind: "empty" };
   const held: Held = { locks: new Map() };
@@ -132,7 +132,7 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
     if (machine.appliedIndex > 0) return blocked({ kind: "lostLog", appliedIndex: machine.appliedIndex });
     if (start === undefined) return { kind: "empty" };
     await createAndLock(disk, config.walDir, locks);
-    await forgetHistory(disk, config);
+    await forgetTimeline(disk, config);
   }
   const opened =
     (await openLog(config, deps, machine)) ??
@@ -145,14 +145,14 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
   const { hardState, entries } = opened.restored;
   const committed = confChangesIn(entries).filter(({ index }) => index <= hardState.commit);
   const raiseMark = await readRaiseMark(disk, config);
-  const history = await openHistory(deps, config, { memberId, machine, restored: opened.restored });
+  const timeline = await openTimeline(deps, config, { memberId, machine, restored: opened.restored });
   const data: MemberData = {
     ...opened,
     memberId,
     clusterId,
     backend: held.backend,
     machine,
-    isFounding: isFounding(opened.restored),
+    isBootstrapping: isBootstrapping(opened.restored),
     ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, committed, config.maxLearners) },
     forcedBehind: undefined,
     uncommitted:
@@ -160,8 +160,8 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
         ? undefined
         : { revision: uncommittedRevision, lastIndex: opened.wal.lastIndex },
     raiseMark,
-    history,
-    isSuperseded: history.history !== undefined && (await hasMark(disk, config, supersededMark(history.history.id))),
+    timeline,
+    isSuperseded: timeline.history !== undefined && (await hasMark(disk, config, supersededMark(timeline.history.id))),
     nospaceNote: await openNospaceNote(disk, memberDir),
     unlock: () => releaseAll(locks),
   };
@@ -172,7 +172,7 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
 /** Checks that the store and the log belong together. The caller holds the locks, so no other process is changing them. */
 async function findMismatch(disk: Disk, config: Config, isLogThere: boolean): Promise<Obstacle | undefined> {
   if (isLogThere) {
-    const { conflict } = await readOwnHistory(disk, config);
+    const { conflict } = await readOwnTimeline(disk, config);
     return conflict === undefined ? undefined : { kind: "foreignLog", reason: conflict };
   }
   const names = await disk.list(memberDirOf(config));
@@ -222,9 +222,9 @@ async function openLog(config: Config, deps: BootDeps, machine: StateMachine): P
 async function createLog(config: Config, deps: BootDeps, start: FirstStart): Promise<OpenedLog> {
   const metadata = { nodeID: start.memberId, clusterID: start.clusterId };
   const { entries } = start;
-  const isFounder = entries.length > 0;
-  const hardState = { term: isFounder ? 1 : 0, vote: 0n, commit: entries.length };
-  const batch = { hardState: isFounder ? hardState : undefined, entries, mustSync: true };
+  const isInitialMember = entries.length > 0;
+  const hardState = { term: isInitialMember ? 1 : 0, vote: 0n, commit: entries.length };
+  const batch = { hardState: isInitialMember ? hardState : undefined, entries, mustSync: true };
   const wal = await createWal(deps.disk, config.walDir, metadata, batch, walOptionsOf(config, deps));
   const before = { index: 0, term: 0 };
   const confState = { voters: [], learners: [] };
@@ -232,8 +232,8 @@ async function createLog(config: Config, deps: BootDeps, start: FirstStart): Pro
   return { wal, restored, joined: start.joined };
 }
 
-/** Only the founding entries have term 1, because no leader is elected in this term. */
-function isFounding({ before, entries }: Restored): boolean {
+/** Only the bootstrap entries have term 1, because no leader is elected in this term. */
+function isBootstrapping({ before, entries }: Restored): boolean {
   const isEmpty = before.index === 0 && entries.length === 0;
   return !isEmpty && before.term <= 1 && (entries.at(-1)?.term ?? 1) === 1;
 }

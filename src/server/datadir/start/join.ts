@@ -8,11 +8,11 @@ import { type StateName, stateInText } from "../../../platform/member-state.ts";
 import { formatUrl, parseAddress } from "../../../platform/network/address.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { HISTORY_HEADER } from "../../peer/history-claim.ts";
+import { TIMELINE_HEADER } from "../../peer/timeline-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../peer/transport.ts";
 import { oldEtcdAmong, oldEtcdRefusal, type PeerVersions, parseVersions } from "../etcd/old-etcd.ts";
 import { HEAL_ADVICE, LostDataError } from "../repair/damaged-data.ts";
-import type { FirstStart } from "./founding.ts";
+import type { FirstStart } from "./initial-members.ts";
 
 export interface ResolveDeps {
   readonly log: Logger;
@@ -32,7 +32,7 @@ const INCOMPATIBLE = "incompatible with current running cluster";
 export interface Found {
   readonly clusterId: bigint;
   readonly members: readonly MemberRecord[];
-  /** See src/server/peer/history-claim.ts. */
+  /** See src/server/peer/timeline-claim.ts. */
   readonly claim: string | undefined;
   /** For a member that was added: its id if the list has the members of --initial-cluster, or else the difference. */
   readonly assigned?: bigint | string | undefined;
@@ -84,7 +84,7 @@ export function parseMembersResponse({ status, headers, body }: PeerResponse): F
   if (status !== 200 || typeof clusterId !== "string" || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
     throw new StoredJsonError(`an answer of status ${status} and cluster ID ${clusterId}`);
   }
-  const claim = headers[HISTORY_HEADER]?.toString();
+  const claim = headers[TIMELINE_HEADER]?.toString();
   return { claim, clusterId: BigInt(`0x${clusterId}`), members: parseMembersJson(body.toString("utf8")) };
 }
 
@@ -140,10 +140,10 @@ export function refuseLostDisk(config: Config, members: readonly MemberRecord[],
 
 /**
  * Throws if a running cluster has removed this member, or waits for a new member at its address. With --initial-cluster-state
- * new, this member would found a cluster that no other member joins. Members publish their client URLs only after the founding entries
+ * new, this member would bootstrap a cluster that no other member joins. Members publish their client URLs only after the bootstrap entries
  * are applied, so one with client URLs shows that the list is complete.
  */
-export function refuseFoundedCluster(config: Config, { clusterId, members }: Found, own: FirstStart): void {
+export function refuseBootstrappedCluster(config: Config, { clusterId, members }: Found, own: FirstStart): void {
   if (!members.some(hasRun) || members.some(({ id }) => id === own.memberId)) return;
   const isAwaited = members.some(
     (each) => !hasRun(each) && each.peerURLs.some((url) => config.advertisePeerUrls.includes(url)),
@@ -184,8 +184,8 @@ export async function refuseOtherVersions({ etcdVersion }: Config, start: FirstS
   );
 }
 
-/** Throws if one of the other founders that already run is an old etcd. Only members of Quorate claim a history. */
-export async function refuseOldFounders(lists: readonly (Found & { readonly url: string })[], deps: JoinDeps) {
+/** Throws if one of the other initial members that already run is an old etcd. Only members of Quorate claim a timeline. */
+export async function refuseOldInitialMembers(lists: readonly (Found & { readonly url: string })[], deps: JoinDeps) {
   const etcds = lists
     .filter(({ claim }) => claim === undefined)
     .flatMap(({ url, members }) => members.filter(({ peerURLs }) => peerURLs.includes(url)));

@@ -4,12 +4,12 @@ import type { MemberRecord } from "../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../storage/wal/wal.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import type { NospaceNote } from "../files/markers.ts";
-import type { HistoryRecord } from "../history/history-file.ts";
+import type { TimelineRecord } from "../timeline/timeline-file.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
 
 /** The content of the marker `raising` (../recovery/forced-raise.ts). */
 export interface RaiseMark {
-  /** The history and the first term of the forced cluster. */
+  /** The timeline and the first term of the forced cluster. */
   readonly historyId: string;
   readonly term: number;
   /** The index of the last entry of the former cluster. */
@@ -32,10 +32,10 @@ export interface MemberData {
    */
   readonly joined: readonly MemberRecord[];
   /**
-   * Whether the log contains only the entries that founded the cluster. The cluster is then new, or this member lost
+   * Whether the log contains only the entries that bootstrapped the cluster. The cluster is then new, or this member lost
    * its disk.
    */
-  readonly isFounding: boolean;
+  readonly isBootstrapping: boolean;
   /** A peer lists a member that this log has never had. This member does not campaign until a leader has sent it entries. */
   readonly isBehind?: boolean;
   /** The membership according to the log found at the start. The log may be ahead of the applied state. */
@@ -45,8 +45,8 @@ export interface MemberData {
   /** The segments had this revision beyond the table. The log had to write it again by its last entry (lost-entries.ts). */
   readonly uncommitted?: { readonly revision: number; readonly lastIndex: number } | undefined;
   readonly raiseMark: RaiseMark | undefined;
-  readonly history: HistoryRecord;
-  /** The member has met the promoted replicas of this history. */
+  readonly timeline: TimelineRecord;
+  /** The member has met the promoted replicas of this timeline. */
   readonly isSuperseded: boolean;
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */

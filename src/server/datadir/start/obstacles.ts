@@ -30,7 +30,7 @@ export type Obstacle =
   | { readonly kind: "tornForce"; readonly index: number }
   /** The data is that of an etcd, or only looks so because the placeholder is damaged. */
   | { readonly kind: "etcdData"; readonly reason: string; readonly mayBeOwn?: boolean }
-  /** Store and log have different histories; this member cannot run the version of the cluster. */
+  /** Store and log have different timelines; this member cannot run the version of the cluster. */
   | { readonly kind: "foreignLog" | "otherVersion"; readonly reason: string };
 
 /** Only reads, and takes no lock. */

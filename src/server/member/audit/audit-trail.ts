@@ -101,7 +101,7 @@ export class AuditTrail implements Part {
     const origin = found?.awaited === requestId ? found : undefined;
     if (origin !== undefined) this.forget(origin);
     if (command === undefined) {
-      // The entries of term 1 found the cluster.
+      // The entries of term 1 bootstrap the cluster.
       const isChange = outcome.confChange !== undefined && result.kind !== "error" && entry.term > 1;
       if (isChange) this.#writeMembership(origin, outcome, entry);
     } else if (origin !== undefined) {

@@ -12,7 +12,7 @@ import type { Replicator } from "../../replication/replicator.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
-import type { HistoryKeeper } from "../lifecycle/history/history-keeper.ts";
+import type { TimelineKeeper } from "../lifecycle/timeline/timeline-keeper.ts";
 import { publish } from "../publishing.ts";
 import { ServiceCheck } from "../service/service-check.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
@@ -33,7 +33,7 @@ export class ClusterKeeper implements Part {
   readonly version: ClusterVersion;
   readonly departure: Departure;
   readonly service: ServiceCheck;
-  readonly history: HistoryKeeper;
+  readonly timeline: TimelineKeeper;
   readonly #replicator: Replicator;
   readonly #data: MemberData;
   readonly #lostDiskCheck: LostDiskCheck;
@@ -49,7 +49,7 @@ export class ClusterKeeper implements Part {
     replicator: Replicator,
     data: MemberData,
     lostDiskCheck: LostDiskCheck,
-    history: HistoryKeeper,
+    timeline: TimelineKeeper,
     rootSetup: RootSetup | undefined,
     onRemoved: () => void,
     isCorrupt: () => boolean,
@@ -60,7 +60,7 @@ export class ClusterKeeper implements Part {
     const common = { env, scope: replicator.scope, log, memberId, cluster, raft, transport, softState };
     this.#replicator = replicator;
     this.#data = data;
-    this.history = history;
+    this.timeline = timeline;
     this.#lostDiskCheck = lostDiskCheck;
     this.#rootSetup = rootSetup;
     const rankOf = (id: bigint): number => this.priorities.rankOf(id);
@@ -112,7 +112,7 @@ export class ClusterKeeper implements Part {
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
     this.#lostDiskCheck.start();
     if (config.initialElectionTickAdvance) advanceFirstElection(this.#replicator);
-    const published = publish(this.#replicator, this.#lostDiskCheck, this.departure, this.history, this.#rootSetup);
+    const published = publish(this.#replicator, this.#lostDiskCheck, this.departure, this.timeline, this.#rootSetup);
     // The error is for callers that await `ready`.
     this.ready.then(
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),

@@ -5,23 +5,23 @@ import { hexId } from "../../../api/ids.ts";
 import type { StateName } from "../../../platform/member-state.ts";
 import { durationText } from "../../../platform/metrics/slow-steps.ts";
 import { MARKS, markSuperseded, setMark } from "../../datadir/files/markers.ts";
-import type { Split } from "../../datadir/history/split.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { ForceOrder } from "../../datadir/recovery/force-new-cluster.ts";
 import { isDamage, LostDataError } from "../../datadir/repair/damaged-data.ts";
 import { bootstrap, type Opening, type Source } from "../../datadir/start/bootstrap.ts";
 import { lossAfterReplay } from "../../datadir/start/lost-entries.ts";
 import { type MemberData, release } from "../../datadir/start/member-data.ts";
+import type { Split } from "../../datadir/timeline/split.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
 import type { Follow, Retire } from "./decisions/actions.ts";
-import type { SuccessorCheck } from "./history/successor-check.ts";
 import type { AttachedPorts, LoopDeps } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
 import { urlsAtAllSites } from "./survey.ts";
+import type { SuccessorCheck } from "./timeline/successor-check.ts";
 
 const SLOW_SYNC_MS = 1_000;
 /** A disk that hangs must not keep a damaged member running, nor one that stops. All acknowledged writes are synced already. */
@@ -160,15 +160,15 @@ export class Incarnation {
     let data: MemberData = { ...opened, isBehind };
     if (isBehind) {
       const advice =
-        "if no leader appears, run `quorate doctor`. After you have chosen this history, restart this member";
+        "if no leader appears, run `quorate doctor`. After you have chosen this timeline, restart this member";
       log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
     }
     if (this.heals && data.machine.cluster.members().length > 1 && urlsAtAllSites(config).length === 0) {
       log.warn(
         { advice: `list all members there${config.join ? "" : ", and set --initial-cluster-state=existing"}` },
         config.join
-          ? "--join names no other member, so this member would found a new cluster on an empty disk if no member reaches it"
-          : "--initial-cluster names no other member, so this member cannot heal, and would found a new cluster on an empty disk",
+          ? "--join names no other member, so this member would bootstrap a new cluster on an empty disk if no member reaches it"
+          : "--initial-cluster names no other member, so this member cannot heal, and would bootstrap a new cluster on an empty disk",
       );
     }
     data = (await onOpened?.(data)) ?? data;
@@ -190,8 +190,8 @@ export class Incarnation {
       retirement: () => this.#retirement,
       onFatal: this.#fail,
       onReplaced: () => this.#restart({ why: "from a database snapshot" }),
-      stopIfOutdated: (overview, historyId) => {
-        if (!successorCheck?.isFoundOutdated(overview, historyId)) return;
+      stopIfOutdated: (overview, timelineId) => {
+        if (!successorCheck?.isFoundOutdated(overview, timelineId)) return;
         this.#restart({ why: "to wait, because a restore has replaced its data", isOutdated: true });
         throw new Error("a restore has replaced the data of this member");
       },
@@ -251,13 +251,13 @@ export class Incarnation {
     });
   }
 
-  /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is cut off. */
+  /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is partitioned. */
   #retire(data: MemberData, { reason, split }: Retire): void {
     const { disk, config, log, state } = this.#deps;
-    const historyId = this.autopilot?.view().historyId ?? data.history.history?.id;
-    if (this.member === undefined || historyId === undefined || state.name === "withdrawn") return;
+    const timelineId = this.autopilot?.view().historyId ?? data.timeline.history?.id;
+    if (this.member === undefined || timelineId === undefined || state.name === "withdrawn") return;
     const withdrawing = this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
-    this.#retiring ??= markSuperseded(disk, config, historyId, split).catch((error: unknown) => {
+    this.#retiring ??= markSuperseded(disk, config, timelineId, split).catch((error: unknown) => {
       const advice = "do not start it again with this data";
       log.error({ error: String(error), advice }, "could not mark the data of this member as superseded");
       return split;

@@ -7,22 +7,22 @@ import type { Config } from "../../config/config.ts";
 import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
-import type { History } from "../../datadir/history/history-file.ts";
 import { tornEntry } from "../../datadir/recovery/force-new-cluster.ts";
 import { pendingRaise } from "../../datadir/recovery/forced-raise.ts";
 import { isDamage } from "../../datadir/repair/damaged-data.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
+import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 
 /** What the data says about its member, as far as it can be read. */
 export interface Identity {
   readonly ids?: WalMetadata | undefined;
   readonly historyId?: string | undefined;
-  /** The history, if it supersedes others. */
-  readonly promotion?: History | undefined;
+  /** The timeline, if it supersedes others. */
+  readonly promotion?: Timeline | undefined;
   readonly members?: readonly MemberRecord[];
-  /** The member has run, but its data is older than history ids. */
+  /** The member has run, but its data is older than timeline ids. */
   readonly isUnnamed?: boolean;
 }
 
@@ -66,7 +66,7 @@ export type Finding =
   /** Only an incarnation finds this. `wasRunning` is false if the removal happened before its start. */
   | (Identity & { readonly kind: "removed"; readonly wasRunning: boolean });
 
-/** Whether the member must get data from its peers, or found a cluster. */
+/** Whether the member must get data from its peers, or bootstrap a cluster. */
 export function needsData({ kind }: Finding): boolean {
   return kind === "empty" || kind === "damaged" || kind === "removed";
 }
@@ -108,8 +108,8 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
   const finding: Intact = {
     kind: "intact",
     ids: data.wal.metadata,
-    historyId: data.history.history?.id,
-    promotion: data.history.history?.supersedes && data.history.history,
+    historyId: data.timeline.history?.id,
+    promotion: data.timeline.history?.supersedes && data.timeline.history,
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
     latestMembers: latest.members(),

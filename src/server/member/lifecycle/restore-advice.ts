@@ -2,14 +2,14 @@
 import { resolve } from "node:path";
 import { messageOf } from "../../../../storage/is-error.ts";
 import { timeText } from "../../archive/catalog.ts";
-import { historyIdOf } from "../../archive/objects.ts";
+import { timelineIdOf } from "../../archive/objects.ts";
 import { readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { isLogApart, quoted } from "../../datadir/etcd/etcd-refusal.ts";
 import { stateToSalvage } from "../../datadir/files/install.ts";
 import { logFilesIn } from "../../datadir/files/state-files.ts";
-import { readOwnHistory } from "../../datadir/history/own-history.ts";
 import { askMembers } from "../../datadir/start/join.ts";
+import { readOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import type { Host } from "./host.ts";
 import { ASK_MS, urlsAtAllSites } from "./survey.ts";
@@ -103,8 +103,8 @@ async function archiveAdvice(config: Config, { archive, disk, env }: Host): Prom
   try {
     const timeout = new Error(`no answer within ${ARCHIVE_MS} ms`);
     const { tips } = await withTimeout(env, readOverview(archive), ARCHIVE_MS, timeout);
-    const { history } = await readOwnHistory(disk, config);
-    const end = tips.find((tip) => history === undefined || historyIdOf(tip.history) === history.id)?.end;
+    const { history } = await readOwnTimeline(disk, config);
+    const end = tips.find((tip) => history === undefined || timelineIdOf(tip.history) === history.id)?.end;
     if (end === undefined) return [];
     return [
       `The archive has this data up to revision ${end.revision}, of ${timeText(end.time)}. If \`command\` reports an earlier ` +

@@ -6,24 +6,23 @@ import { CurrentState, type StateName, stateText } from "../../../platform/membe
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../../platform/version.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { refuseUnprotectedFounding } from "../../config/protection.ts";
+import { refuseUnprotectedBootstrap } from "../../config/protection.ts";
 import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
 import { MARKS, setMark } from "../../datadir/files/markers.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
-import type { History } from "../../datadir/history/history-file.ts";
 import { type ForceOrder, forceNewCluster } from "../../datadir/recovery/force-new-cluster.ts";
 import { setRemovedAside } from "../../datadir/repair/damaged-data.ts";
 import type { Source } from "../../datadir/start/bootstrap.ts";
-import { refuseOldFounders, refuseOtherVersions } from "../../datadir/start/join.ts";
+import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { release } from "../../datadir/start/member-data.ts";
-import { JOIN_PATH } from "../../peer/history-claim.ts";
+import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
+import { JOIN_PATH } from "../../peer/timeline-claim.ts";
 import type { Member } from "../member.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
 import { Healing } from "./healing/healing.ts";
-import { SuccessorCheck } from "./history/successor-check.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
@@ -33,6 +32,7 @@ import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
 import { appendArchived } from "./sites/archived-writes.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
+import { SuccessorCheck } from "./timeline/successor-check.ts";
 import { Waiting } from "./waiting.ts";
 
 /** The time for running client calls when the member stops, and when it restarts within its process. */
@@ -201,9 +201,9 @@ export class MemberRunner {
     return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
   }
 
-  readonly #salvage = async (cause: string, isRequested = false, newHistory?: History): Promise<Inspection> => {
+  readonly #salvage = async (cause: string, isRequested = false, newTimeline?: Timeline): Promise<Inspection> => {
     const { surveyor, waiting } = this.#current;
-    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested, newHistory });
+    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested, newTimeline });
     return { finding: await this.#healing.open() };
   };
 
@@ -250,10 +250,11 @@ export class MemberRunner {
       case "reopen":
         await this.#wait(this.#state.name === "removed" ? "removed" : "waiting", action.reason);
         return await this.#closeData();
-      case "found":
-        refuseUnprotectedFounding(config.protectionGaps);
-        if (config.join) log.info({ founders: config.join.founders }, "all founders are empty: founding the cluster");
-        else await refuseOldFounders(situation.survey.lists, this.#deps);
+      case "bootstrap":
+        refuseUnprotectedBootstrap(config.protectionGaps);
+        if (config.join)
+          log.info({ founders: config.join.founders }, "all initial members are empty: bootstrapping the cluster");
+        else await refuseOldInitialMembers(situation.survey.lists, this.#deps);
         return await this.#create({ start: action.start });
       case "enter":
         await refuseOtherVersions(config, action.start, this.#deps);
@@ -265,7 +266,7 @@ export class MemberRunner {
       }
       case "discover": {
         // A member can register only once.
-        if (config.discovery?.kind === "registry") refuseUnprotectedFounding(config.protectionGaps);
+        if (config.discovery?.kind === "registry") refuseUnprotectedBootstrap(config.protectionGaps);
         const found = await must(discover, "the host can search")(config, this.#stopping.signal);
         return this.#configure({ ...found, isDiscovered: true });
       }
@@ -318,7 +319,7 @@ export class MemberRunner {
     }
     await this.#open(source);
     const data = this.#inspection?.data;
-    const isNew = source.start !== undefined && data !== undefined && data.history.history === undefined;
+    const isNew = source.start !== undefined && data !== undefined && data.timeline.history === undefined;
     this.#isOriginal ||= isNew;
   }
 
@@ -395,13 +396,13 @@ export class MemberRunner {
     await this.#closeData();
   }
 
-  /** A restore takes long, and other founders may get their disks back meanwhile. So the decision must still hold at its end. */
+  /** A restore takes long, and other initial members may get their disks back meanwhile. So the decision must still hold at its end. */
   async #restore(archived: ArchivedCluster, finding: Finding): Promise<void> {
     const confirm = async (): Promise<void> => {
       const { join, ...rest } = await this.#survey(finding);
       const [returned] = runningMembers(join?.answers);
       if (returned !== undefined) throw new Error(`${returned.name} has returned with its data`);
-      // The others do not read the archive while this founder restores it.
+      // The others do not read the archive while this initial member restores it.
       const own = join && ({ ...join.own, phase: "empty", archived: undefined } as const);
       const action = decide({ ...rest, join: own && { ...join, own } });
       if (action.kind !== "restore")
@@ -475,6 +476,6 @@ function warnOfOtherClusters({ finding: { ids, historyId }, join }: Situation, l
   const advice = "to join that cluster, move the data of this member away";
   for (const { name, urls, view } of runningMembers(join?.answers)) {
     if (isSameCluster(view, own) || !isAt({ urls }, join?.own.founders ?? [])) continue;
-    log.error({ name, urls, advice }, "a member of --join has another cluster or history than this one");
+    log.error({ name, urls, advice }, "a member of --join has another cluster or timeline than this one");
   }
 }

@@ -6,11 +6,11 @@ import { hexId } from "../../../api/ids.ts";
 import type { Config } from "../../config/config.ts";
 import { askMembers, assignedId, type Found, resolvedUrls } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
-import { mayExchange, UNNAMED } from "../../peer/history-claim.ts";
 import { answerIn, outcomeOf } from "../../peer/question.ts";
-import { HISTORY, type Report } from "./history/report.ts";
+import { mayExchange, UNNAMED } from "../../peer/timeline-claim.ts";
 import type { LoopDeps } from "./host.ts";
 import type { Finding, Identity, Inspection } from "./inspect.ts";
+import { type Report, TIMELINE } from "./timeline/report.ts";
 
 /** A member with intact data does not wait long, because some peers may be down. One that was added cannot start without an answer. */
 export const ASK_MS = { intact: 1_000, added: 10_000, other: 2_000 };
@@ -44,24 +44,24 @@ export const NO_SURVEY: Survey = { lists: [], failures: [], quietRounds: 0, isPe
 export const knowsNoPeer = ({ lists, failures }: Survey): boolean => lists.length + failures.length === 0;
 
 /** Returns why the data of a peer must not mix with this member's. `isKnownThere`: the peer knows that this member has run. */
-export function historyConflict(own: Identity, claim: string | undefined, isKnownThere: boolean): string | undefined {
-  if (!mayExchange(own.historyId, claim)) return `it has the history ${claim}, and this member ${own.historyId}`;
+export function timelineConflict(own: Identity, claim: string | undefined, isKnownThere: boolean): string | undefined {
+  if (!mayExchange(own.historyId, claim)) return `it has the timeline ${claim}, and this member ${own.historyId}`;
   const isStranger = own.isUnnamed && claim !== undefined && claim !== UNNAMED && !isKnownThere;
-  return isStranger ? `it has the history ${claim}, in which this member has never run` : undefined;
+  return isStranger ? `it has the timeline ${claim}, in which this member has never run` : undefined;
 }
 
 /** Returns why the list is not that of this member's cluster. */
 export function conflictWith(own: Identity, list: MemberList): string | undefined {
   const clusterId = own.ids?.clusterID ?? list.clusterId;
   return clusterId === list.clusterId
-    ? historyConflict(own, list.claim, hasRun(list.own))
+    ? timelineConflict(own, list.claim, hasRun(list.own))
     : `it belongs to cluster ${hexId(list.clusterId)}, and this member to ${hexId(clusterId)}`;
 }
 
 /** The peer URLs of the other members in the settings. */
 export function configuredUrls({ initialCluster, join, name, advertisePeerUrls }: Config): string[] {
-  const founders = join?.founders.filter((url) => !advertisePeerUrls.includes(url));
-  return founders ?? initialCluster.filter((peer) => peer.name !== name).flatMap(({ urls }) => urls);
+  const initialMembers = join?.founders.filter((url) => !advertisePeerUrls.includes(url));
+  return initialMembers ?? initialCluster.filter((peer) => peer.name !== name).flatMap(({ urls }) => urls);
 }
 
 /** The peer URLs of the other members in the settings, including those of --standby. */
@@ -155,7 +155,7 @@ export class Surveyor {
 }
 
 export function reportAt(url: string, { askPeer }: LoopDeps, question?: Buffer): Promise<Report | undefined> {
-  return outcomeOf(HISTORY, askPeer(url, HISTORY.path, ASK_MS.other, question)).then(answerIn);
+  return outcomeOf(TIMELINE, askPeer(url, TIMELINE.path, ASK_MS.other, question)).then(answerIn);
 }
 
 /** False also if one of the logs no longer has that entry. */

@@ -1,4 +1,4 @@
-import { HISTORY_ADVICE } from "../../datadir/history/history-text.ts";
+import { TIMELINE_ADVICE } from "../../datadir/timeline/timeline-text.ts";
 import { SnapshotRefusedError } from "../../peer/transport.ts";
 import { Scope } from "../../replication/scope.ts";
 import { DISK_FULL } from "../../replication/snapshots/snapshot-receiver.ts";
@@ -18,7 +18,7 @@ const ADVICE = {
   majority:
     "a majority of the voters must work without this member, unless other members have copies of all that is damaged. Start them, " +
     "with --heal if they are damaged too. If you have repaired the data of this member, start it without --heal",
-  history: HISTORY_ADVICE,
+  timeline: TIMELINE_ADVICE,
   copies: "start the other members, with --heal if they are damaged too. They need no leader",
   transfer: "see the log of the sending member, and check the disk of this one",
   room: "the disk of this member is full: free room for a second state store and one file of the log",
@@ -38,7 +38,7 @@ export class Waiting {
   }
 
   /** `attemptMs` is the time of the attempt that has failed. Attempts that read much are repeated less often. */
-  forPeers(reason: string, need: "witness" | "majority" | "copies" | "history", attemptMs = 0): Promise<void> {
+  forPeers(reason: string, need: "witness" | "majority" | "copies" | "timeline", attemptMs = 0): Promise<void> {
     const { electionMs } = this.#deps.config;
     this.#log(reason, ADVICE[need]);
     return this.sleep(Math.min(Math.max(electionMs / 2, attemptMs), 2 * electionMs));

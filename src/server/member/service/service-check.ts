@@ -2,7 +2,7 @@ import { hasSilentLeader } from "../../../../raft/election.ts";
 import { NONE, type SoftState } from "../../../../raft/types.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { CallLimits } from "../../../api/call-limits.ts";
-import type { Hindrance, HindranceCause } from "../../../api/condition.ts";
+import type { NotServingCause, NotServingReason } from "../../../api/condition.ts";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { CannotServe, errors, SentAway } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
@@ -21,7 +21,7 @@ import { echoes, type LinksAnswer, majorityEchoMs, type ServiceAnswer } from "./
 /** After such a wait, the member asks its peers how they fare. */
 const DOUBTFUL = 1;
 /** Longer than an ordinary election, and shorter than the time after which watches fail with "no leader" (leader-guard.ts). */
-const HINDERED = 2.5;
+const NOT_SERVING_AFTER = 2.5;
 /** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
 const SETTLED = 0.5;
 /** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
@@ -31,7 +31,7 @@ const BACKLOG_WEIGHT = 0.5;
 /** A tick counts for at most this many heartbeat intervals. During a pause of the process, the answers may have arrived. */
 const LONGEST_TICK = 3;
 
-const TEXTS: Record<HindranceCause, string> = {
+const TEXTS: Record<NotServingCause, string> = {
   "no leader": "no leader",
   disk: "the disk of this member is too slow",
   behind: "this member hears its leader, but does not get its entries or answers in time",
@@ -77,7 +77,7 @@ export class ServiceCheck implements Part {
   #othersServedAt = Number.NEGATIVE_INFINITY;
   #others: OtherVoters | undefined;
   /** Why the member sends clients away. */
-  #cause: HindranceCause | undefined;
+  #cause: NotServingCause | undefined;
   #recoveredAt = Number.NEGATIVE_INFINITY;
   #isRelapse = false;
   #stuckAt = Number.NEGATIVE_INFINITY;
@@ -92,15 +92,15 @@ export class ServiceCheck implements Part {
   }
 
   /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
-  get hindrance(): Hindrance | undefined {
+  get hindrance(): NotServingReason | undefined {
     if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
-    const cause = this.#causeAfter(HINDERED) ?? this.#cause;
+    const cause = this.#causeAfter(NOT_SERVING_AFTER) ?? this.#cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
   }
 
   /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
   get stalledPeers(): string[] | undefined {
-    return this.replication?.stalledFor(HINDERED * this.#replicator.config.electionMs).map(hexId);
+    return this.replication?.stalledFor(NOT_SERVING_AFTER * this.#replicator.config.electionMs).map(hexId);
   }
 
   /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
@@ -168,7 +168,7 @@ export class ServiceCheck implements Part {
     const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
     const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
     // Between two slow writes, a disk seems sound.
-    const isPrompt = stalls.worstMs < HINDERED * config.electionMs;
+    const isPrompt = stalls.worstMs < NOT_SERVING_AFTER * config.electionMs;
     const isPresent = this.#isReady && this.refusal === undefined && this.absence === undefined;
     return { member: hexId(memberId), serves: isPresent && isSettled && commits && isPrompt };
   }
@@ -188,7 +188,7 @@ export class ServiceCheck implements Part {
   }
 
   /** What this member has been waiting for since that many election timeouts. */
-  #causeAfter(electionTimeouts: number): HindranceCause | undefined {
+  #causeAfter(electionTimeouts: number): NotServingCause | undefined {
     const { config, role, stalls } = this.#replicator;
     const limitMs = electionTimeouts * config.electionMs;
     const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
@@ -209,10 +209,12 @@ export class ServiceCheck implements Part {
   /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
   get #isStuck(): boolean {
     const { unansweredMs, standstillMs } = this.#probe;
-    return Math.max(unansweredMs, standstillMs) >= HINDERED * this.#replicator.config.electionMs || this.#failsCalls;
+    return (
+      Math.max(unansweredMs, standstillMs) >= NOT_SERVING_AFTER * this.#replicator.config.electionMs || this.#failsCalls
+    );
   }
 
-  #peersBehind(cause: HindranceCause): readonly bigint[] {
+  #peersBehind(cause: NotServingCause): readonly bigint[] {
     const { role, memberId } = this.#replicator;
     if (cause === "disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
@@ -220,11 +222,11 @@ export class ServiceCheck implements Part {
     return [role.leader].filter((id) => id !== NONE && id !== memberId);
   }
 
-  /** A replica that restarts while it is cut off continues as before the restart. A new one has no state to offer. */
+  /** A replica that restarts while it is partitioned continues as before the restart. A new one has no state to offer. */
   #decideAtStartOfReplica(): void {
     const { machine, memberId, role } = this.#replicator;
-    const isCutOff = role.leader === NONE && this.#causeAfter(HINDERED) === "no leader";
-    if (!isCutOff || this.refusal !== undefined || !hasRun(machine.cluster.member(memberId))) return;
+    const isPartitioned = role.leader === NONE && this.#causeAfter(NOT_SERVING_AFTER) === "no leader";
+    if (!isPartitioned || this.refusal !== undefined || !hasRun(machine.cluster.member(memberId))) return;
     this.#leave("no leader");
     this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
   }
@@ -240,12 +242,12 @@ export class ServiceCheck implements Part {
     }
     this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
-    const cause = this.#isStuck ? this.#causeAfter(HINDERED) : undefined;
+    const cause = this.#isStuck ? this.#causeAfter(NOT_SERVING_AFTER) : undefined;
     // Under a load that overwhelms all members, their silence means nothing.
     const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
     if (haveBetter) this.#othersServedAt = env.now();
     // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
-    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= HINDERED * config.electionMs;
+    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= NOT_SERVING_AFTER * config.electionMs;
     // After an outage, some members serve a moment before the others.
     const hasNewLeader = cause === "no leader" && role.leader !== NONE;
     if (isFutile) this.#serveAgain();
@@ -253,7 +255,7 @@ export class ServiceCheck implements Part {
     else if (haveBetter && !(hasNewLeader && this.absence === undefined)) this.#sendClientsAway(cause);
   }
 
-  #sendClientsAway(cause: HindranceCause): void {
+  #sendClientsAway(cause: NotServingCause): void {
     const { env, role, isLeader, proposals, reads } = this.#replicator;
     const before = this.absence;
     const error = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
@@ -270,7 +272,7 @@ export class ServiceCheck implements Part {
     for (const listener of [...this.#awayListeners]) listener(error);
   }
 
-  #leave(cause: HindranceCause): void {
+  #leave(cause: NotServingCause): void {
     const { env, config, log } = this.#replicator;
     const isNew = this.#cause === undefined;
     this.#cause = cause;
@@ -291,7 +293,7 @@ export class ServiceCheck implements Part {
       this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
     if (mustWait || this.#isTestingLink) return;
     this.#isTestingLink = true;
-    const isSound = isLeader || (await echoes(this.#replicator, role.leader, HINDERED));
+    const isSound = isLeader || (await echoes(this.#replicator, role.leader, NOT_SERVING_AFTER));
     this.#isTestingLink = false;
     if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
     if (isSound) {

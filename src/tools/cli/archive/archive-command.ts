@@ -9,17 +9,17 @@ import {
   type Catalog,
   choicesText,
   holeText,
-  type Moment,
   NEWEST,
+  type PointInTime,
   pointText,
   readCatalogs,
   timeText,
 } from "../../../server/archive/catalog.ts";
-import { addRecord, endOfHistory, readRegister, withId } from "../../../server/archive/lineage.ts";
+import { addRecord, endOfTimeline, readRegister, withId } from "../../../server/archive/lineage.ts";
 import type { Point } from "../../../server/archive/objects.ts";
 import { replay } from "../../../server/archive/replay.ts";
 import { replayedText } from "../../../server/archive/restore.ts";
-import { chooseHistory } from "../../../server/archive/which-history-to-restore.ts";
+import { chooseTimeline } from "../../../server/archive/which-timeline-to-restore.ts";
 import { configOf, HELP, ownCommand, TEXT } from "../command-line.ts";
 import { examplesOf } from "../etcdctl/catalog.ts";
 import { messageOf } from "../etcdctl/failure.ts";
@@ -75,11 +75,11 @@ export const archiveCommand = ownCommand(USAGE, parse, async ({ action, url, fla
     await withArchive(url, flag, signal, async (archive) => {
       const catalogs = await readCatalogs(archive);
       if (action === "verify")
-        return await verify(archive, chooseHistory(url, catalogs, moment, history), moment, signal, deps);
+        return await verify(archive, chooseTimeline(url, catalogs, moment, history), moment, signal, deps);
       if (action === "choose")
-        return deps.out(await choose(archive, chooseHistory(url, catalogs, NEWEST, history), catalogs));
+        return deps.out(await choose(archive, chooseTimeline(url, catalogs, NEWEST, history), catalogs));
       if (flag("json") !== "") return deps.out(`${JSON.stringify(catalogs.map(jsonOf))}\n`);
-      if (catalogs.length === 0) chooseHistory(url, catalogs, NEWEST);
+      if (catalogs.length === 0) chooseTimeline(url, catalogs, NEWEST);
       deps.out(catalogs.map(textOf).join("\n"));
       if (catalogs.filter(({ lineage }) => lineage.replacedBy === undefined).length > 1) {
         deps.err("warning: it is not clear which history is the newest: `quorate archive choose` decides that\n");
@@ -92,7 +92,13 @@ export const archiveCommand = ownCommand(USAGE, parse, async ({ action, url, fla
   }
 });
 
-async function verify(archive: Archive, catalog: Catalog, moment: Moment, signal: AbortSignal, deps: SubcommandDeps) {
+async function verify(
+  archive: Archive,
+  catalog: Catalog,
+  moment: PointInTime,
+  signal: AbortSignal,
+  deps: SubcommandDeps,
+) {
   const progress = createProgress(deps.err, deps.now);
   const route = catalog.routeTo(moment, Date.now());
   await closing(await temporaryStore(deps), async (store) => {
@@ -105,7 +111,7 @@ async function verify(archive: Archive, catalog: Catalog, moment: Moment, signal
 }
 
 async function choose(archive: Archive, chosen: Catalog, catalogs: readonly Catalog[]): Promise<string> {
-  const replaces = catalogs.filter((catalog) => catalog !== chosen).map(endOfHistory);
+  const replaces = catalogs.filter((catalog) => catalog !== chosen).map(endOfTimeline);
   const register = await withId(archive, await readRegister(archive), { random: randomInt });
   await addRecord(archive, register, { history: chosen.history, event: "chosen", writer: "command", replaces });
   return `Restores now take history ${choicesText([chosen])}. A cluster that still runs with another one undoes this.\n`;

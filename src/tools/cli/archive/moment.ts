@@ -1,9 +1,12 @@
-import { type Moment, NEWEST } from "../../../server/archive/catalog.ts";
+import { NEWEST, type PointInTime } from "../../../server/archive/catalog.ts";
 import { UsageError, wholeNumber } from "../command-line.ts";
 import { parseTime } from "../parse-time.ts";
 
 /** Reads MOMENT_FLAGS. Throws UsageError. */
-export function momentOf(flag: (name: string) => string, now: number): { moment: Moment; history: string | undefined } {
+export function momentOf(
+  flag: (name: string) => string,
+  now: number,
+): { moment: PointInTime; history: string | undefined } {
   const [revision, text, history] = [flag("to-revision"), flag("to-time").trim(), flag("history") || undefined];
   if (revision !== "" && text !== "") throw new UsageError("give only one of --to-revision and --to-time");
   if (revision !== "") return { moment: { kind: "revision", revision: wholeNumber("to-revision", revision) }, history };

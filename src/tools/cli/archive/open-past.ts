@@ -8,9 +8,9 @@ import { createProgress } from "../../../platform/logging/progress.ts";
 import { endsBefore, readCatalogs } from "../../../server/archive/catalog.ts";
 import { byAnyRoute, replay } from "../../../server/archive/replay.ts";
 import { replayedText } from "../../../server/archive/restore.ts";
-import { chooseHistory } from "../../../server/archive/which-history-to-restore.ts";
+import { chooseTimeline } from "../../../server/archive/which-timeline-to-restore.ts";
 import { isArchiveUrl } from "../../../server/config/archive.ts";
-import { isSupersededNote, SUPERSEDED_ROW } from "../../../server/datadir/history/split.ts";
+import { isSupersededNote, SUPERSEDED_ROW } from "../../../server/datadir/timeline/split.ts";
 import { configOf, wholeNumber } from "../command-line.ts";
 import type { OldSite, Past, PastRequest } from "../key-space/past.ts";
 import { fillFrom } from "../restore.ts";
@@ -30,7 +30,7 @@ export async function openPast(
   if (isArchiveUrl(source)) {
     const { moment, history } = momentOf(flag, Date.now());
     return await withArchive(source, flag, signal, async (archive) => {
-      const catalog = chooseHistory(source, await readCatalogs(archive), moment, history);
+      const catalog = chooseTimeline(source, await readCatalogs(archive), moment, history);
       const replayDeps = { ...deps, archive, progress, signal, config: configOf({}), wallClock: Date.now };
       return await byAnyRoute(catalog, moment, replayDeps, (route) =>
         pastIn(deps, async (store) => {

@@ -5,7 +5,7 @@ import { hexId } from "../../../api/ids.ts";
 import { encodeRequest } from "../../../client/endpoint.ts";
 import { requestErrorOf } from "../../../client/request-error.ts";
 import { wallNow } from "../../../platform/timers.ts";
-import { mayExchange } from "../../../server/peer/history-claim.ts";
+import { mayExchange } from "../../../server/peer/timeline-claim.ts";
 import { CommandFailure, Exit, isRequestError, requestMessage } from "./failure.ts";
 import { historyIn, metricsOf } from "./metrics.ts";
 import type { Session } from "./session.ts";

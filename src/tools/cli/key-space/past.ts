@@ -1,6 +1,6 @@
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { WireRange } from "../../../client/key-range.ts";
-import type { SupersededNote } from "../../../server/datadir/history/split.ts";
+import type { SupersededNote } from "../../../server/datadir/timeline/split.ts";
 
 export interface PastRequest {
   /** The URL of an archive, or the path of a snapshot file. */

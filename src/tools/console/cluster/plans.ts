@@ -109,7 +109,7 @@ function majorityOf(voters: readonly MemberState[], noun: string): Pick<Plan, "e
   const need = `${needed} of ${counted(voters.length, noun)} will be needed for a majority`;
   if (spare < 0) {
     throw new Refusal(
-      `The cluster would lose its majority: ${need}, and only ${voters.length - down.length} would work. First start or remove ${namesOf(down)}.`,
+      `The cluster would lose quorum: ${need}, and only ${voters.length - down.length} would work. First start or remove ${namesOf(down)}.`,
     );
   }
   return {
@@ -347,7 +347,7 @@ function defragment(state: ClusterState): Plan {
   const stops = voters.length - down.length === needed && pausing.some(({ isWorking }) => isWorking);
   if (stops && down.length > 0) {
     throw new Refusal(
-      `A member of etcd serves nothing while it is defragmented, and the cluster would lose its majority: ${needed} of ${voters.length} voters are needed, and only ${needed - 1} would work. First start or remove ${namesOf(down)}.`,
+      `A member of etcd serves nothing while it is defragmented, and the cluster would lose quorum: ${needed} of ${voters.length} voters are needed, and only ${needed - 1} would work. First start or remove ${namesOf(down)}.`,
     );
   }
   const skipped = state.members.filter((member) => !order.includes(member));

@@ -13,7 +13,7 @@ interface Opened {
   users: number;
 }
 
-/** The keys of one moment of the archive of --archive. */
+/** The keys at one point in time, from the archive of --archive. */
 export class ArchivedPast {
   readonly #cluster: OpenCluster;
   #opened: Opened | undefined;

@@ -159,7 +159,7 @@ export const differentClusters: Rule = ({ survey }) => {
     ifIgnored:
       "Clients with these endpoints write to one cluster and read from another, so their data seems to vanish.",
     nextStep:
-      "Correct --endpoints. If these should be one cluster, members have started with empty disks and founded their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
+      "Correct --endpoints. If these should be one cluster, members have started with empty disks and bootstrapped their own. Delete no data directory before you have compared the keys: the smaller cluster may have the only copy.",
     manual: "repair.md#repair-a-cluster",
   };
 };

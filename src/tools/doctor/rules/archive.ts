@@ -36,9 +36,9 @@ const WORDS = new Map<string, Words>(
     },
     rival: {
       title: "Another cluster has written to the archive",
-      ifIgnored: "After the loss of all disks, the members wait until you choose a history.",
+      ifIgnored: "After the loss of all disks, the members wait until you choose a timeline.",
       nextStep:
-        "If the other cluster still runs, give it --archive-read-only or its own --archive. Find out which history has the writes that you need, and run `quorate archive choose URL --history ID`.",
+        "If the other cluster still runs, give it --archive-read-only or its own --archive. Find out which timeline has the writes that you need, and run `quorate archive choose URL --timeline ID`.",
       manual: "backup.md#if-two-clusters-have-written-to-one-archive",
     },
     verification: {
@@ -50,7 +50,7 @@ const WORDS = new Map<string, Words>(
     },
     clock: {
       title: "A wrong clock affects the archive",
-      ifIgnored: "A restore to a time may fail, or choose the wrong moment.",
+      ifIgnored: "A restore to a time may fail, or choose the wrong point in time.",
       nextStep: "Check the time service (NTP) of the members.",
       manual: "monitor.md#settings-that-must-agree",
     },

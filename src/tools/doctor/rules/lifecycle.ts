@@ -1,7 +1,15 @@
 /** Members that run without serving, or that have lost their address. */
 
 import { WITHOUT_REPLICA } from "../advice.ts";
-import { commandOf, type Evidence, type Finding, isCutOff, isMoved, type Patient, type Rule } from "../evidence.ts";
+import {
+  commandOf,
+  type Evidence,
+  type Finding,
+  isMoved,
+  isPartitioned,
+  type Patient,
+  type Rule,
+} from "../evidence.ts";
 import { wordsFor } from "../states.ts";
 import { MINUTE_MS, spanText } from "../wording.ts";
 import { reserveText } from "./quorum.ts";
@@ -25,7 +33,7 @@ export const notServing: Rule = (evidence) =>
     if (state === undefined || words === undefined) return [];
     const isWithdrawn = state.name === "withdrawn";
     // Other rules know the cause in these cases.
-    if (isWithdrawn ? vitals?.hasLostData : !evidence.hasLeader || isCutOff(member) || isMoved(member)) return [];
+    if (isWithdrawn ? vitals?.hasLostData : !evidence.hasLeader || isPartitioned(member) || isMoved(member)) return [];
     const delay = delayOf(evidence, member);
     // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
     const isNew =

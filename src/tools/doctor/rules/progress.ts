@@ -29,10 +29,10 @@ function stallOf(evidence: Evidence, member: Patient): Stall | undefined {
   const { leader, members } = evidence;
   const { id, name, vitals } = member;
   if (!member.isAlive || wordsFor(member.state) !== undefined) return undefined;
-  const hindrance = vitals?.hindrance;
-  if (hindrance !== undefined) {
-    const peers = members.filter((peer) => hindrance.peers.includes(peer.id));
-    return { member, sign: `${name} reports: ${hindrance.text}.`, peers };
+  const notServingReason = vitals?.hindrance;
+  if (notServingReason !== undefined) {
+    const peers = members.filter((peer) => notServingReason.peers.includes(peer.id));
+    return { member, sign: `${name} reports: ${notServingReason.text}.`, peers };
   }
   if (leader !== undefined && (leader.vitals.stalledPeers?.includes(id) ?? losesEntries(evidence, id)))
     return { member, sign: `${name} gets heartbeats, but acknowledges no entries.`, peers: [leader] };

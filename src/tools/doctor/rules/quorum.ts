@@ -6,9 +6,9 @@ import type { Finding } from "../evidence.ts";
 import {
   commandOf,
   type Evidence,
-  isCutOff,
   isDisconnected,
   isMoved,
+  isPartitioned,
   namesOf,
   needsPeers,
   type Patient,
@@ -156,15 +156,15 @@ export const neverStarted: Rule = (evidence) =>
     }));
 
 export const disconnected: Rule = (evidence) => {
-  const cutOff: readonly Patient[] = evidence.answering.filter(isCutOff);
-  const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => cutOff.includes(member)));
-  const problems = cutOff
+  const partitioned: readonly Patient[] = evidence.answering.filter(isPartitioned);
+  const links = brokenLinks(evidence).filter((pair) => !pair.some((member) => partitioned.includes(member)));
+  const problems = partitioned
     .filter(({ role }) => role !== "replica")
     .map(
       ({ name, peerUrls }): Finding => ({
         kind: "member-cut-off",
         severity: "warning",
-        title: `${name} runs, but is cut off from the leader`,
+        title: `${name} runs, but is partitioned from the leader`,
         meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
         ifIgnored: reserveText(evidence),
         nextStep: checkPeers(evidence),

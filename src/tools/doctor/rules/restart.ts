@@ -1,7 +1,7 @@
 /** Problems that running members hide until they stop. */
 
 import { isLocal, isSamePlace } from "../../../platform/network/address.ts";
-import { mayExchange } from "../../../server/peer/history-claim.ts";
+import { mayExchange } from "../../../server/peer/timeline-claim.ts";
 import { historyIn } from "../../cli/etcdctl/metrics.ts";
 import { healingRestart, WITHOUT_REPLICA } from "../advice.ts";
 import {
@@ -27,14 +27,14 @@ export const lostData: Rule = (evidence) => {
   const foreign = answering.filter(({ metrics }) =>
     lost.some((each) => !mayExchange(historyIn(metrics), historyIn(each.metrics))),
   );
-  // Beside a second history, a member whose history is unknown may belong to either.
-  const sharesHistory = ({ id, metrics }: Patient): boolean =>
+  // Beside a second timeline, a member whose timeline is unknown may belong to either.
+  const sharesTimeline = ({ id, metrics }: Patient): boolean =>
     foreign.length === 0 || (historyIn(metrics) !== undefined && !foreign.some((each) => each.id === id));
-  const left = voters.filter((voter) => voter.isAlive && !voter.vitals?.hasLostData && sharesHistory(voter)).length;
+  const left = voters.filter((voter) => voter.isAlive && !voter.vitals?.hasLostData && sharesTimeline(voter)).length;
   const others =
     foreign.length === 0
       ? "The cluster accepts no writes"
-      : `${listed(namesOf(foreign))} ${foreign.length === 1 ? "has" : "have"} another history`;
+      : `${listed(namesOf(foreign))} ${foreign.length === 1 ? "has" : "have"} another timeline`;
   const common = {
     kind: "data-directory-lost",
     title: `The data directory of ${names} was deleted, moved or replaced`,
@@ -87,7 +87,7 @@ export const cannotRestart: Rule = ({ answering }) => {
 };
 
 export const cannotReconnect: Rule = ({ answering }) => {
-  // Other rules report a member that is down, is cut off, or knows the cause.
+  // Other rules report a member that is down, is partitioned, or knows the cause.
   const others = answering.filter(
     (member) => member.isHeard !== false && needsPeers(member) && ownReasons(member).length === 0,
   );

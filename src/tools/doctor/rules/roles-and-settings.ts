@@ -5,7 +5,7 @@ import { listed } from "../wording.ts";
 
 const MANUAL = "sites.md#the-same-files-at-both-sites";
 
-/** With an archive, empty founders see there that the cluster runs. */
+/** With an archive, empty initial members see there that the cluster runs. */
 export const votersOutsideJoin: Rule = ({ answering, majority, replicas, survey, voters }) => {
   const { join } = commonSetup(answering);
   if (!join || !survey.isListed || !replicas.some((each) => isListedIn(join, each))) return [];
@@ -17,15 +17,16 @@ export const votersOutsideJoin: Rule = ({ answering, majority, replicas, survey,
     kind: "voters-outside-join",
     severity: "warning",
     title: `--join and --standby lack the voters of the cluster: ${listed(unlisted)}`,
-    meaning: "The members in --join do not ask these voters before they found a cluster, and there is no archive.",
-    ifIgnored: "If the members in --join are installed again while their link is down, they found a second cluster.",
+    meaning: "The members in --join do not ask these voters before they bootstrap a cluster, and there is no archive.",
+    ifIgnored:
+      "If the members in --join are installed again while their link is down, they bootstrap a second cluster.",
     nextStep: `Set --standby to ${wanted.map(({ peerUrls }) => peerUrls[0]).join()} on all members, and restart them one at a time. That list stays right after further moves.`,
     manual: MANUAL,
     members: unlisted,
   };
 };
 
-export const foundersWithReplicaFlag: Rule = ({ answering, members }) => {
+export const initialMembersWithReplicaFlag: Rule = ({ answering, members }) => {
   const { join } = commonSetup(answering);
   if (!join) return [];
   const names = namesOf(members.filter((each) => isListedIn(join, each) && hasReplicaFlag(each)));
@@ -34,7 +35,8 @@ export const foundersWithReplicaFlag: Rule = ({ answering, members }) => {
     kind: "founder-with-replica-flag",
     severity: "notice",
     title: `Members in --join have --replica: ${listed(names)}`,
-    meaning: "The members in --join neither found a cluster nor restore the archive while one of them has --replica.",
+    meaning:
+      "The members in --join neither bootstrap a cluster nor restore the archive while one of them has --replica.",
     ifIgnored: "After the loss of all disks, the members wait for an operator.",
     nextStep: `Remove --replica from the settings of ${listed(names)}. Their roles stay as they are.`,
     manual: MANUAL,

@@ -6,7 +6,7 @@ const MANUAL = "monitor.md#settings-that-must-agree";
 const REFUSALS = "One member accepts requests that another one refuses.";
 const FULL = "The member with the lowest limit stops the writes of the whole cluster when it is full.";
 const EFFECTS = new Map([
-  ["join", "A member that loses its disk may not find the cluster, or may found another one."],
+  ["join", "A member that loses its disk may not find the cluster, or may bootstrap another one."],
   ["standby", "After a move, a member that loses its disk may not find the cluster."],
   ["cluster-size", "A restart may remove a member that should stay."],
   ["archive", "Only the leader archives. After the loss of all disks, the writes under another leader may be gone."],
@@ -100,7 +100,7 @@ export const differentClocks: Rule = ({ members }) => {
       )
       .join(" "),
     ifIgnored:
-      "A restore to a time may choose the wrong moment, and certificates and signed tokens expire at different times.",
+      "A restore to a time may choose the wrong point in time, and certificates and signed tokens expire at different times.",
     nextStep: `Check the time service (NTP) of ${listed(names)}. No member needs a restart.`,
     manual: MANUAL,
     members: names,

@@ -1,7 +1,7 @@
 /** Problems of replicas, of moves between sites, and of preferred leaders. */
 import { SUPERSEDED_ADVICE } from "../../../api/data-lost.ts";
 import { WITHOUT_REPLICA } from "../advice.ts";
-import { type Evidence, type Finding, isCutOff, namesOf, type Patient, type Rule } from "../evidence.ts";
+import { type Evidence, type Finding, isPartitioned, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { leftBehindIn } from "../look.ts";
 import { isUpToDate, lagText, outranks } from "../roles.ts";
 import { commonSetup } from "../setup.ts";
@@ -34,11 +34,11 @@ export const staleReplicas: Rule = (evidence) =>
   evidence.replicas.flatMap((replica): Finding | [] => {
     const { name, metrics, state, lagMs } = replica;
     const common = { severity: "warning", ifIgnored: WITHOUT_REPLICA, manual: REPLICAS, members: [name] } as const;
-    if (isCutOff(replica)) {
+    if (isPartitioned(replica)) {
       return {
         ...common,
         kind: "replica-cut-off",
-        title: `The replica ${name} is cut off from the leader`,
+        title: `The replica ${name} is partitioned from the leader`,
         meaning: `Writes and linearizable reads through it fail. The age of its data is ${lagText(replica)}.`,
         nextStep: checkPeers(evidence),
       };
@@ -66,8 +66,9 @@ export const replicasLeftBehind: Rule = ({ answering, replicas, survey, hasLeade
   return {
     kind: "replica-left-behind",
     severity: hasLeader ? "warning" : "critical",
-    title: `The cluster has a new history without its replicas: ${listed(names)}`,
-    meaning: "The voters were restored or founded again. The replicas keep their data, which may have later writes.",
+    title: `The cluster has a new timeline without its replicas: ${listed(names)}`,
+    meaning:
+      "The voters were restored or bootstrapped again. The replicas keep their data, which may have later writes.",
     ifIgnored: "These replicas get no writes, so they are no standby, and their clients read the former data.",
     nextStep: `Stop ${listed(names)}, move the data directory of each away, and start them again. Keep those directories until you know that the cluster lacks none of their writes.`,
     manual: REPLICAS,
@@ -129,10 +130,12 @@ function signOfMove({ voters, replicas, answering }: Evidence): string | undefin
   if (voters.length % 2 === 0) return "An even number of voters is no safer than one voter less.";
   const { join } = commonSetup(answering);
   if (!join) return undefined;
-  const founders = join.split(",");
-  const isFounder = ({ peerUrls }: Patient): boolean => peerUrls.some((url) => founders.includes(url));
-  if (voters.length === 1 && founders.length > 1) return "The cluster stops when its only voter fails.";
-  return voters.some(isFounder) && replicas.some(isFounder) ? "Only some of the members in --join vote." : undefined;
+  const initialMembers = join.split(",");
+  const isInitialMember = ({ peerUrls }: Patient): boolean => peerUrls.some((url) => initialMembers.includes(url));
+  if (voters.length === 1 && initialMembers.length > 1) return "The cluster stops when its only voter fails.";
+  return voters.some(isInitialMember) && replicas.some(isInitialMember)
+    ? "Only some of the members in --join vote."
+    : undefined;
 }
 
 export const unfinishedMove: Rule = (evidence) => {

@@ -40,7 +40,7 @@ const above = ({ answering }: Evidence, measure: (vitals: Vitals) => number, lim
 
 /** Returns the names of the members that have raised an alarm, or undefined if it does not stop the cluster. */
 function raisedBy({ answering, members, replicas, leader }: Evidence, type: string): string[] | undefined {
-  // A member that is cut off may still have an alarm that was cleared.
+  // A member that is partitioned may still have an alarm that was cleared.
   const alarms = (leader === undefined ? answering.filter(({ role }) => role !== "replica") : [leader])
     .flatMap(({ vitals }) => vitals.alarms)
     .filter((alarm) => alarm.type === type && !replicas.some(({ id }) => id === alarm.memberId));

@@ -38,7 +38,7 @@ export class Site {
     onTestFinished(() => this.#certificates.files.remove());
     const { directory } = this.cluster;
     const places = await freePlaces(VOTERS.length + 1);
-    const founders = places.slice(0, VOTERS.length);
+    const initialMembers = places.slice(0, VOTERS.length);
     const passwordFile = this.#certificates.files.text("password", PASSWORD);
     mkdirSync(join(directory, "archive"));
     for (const place of places) {
@@ -48,8 +48,8 @@ export class Site {
       const flags = [
         `--name=${name}`,
         `--data-dir=${dataDir}`,
-        `--join=${founders.map((founder) => `https://127.0.0.1:${founder.peer}`)}`,
-        `--replica=${!founders.includes(place)}`,
+        `--join=${initialMembers.map((initialMember) => `https://127.0.0.1:${initialMember.peer}`)}`,
+        `--replica=${!initialMembers.includes(place)}`,
         ...this.#certificates.flagsOf(place),
         `--root-password-file=${passwordFile}`,
         "--bcrypt-cost=4",

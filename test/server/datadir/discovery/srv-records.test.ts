@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { createNodeEnv } from "../../../../src/platform/node-env.ts";
 import type { Config } from "../../../../src/server/config/config.ts";
 import { discover } from "../../../../src/server/datadir/discovery/discover.ts";
-import { foundingOf } from "../../../../src/server/datadir/start/founding.ts";
+import { initialStartOf } from "../../../../src/server/datadir/start/initial-members.ts";
 import { silent } from "../../../support/silent-logger.ts";
 import { configWith } from "../machine.ts";
 import { DnsServer, type ServiceRecord } from "./dns-server.ts";
@@ -47,9 +47,9 @@ describe("--discovery-srv", () => {
     );
   });
 
-  test("all members found the same cluster, whatever their names are", async () => {
-    const a = foundingOf(await find(PLAIN, own("http://10.0.0.1:2380")));
-    const b = foundingOf(await find(PLAIN, own("http://b.test:2380"), "--name=b"));
+  test("all members bootstrap the same cluster, whatever their names are", async () => {
+    const a = initialStartOf(await find(PLAIN, own("http://10.0.0.1:2380")));
+    const b = initialStartOf(await find(PLAIN, own("http://b.test:2380"), "--name=b"));
     expect(a.entries).toEqual(b.entries);
     expect(a.memberIds).toHaveLength(3);
     expect(a.memberId).not.toBe(b.memberId);

@@ -32,11 +32,11 @@ const OTHER = 7n;
 const REMOVED = 8n;
 const LEARNER = 9n;
 
-const FOUNDING = [addition(1, member(OTHER)), addition(2, member(REMOVED)), addition(3, member(OWN))];
+const BOOTSTRAP = [addition(1, member(OTHER)), addition(2, member(REMOVED)), addition(3, member(OWN))];
 const CHANGES = [addition(4, member(LEARNER, true)), promotion(5, LEARNER), removal(6, REMOVED)];
 const SNAPSHOT = { index: 4, term: 2 };
 const LOG: readonly LogRecord[] = [
-  ...[...FOUNDING, ...CHANGES].slice(0, 4),
+  ...[...BOOTSTRAP, ...CHANGES].slice(0, 4),
   state(2, 4),
   { snapshot: SNAPSHOT },
   ...CHANGES.slice(1),
@@ -126,9 +126,9 @@ describe("continues as the same member, with the members of the log", () => {
 
   test("from a snapshot file on, if the first segments are deleted", async () => {
     await writeDatabase(machine.disk, "db", DATABASE);
-    await writeSnapshot(machine.disk, SNAPSHOT, [...FOUNDING, ...CHANGES].slice(0, 4));
+    await writeSnapshot(machine.disk, SNAPSHOT, [...BOOTSTRAP, ...CHANGES].slice(0, 4));
     // etcd was killed before it recorded this one.
-    await writeSnapshot(machine.disk, { index: 5, term: 2 }, FOUNDING);
+    await writeSnapshot(machine.disk, { index: 5, term: 2 }, BOOTSTRAP);
     await writeLog(machine.disk, [LOG.slice(0, 2), LOG.slice(2)], 1);
     expect(await adopted()).toEqual(CONTINUED);
   });
@@ -137,7 +137,7 @@ describe("continues as the same member, with the members of the log", () => {
     const point = { index: 40, term: 3 };
     await writeDatabase(machine.disk, "db", DATABASE);
     await writeDatabase(machine.disk, "0000000000000028.snap.db", { ...DATABASE, applied: point });
-    await writeSnapshot(machine.disk, point, [...FOUNDING, ...CHANGES]);
+    await writeSnapshot(machine.disk, point, [...BOOTSTRAP, ...CHANGES]);
     await writeLog(machine.disk, [[...LOG, { snapshot: point }, { term: 3, vote: OWN, commit: 40 }]]);
     const hardState = { term: 3, vote: OWN, commit: 40 };
     expect(await adopted()).toEqual({ ...CONTINUED, hardState, applied: 40, last: 40 });
@@ -145,11 +145,13 @@ describe("continues as the same member, with the members of the log", () => {
 });
 
 test("data that etcdutl has restored is never replaced by an empty store and the log", async () => {
-  const founding = [{ ...addition(1, member(OWN)), term: 1 }];
+  const bootstrapEntries = [{ ...addition(1, member(OWN)), term: 1 }];
   const point = { index: 1, term: 1 };
   await writeDatabase(machine.disk, "db", { applied: { index: 3, term: 2 }, members: [member(OWN)], version: "3.5.0" });
-  await writeSnapshot(machine.disk, point, founding);
-  await writeLog(machine.disk, [[...founding, state(1, 1), { snapshot: point }, ...entries(2, 2, 2, 0), state(2, 3)]]);
+  await writeSnapshot(machine.disk, point, bootstrapEntries);
+  await writeLog(machine.disk, [
+    [...bootstrapEntries, state(1, 1), { snapshot: point }, ...entries(2, 2, 2, 0), state(2, 3)],
+  ]);
   expect(await adopted()).toMatchObject({ applied: 3, members: [`${OWN}`] });
   await machine.disk.removeTree("/a/member/state");
   await expect(machine.start()).rejects.toThrow(/quorate rebuild/);
@@ -157,7 +159,7 @@ test("data that etcdutl has restored is never replaced by an empty store and the
 
 test("after a power failure at any operation, etcd or Quorate can start", async () => {
   await writeDatabase(machine.disk, "db", { ...DATABASE, rows: { key: [[revisionKey(2, 0), Buffer.from("")]] } });
-  await writeSnapshot(machine.disk, SNAPSHOT, [...FOUNDING, ...CHANGES].slice(0, 4));
+  await writeSnapshot(machine.disk, SNAPSHOT, [...BOOTSTRAP, ...CHANGES].slice(0, 4));
   await writeLog(machine.disk, [LOG]);
   const before = contentOf(machine);
   const seen = new Set<string>();
@@ -213,7 +215,7 @@ test("an etcd that is started during the adoption keeps its files", async () => 
 test("the members of a leader's snapshot replace outdated ones in its database", async () => {
   const backend = createMemoryBackend();
   for (const one of OUTDATED) backend.put("members", memberKey(one.id), Buffer.from(memberJson(one)));
-  const cluster = clusterAfter(NO_CLUSTER, [...FOUNDING, ...CHANGES], 1);
+  const cluster = clusterAfter(NO_CLUSTER, [...BOOTSTRAP, ...CHANGES], 1);
   const data = v2StoreJson(cluster, 6);
   await correctMembers(backend, { data, confState: CONTINUED.confState });
   const { members = [] } = await rowsBesideKeys(backend);
@@ -252,7 +254,7 @@ describe("refuses, and says what to do", () => {
   });
 
   test("an --etcd-version below that of the cluster, unless a downgrade to it is in progress", async () => {
-    const log = [...FOUNDING, versionChange(4, "3.6.0"), ...entries(5, 4, 2, 0), state(2, 8)];
+    const log = [...BOOTSTRAP, versionChange(4, "3.6.0"), ...entries(5, 4, 2, 0), state(2, 8)];
     const database = { applied: { index: 8, term: 2 }, members: [member(OWN)], version: "3.6.0" };
     await writeEtcd(database, log);
     const before = contentOf(machine);
@@ -289,7 +291,7 @@ describe("refuses, and says what to do", () => {
 
 describe("versions", () => {
   const applied = { index: 4, term: 2 };
-  const logOf = (version: string) => [...FOUNDING, versionChange(4, version), state(2, 4)];
+  const logOf = (version: string) => [...BOOTSTRAP, versionChange(4, version), state(2, 4)];
 
   test.each([
     ["3.4.0", undefined, "the cluster has version 3.4.0"],
@@ -365,16 +367,16 @@ describe("versions", () => {
 
 test("the check sees authentication that only the log has enabled", async () => {
   const applied = { index: 3, term: 2 };
-  await writeEtcd({ applied }, [...FOUNDING, state(2, 3)]);
+  await writeEtcd({ applied }, [...BOOTSTRAP, state(2, 3)]);
   expect((await check()).found?.mayNeedLogins).toBe(false);
   machine = new Machine();
   const data = encodeCommand({ authEnable: AuthEnableRequest.create() }, 1n, 1_000) as Buffer;
-  await writeEtcd({ applied }, [...FOUNDING, { type: 0, term: 2, index: 4, data }, state(2, 4)]);
+  await writeEtcd({ applied }, [...BOOTSTRAP, { type: 0, term: 2, index: 4, data }, state(2, 4)]);
   expect((await check()).found).toMatchObject({ isAuthEnabled: false, mayNeedLogins: true });
 });
 
 test("a key of the v2 API that is only in the log prevents the adoption until it is deleted", async () => {
-  const log = [...FOUNDING, v2Request(4, "PUT", "/1/network"), state(2, 4)];
+  const log = [...BOOTSTRAP, v2Request(4, "PUT", "/1/network"), state(2, 4)];
   await writeEtcd({ applied: { index: 4, term: 2 } }, log);
   expect(await refusal()).toContain('They are "/v2/keys/network"');
   machine = new Machine();

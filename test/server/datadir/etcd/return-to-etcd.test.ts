@@ -41,7 +41,7 @@ const puts = Array.from({ length: PUTS }, (_, i) =>
 const version = (ver: string) => normal({ clusterVersionSet: ClusterVersionSetRequest.create({ ver }) });
 
 /**
- * Creates a stopped member with these entries after the founding one. The last `UNKNOWN` are not known to be committed. Its
+ * Creates a stopped member with these entries after the bootstrap entry. The last `UNKNOWN` are not known to be committed. Its
  * state store is still empty.
  */
 async function stoppedMember(

@@ -153,7 +153,7 @@ describe("--force-new-cluster", () => {
       ]);
       expect(membersOf(booted)).toEqual([memberId]);
       expect(booted.forcedBehind).toEqual({ index: 20, term: 3 });
-      expect(booted.isFounding).toBe(false);
+      expect(booted.isBootstrapping).toBe(false);
       expect(logged.filter((line) => line !== "changed the state")).toEqual([
         expect.stringContaining("forcing a new cluster"),
       ]);
@@ -233,13 +233,13 @@ describe("--force-new-cluster", () => {
   });
 
   test("a member that joined later and crashes while it receives these entries starts as usual", async () => {
-    const { restored: founded } = await ran(5);
+    const { restored: bootstrapped } = await ran(5);
     const whole = await force();
     const written = [...whole.restored.entries];
     await release(whole);
     const booted = await join(8n, false);
     expect(booted.memberId).toBe(8n);
-    const log = [...founded.entries, ...blank(4, 17), ...written.slice(-2)];
+    const log = [...bootstrapped.entries, ...blank(4, 17), ...written.slice(-2)];
     await booted.wal.append({ hardState: undefined, entries: log.slice(0, -1), mustSync: true });
     await release(booted);
     const again = await start();

@@ -84,8 +84,13 @@ test("a torn write is completed with the raise, also after a second power failur
 test("a marker has no effect after a release that ignores it has led the cluster", async () => {
   const machine = await stoppedMember();
   const data = await force(machine, { keepsRevision: true });
-  const historyId = data.history.history?.id ?? "";
-  await writeRaiseMark(machine.disk, config, { historyId, term: 1_003, formerEnd: 9, knownRevision: KNOWN });
+  const timelineId = data.timeline.history?.id ?? "";
+  await writeRaiseMark(machine.disk, config, {
+    historyId: timelineId,
+    term: 1_003,
+    formerEnd: 9,
+    knownRevision: KNOWN,
+  });
   await data.wal.append(batch([], state(1_004, 11)));
   await release(data);
   expect((await restart(machine)).machine.mvcc.compactRevision).toBe(-1);

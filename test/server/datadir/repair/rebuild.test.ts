@@ -184,12 +184,12 @@ describe("quorate rebuild with a store that can be read", () => {
     ],
     ["more revisions than its later entries explain", 10, putting("x"), "MORE keys"],
     ["more keys, and the other more revisions", 12, putting("xxxxxxx"), "MORE keys"],
-    ["another history with fewer keys", 12, putting("uvwxyzabcd"), "may have data that the other one lacks"],
+    ["another timeline with fewer keys", 12, putting("uvwxyzabcd"), "may have data that the other one lacks"],
     [
-      "another history, which the other has overtaken",
+      "another timeline, which the other has overtaken",
       20,
       putting("xxxxxx"),
-      "different histories, and this member has MORE keys",
+      "different timelines, and this member has MORE keys",
     ],
     ["more keys, and the other has compacted", 20, putting("xxxxxx", 7), "this member has MORE keys"],
   ])("changes nothing if the store has %s, unless the operator chooses so", async (_what, index, fill, message) => {
@@ -244,7 +244,7 @@ describe("quorate rebuild", () => {
     await rebuildState(placesOf(other), [await sourceAt(15, 5)], deps());
     expect(await startable(other)).toEqual({ applied: 15, last: 15, start: 15, hard: "5 0 15" });
     await expect(rebuildState(placesOf(await logOf("odd", 20, 12)), [await sourceAt(12, 5)], deps())).rejects.toThrow(
-      "do not have the same history",
+      "do not have the same timeline",
     );
   });
 
@@ -448,7 +448,7 @@ describe("quorate inspect", () => {
     expect((await look("a")).damage).toHaveLength(1);
   });
 
-  test("does not recommend a majority that has founded the cluster again on empty disks", async () => {
+  test("does not recommend a majority that has bootstrapped the cluster again on empty disks", async () => {
     await withStore(await logOf("a", 20, 12), 10);
     const old = await look("a");
     const log = { firstIndex: 1, lastIndex: 7, lastTerm: 9, term: 9, vote: OTHER, commit: 7, tornBytes: 0 };

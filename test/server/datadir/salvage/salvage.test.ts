@@ -5,8 +5,8 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as pb from "../../../../proto/generated/etcdserverpb.ts";
-import { writeHistoryFile } from "../../../../src/server/datadir/history/history-file.ts";
 import { isDamage, isRestorable } from "../../../../src/server/datadir/repair/damaged-data.ts";
+import { writeTimelineFile } from "../../../../src/server/datadir/timeline/timeline-file.ts";
 import { plainBcrypt } from "../../../../src/server/member/auth/bcrypt.ts";
 import { noise } from "../../../storage/store-fixtures.ts";
 import { root as project } from "../../../support/cluster.ts";
@@ -314,8 +314,8 @@ describe("the source", () => {
     await member.stop();
     return member;
   }
-  const giveHistory = (directory: string, id: string) =>
-    writeHistoryFile(quickDisk, join(source, directory), {
+  const giveTimeline = (directory: string, id: string) =>
+    writeTimelineFile(quickDisk, join(source, directory), {
       history: { id, origin: "founded", since: "2026-01-01T00:00:00Z" },
     });
 
@@ -328,9 +328,9 @@ describe("the source", () => {
     for (const name of ["new", "before"]) expect(readdirSync(join(root, name, "member"))).toContain("drill");
   });
 
-  test("is named as superseded, unless the marker is of an earlier history", async () => {
+  test("is named as superseded, unless the marker is of an earlier timeline", async () => {
     await stopped();
-    await giveHistory("member", "a".repeat(16));
+    await giveTimeline("member", "a".repeat(16));
     writeFileSync(join(source, `member/superseded-${"b".repeat(16)}`), "");
     expect((await restore(source, join(root, "first"))).code).toBe(0);
     writeFileSync(join(source, `member/superseded-${"a".repeat(16)}`), "");
@@ -340,8 +340,8 @@ describe("the source", () => {
   test.each<[string, () => unknown, string[]]>([
     ["a placeholder that is cut short", () => truncateSync(join(source, "member/snap/db")), ["a", "b"]],
     [
-      "a log of another history",
-      () => Promise.all([giveHistory("member", "a".repeat(16)), giveHistory("member/wal", "b".repeat(16))]),
+      "a log of another timeline",
+      () => Promise.all([giveTimeline("member", "a".repeat(16)), giveTimeline("member/wal", "b".repeat(16))]),
       ["a"],
     ],
     [

@@ -70,7 +70,7 @@ function deps(): StartDeps {
   };
 }
 
-/** A member that has stopped. After the two founding entries, its log has entries of term 2 up to `last`. */
+/** A member that has stopped. After the two bootstrap entries, its log has entries of term 2 up to `last`. */
 async function ran(last: number): Promise<void> {
   const data = await start();
   await data.wal.append(batch(entries(3, last - 3, 2), state(2, 2)));

@@ -1,4 +1,4 @@
-/** Gives `decide` every combination of settings, disk, memory and two peers, for each of three founders. */
+/** Gives `decide` every combination of settings, disk, memory and two peers, for each of three initial members. */
 import { expect, test } from "vitest";
 import { hexId } from "../../../../src/api/ids.ts";
 import { isTransition, type StateName } from "../../../../src/platform/member-state.ts";
@@ -13,8 +13,7 @@ import { replicaDisksOf, replicaSettingsOf, sitePeersAt } from "./site-situation
 import {
   CLUSTER,
   disksOf,
-  FOUNDERS,
-  HISTORY,
+  INITIAL_MEMBERS,
   id,
   type Memory,
   NEW_ID,
@@ -22,6 +21,7 @@ import {
   peersAt,
   settingsOf,
   situationOf,
+  TIMELINE,
 } from "./situations.ts";
 
 interface Case extends Situation {
@@ -29,7 +29,7 @@ interface Case extends Situation {
   readonly peers: readonly string[];
 }
 
-const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just founded";
+const isEmpty = (peer: string): boolean => peer.startsWith("empty") || peer === "has just bootstrapped";
 const isReplica = ({ ids, members = [] }: Finding): boolean =>
   members.some((each) => each.id === ids?.nodeID && each.role === "replica");
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
@@ -46,7 +46,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     const areAllEmpty = peers.every(isEmpty) && join?.hasListened === true;
     const isKnownAs = (memberId: bigint) => lists.some((list) => list.own?.id === memberId && hasRun(list.own));
     switch (action.kind) {
-      case "found":
+      case "bootstrap":
         if (action.start.clusterId !== CLUSTER) return false;
         // etcd's flags cannot wait for silent peers.
         if (join) return areAllEmpty && !hasArchivedData(given);
@@ -63,7 +63,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         if (!finding.isOnlyVoter)
           return action.isBehind || !peers.some((peer) => /has grown|was forced|has changed a role/.test(peer));
         if (join && (!join.hasListened || peers.includes("has another history"))) return false;
-        return !peers.includes("opens") && lists.every(({ claim }) => claim !== HISTORY);
+        return !peers.includes("opens") && lists.every(({ claim }) => claim !== TIMELINE);
       default:
         return true;
     }
@@ -73,7 +73,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     const { kind, historyId } = finding;
     const fits = ({ claim }: { claim: string | undefined }) => !historyId || !claim || claim === historyId;
     switch (action.kind) {
-      case "found":
+      case "bootstrap":
       case "enter":
       case "restore":
         return kind === "empty";
@@ -110,10 +110,10 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   },
 
   "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
-    if (!config.join?.asReplica) return action.kind !== "found" || !peers.includes("waits with --replica");
+    if (!config.join?.asReplica) return action.kind !== "bootstrap" || !peers.includes("waits with --replica");
     if (action.kind === "apply")
       return runningMembers(join?.answers).some(({ url, orders }) => url === action.url && orders !== undefined);
-    return !["found", "restore", "enter"].includes(action.kind);
+    return !["bootstrap", "restore", "enter"].includes(action.kind);
   },
 
   "no answer leads to a forbidden state"(action, { finding }) {
@@ -153,7 +153,9 @@ interface Space {
 }
 
 function* casesOf(own: number, { peersAt, settingsOf, disksOf }: Space): Generator<[name: () => string, given: Case]> {
-  const [first = [], second = []] = FOUNDERS.filter((n) => n !== own).map((n) => Object.entries(peersAt(n, own)));
+  const [first = [], second = []] = INITIAL_MEMBERS.filter((n) => n !== own).map((n) =>
+    Object.entries(peersAt(n, own)),
+  );
   const pairs = first.flatMap((one) => second.map((other) => [one, other] as const));
   for (const [settings, config] of Object.entries(settingsOf(own))) {
     for (const [disk, finding] of Object.entries(disksOf(own))) {
@@ -196,7 +198,7 @@ test("every decision with replicas keeps the invariants", { timeout: 300_000 }, 
   );
 });
 
-test.for(FOUNDERS)("every decision of founder %i keeps the invariants", { timeout: 300_000 }, (own) => {
+test.for(INITIAL_MEMBERS)("every decision of initial member %i keeps the invariants", { timeout: 300_000 }, (own) => {
   const { count, kinds } = decideAll(own, { peersAt, settingsOf, disksOf });
   expect(count).toBe(245_872);
   const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");

@@ -24,8 +24,8 @@ const m1 = (peers: Peer[], memory?: Memory, finding: Finding = disks.empty, conf
   decide(situationOf(1, config, finding, peers, memory));
 
 describe("m1 with --join and without usable data", () => {
-  test("founds with founders that are empty, or have only the founding entries", () => {
-    expect(m1([m2.empty, m3["has just founded"]]).kind).toBe("found");
+  test("bootstraps with initial members that are empty, or have only the bootstrap entries", () => {
+    expect(m1([m2.empty, m3["has just bootstrapped"]]).kind).toBe("bootstrap");
   });
 
   test("asks the leader for a member record", () => {
@@ -63,7 +63,7 @@ describe("m1 with --join and without usable data", () => {
     ["with data: m3; without: m1, m2", [m2.empty, m3["has no leader"]]],
     ["m2:2380 has withdrawn: save", [{ presence: new NoReply("withdrawn", "has withdrawn") }, m3["has no leader"]]],
     ["different clusters", [m2.leads, m3["has another history"]]],
-    ["another history", [m2["has another history"], m3.down], {}, disks.removed],
+    ["another timeline", [m2["has another history"], m3.down], {}, disks.removed],
     ["has no leader", [running(2, { leader: 0, members: [unstarted(1), record(2)] })]],
     [
       "m2:2380 has no leader",
@@ -83,13 +83,16 @@ describe("m1 with --join and without usable data", () => {
     ["apply", "new", [2], [2, 3, 4]],
     ["apply", "new", [1, 2, 3], [2, 3, 4]],
     ["apply", "new", [1, 2, 4, 5], [2]],
-  ])("%s: %s with the founders %j meets a cluster with the founders %j", ([kind, name, own, founders]) => {
-    const cluster = running(2, { founders, members: founders.map(record) });
-    expect(m1([cluster], { own: { name, founders: own.map(url) } }).kind).toBe(kind);
-  });
+  ])(
+    "%s: %s with the initial members %j meets a cluster with the initial members %j",
+    ([kind, name, own, initialMembers]) => {
+      const cluster = running(2, { founders: initialMembers, members: initialMembers.map(record) });
+      expect(m1([cluster], { own: { name, founders: own.map(url) } }).kind).toBe(kind);
+    },
+  );
 });
 
-test("an only founder whose first transfer was interrupted gives up only if it has no --standby", () => {
+test("an only initial member whose first transfer was interrupted gives up only if it has no --standby", () => {
   const own = ["--name=m1", `--initial-advertise-peer-urls=${url(1)}`];
   const alone = [...own, `--join=${url(1)}`, "--join-token-file=/token", "--cluster-size=1"];
   expect(m1([], {}, disks.unreadable, configWith(...alone)).kind).toBe("refuse");
@@ -112,7 +115,7 @@ describe("the only voter of its data", () => {
   });
 });
 
-test("a store without a log and a history id takes nothing from a history in which its member has not run", () => {
+test("a store without a log and a timeline id takes nothing from a timeline in which its member has not run", () => {
   const action = m1([m2["has added it again"]], {}, { ...disks.unreadable, isUnnamed: true }, settings["new, heal"]);
   expect(action).toMatchObject({ kind: "wait", reason: expect.stringContaining("in which this member has never run") });
 });
@@ -128,7 +131,7 @@ test("the disk of another cluster does not serve at the address of a member", ()
   expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "refuse", error: { message } });
 });
 
-test("the archive does not hold back a member while a peer serves its history", () => {
+test("the archive does not hold back a member while a peer serves its timeline", () => {
   const succession = { kind: "replaced", successor: "c", archiveUrl: "file:///archive" } as const;
   const beside = (peer: Peer) => decide({ ...situationOf(1, settings.restore, disks.intact, [peer]), succession }).kind;
   expect([m2.leads, m2.opens, m2["has another history"]].map(beside)).toEqual([

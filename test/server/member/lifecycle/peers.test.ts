@@ -15,7 +15,7 @@ const depsOf = () => ({
   config: { ...settingsOf(1).join, electionMs: 0 },
 });
 
-test("a founder is no longer empty after a call from a process with the data of a member", async () => {
+test("an initial member is no longer empty after a call from a process with the data of a member", async () => {
   const deps = depsOf();
   const endpoint = new JoinEndpoint(deps as never, () => ({
     finding: { kind: "empty" },
@@ -49,7 +49,7 @@ test("an address that only the settings still have gets no copies from a member 
   await healing.open();
   const witnesses = [{ url: url(2), clusterId: 9n, claim: undefined, members: [1, 2].map(record), own: record(1) }];
   const ids = { nodeID: id(1), clusterID: 9n };
-  await healing.attempt({ kind: "fetch", state: "healing", ids, witnesses, reasons: [], hasMetOtherHistory: false });
+  await healing.attempt({ kind: "fetch", state: "healing", ids, witnesses, reasons: [], hasMetOtherTimeline: false });
   await port?.handle("GET", `/quorate/copies/9/${"0".repeat(28)}`, Buffer.alloc(0), {});
   expect(asked).toEqual([url(2)]);
 });

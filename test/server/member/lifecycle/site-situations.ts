@@ -4,26 +4,26 @@ import type { Presence, View } from "../../../../src/server/member/lifecycle/joi
 import { configWith } from "../../datadir/machine.ts";
 import {
   disksOf,
-  FOUNDERS,
-  HISTORY,
-  OTHER_HISTORY,
+  INITIAL_MEMBERS,
+  OTHER_TIMELINE,
   type Peer,
   peersAt,
   process,
   record,
   running,
   settingsOf,
+  TIMELINE,
   unstarted,
   url,
 } from "./situations.ts";
 
 const replica = (n: number) => ({ ...record(n), role: "replica" as const });
 
-function promoted(n: number, options: Parameters<typeof running>[1], superseded = HISTORY): Peer {
-  const peer = running(n, { claim: OTHER_HISTORY, ...options });
+function promoted(n: number, options: Parameters<typeof running>[1], superseded = TIMELINE): Peer {
+  const peer = running(n, { claim: OTHER_TIMELINE, ...options });
   const presence = peer.presence as Presence & { view: View };
   const promotion = {
-    id: OTHER_HISTORY,
+    id: OTHER_TIMELINE,
     origin: "forced",
     since: "2026-01-01T00:00:00Z",
     supersedes: [superseded],
@@ -49,22 +49,22 @@ export function sitePeersAt(n: number, own: number): Record<string, Peer> {
     "was promoted": promoted(n, { members }),
     "was promoted, and has no leader": promoted(n, { members, leader: 0 }),
     "was promoted without it": promoted(n, { members: [record(n)] }),
-    "has superseded another history": promoted(n, { members }, "c".repeat(16)),
+    "has superseded another timeline": promoted(n, { members }, "c".repeat(16)),
   };
 }
 
 export function replicaDisksOf(own: number): Record<string, Finding> {
   const disks = disksOf(own);
-  const members = FOUNDERS.map((n) => (n === own ? replica(n) : record(n)));
+  const members = INITIAL_MEMBERS.map((n) => (n === own ? replica(n) : record(n)));
   return {
     ...disks,
     replica: { ...disks.intact, members, latestMembers: members },
-    following: { ...disks.damaged, members: [], historyId: OTHER_HISTORY, isFollowing: true },
+    following: { ...disks.damaged, members: [], historyId: OTHER_TIMELINE, isFollowing: true },
     retired: { ...disks.intact, isSuperseded: true },
   };
 }
 
 export function replicaSettingsOf(own: number) {
-  const flags = [`--name=m${own}`, `--initial-advertise-peer-urls=${url(own)}`, `--join=${FOUNDERS.map(url)}`];
+  const flags = [`--name=m${own}`, `--initial-advertise-peer-urls=${url(own)}`, `--join=${INITIAL_MEMBERS.map(url)}`];
   return { join: settingsOf(own).join, replica: configWith(...flags, "--join-token-file=/token", "--replica") };
 }

@@ -1,4 +1,4 @@
-/** Builds the inputs of `decide` for one of three founders. */
+/** Builds the inputs of `decide` for one of three initial members. */
 
 import { clusterIdOf, hexId, memberIdOf } from "../../../../src/api/ids.ts";
 import type { Config } from "../../../../src/server/config/config.ts";
@@ -13,12 +13,12 @@ import {
 import type { MemberRole } from "../../../../storage/member-role.ts";
 import { configWith } from "../../datadir/machine.ts";
 
-export const FOUNDERS = [1, 2, 3];
+export const INITIAL_MEMBERS = [1, 2, 3];
 export const url = (n: number) => `http://m${n}:2380`;
 const IDS = [0, 1, 2, 3, 4, 5].map((n) => memberIdOf([url(n)], "etcd-cluster"));
 export const id = (n: number) => IDS[n] as bigint;
-export const CLUSTER = clusterIdOf(FOUNDERS.map(id));
-export const [HISTORY, OTHER_HISTORY, NEW_ID] = ["a".repeat(16), "b".repeat(16), 77n];
+export const CLUSTER = clusterIdOf(INITIAL_MEMBERS.map(id));
+export const [TIMELINE, OTHER_TIMELINE, NEW_ID] = ["a".repeat(16), "b".repeat(16), 77n];
 
 export const record = (n: number) => ({
   id: id(n),
@@ -41,15 +41,29 @@ export interface Peer {
 }
 
 export function process(n: number, more: Partial<Presence> = {}): { presence: Presence } {
-  const founders = FOUNDERS.map(url);
+  const initialMembers = INITIAL_MEMBERS.map(url);
   return {
-    presence: { processId: `p${n}`, name: `m${n}`, urls: [url(n)], founders, phase: "empty", orders: 0, ...more },
+    presence: {
+      processId: `p${n}`,
+      name: `m${n}`,
+      urls: [url(n)],
+      founders: initialMembers,
+      phase: "empty",
+      orders: 0,
+      ...more,
+    },
   };
 }
 
 export function running(
   n: number,
-  { leader = n, members = FOUNDERS.map(record), claim = HISTORY, clusterId = CLUSTER, founders = FOUNDERS } = {},
+  {
+    leader = n,
+    members = INITIAL_MEMBERS.map(record),
+    claim = TIMELINE,
+    clusterId = CLUSTER,
+    founders = INITIAL_MEMBERS,
+  } = {},
 ): Required<Peer> {
   const view = {
     clusterId: hexId(clusterId),
@@ -68,17 +82,17 @@ export function running(
   };
 }
 
-/** What founder `own` can meet at the address of founder `n`. */
+/** What initial member `own` can meet at the address of initial member `n`. */
 export function peersAt(n: number, own: number) {
-  const rest = FOUNDERS.filter((each) => each !== own).map(record);
-  const forced = running(n, { claim: OTHER_HISTORY, members: [record(n)] });
+  const rest = INITIAL_MEMBERS.filter((each) => each !== own).map(record);
+  const forced = running(n, { claim: OTHER_TIMELINE, members: [record(n)] });
   return {
     down: { presence: new NoReply("silent", "does not answer (refused)") },
     nonsense: { presence: new NoReply("unusable", "does not answer like a member (status 200)") },
     empty: process(n, { archive: "empty" }),
     "empty, archive not read": process(n, { archive: "unknown" }),
     "empty, archive used": process(n, { archive: "used" }),
-    "has just founded": running(n, { leader: 0, members: FOUNDERS.map(unstarted), claim: "new" }),
+    "has just bootstrapped": running(n, { leader: 0, members: INITIAL_MEMBERS.map(unstarted), claim: "new" }),
     "has another --join": process(n, { founders: [url(n)] }),
     "is another machine": process(4),
     opens: process(n, { phase: "starting" }),
@@ -90,10 +104,10 @@ export function peersAt(n: number, own: number) {
     "has grown": running(n, { members: [1, 2, 3, 4].map(record) }),
     "has removed it": running(n, { members: rest }),
     "has added it again": running(n, { members: [...rest, { ...unstarted(own), id: NEW_ID }] }),
-    "has another history": running(n, { claim: OTHER_HISTORY }),
+    "has another history": running(n, { claim: OTHER_TIMELINE }),
     // Each address has its own. One cluster at both would be the one that --join names.
     "is another cluster": running(n, {
-      claim: OTHER_HISTORY,
+      claim: OTHER_TIMELINE,
       clusterId: BigInt(n),
       founders: [n, 5],
       members: [n, 5].map(record),
@@ -108,13 +122,17 @@ export function peersAt(n: number, own: number) {
 }
 
 export function disksOf(own: number) {
-  const known = { ids: { nodeID: id(own), clusterID: CLUSTER }, historyId: HISTORY, members: FOUNDERS.map(record) };
+  const known = {
+    ids: { nodeID: id(own), clusterID: CLUSTER },
+    historyId: TIMELINE,
+    members: INITIAL_MEMBERS.map(record),
+  };
   const intact = {
     ...known,
     kind: "intact",
     isOnlyVoter: false,
     removedIds: [],
-    latestMembers: FOUNDERS.map((each) => record(each)),
+    latestMembers: INITIAL_MEMBERS.map((each) => record(each)),
     isSuperseded: false,
     isNamedCorrupt: false,
     tornForceAt: undefined,
@@ -138,8 +156,8 @@ export function disksOf(own: number) {
 export function settingsOf(own: number) {
   const of = (...flags: string[]) =>
     configWith(`--name=m${own}`, `--initial-advertise-peer-urls=${url(own)}`, ...flags);
-  const join = [`--join=${FOUNDERS.map(url)}`, "--join-token-file=/token"];
-  const listed = `--initial-cluster=${FOUNDERS.map((n) => `m${n}=${url(n)}`)}`;
+  const join = [`--join=${INITIAL_MEMBERS.map(url)}`, "--join-token-file=/token"];
+  const listed = `--initial-cluster=${INITIAL_MEMBERS.map((n) => `m${n}=${url(n)}`)}`;
   return {
     join: of(...join),
     archive: of(...join, "--archive=file:///archive"),
@@ -188,7 +206,7 @@ export function situationOf(
       ...asked.map((peer) => [peer.url, peer.presence] as const),
     ]),
     hasListened,
-    granted: granted === undefined ? undefined : { ids: { nodeID: granted, clusterID: CLUSTER }, historyId: HISTORY },
+    granted: granted === undefined ? undefined : { ids: { nodeID: granted, clusterID: CLUSTER }, historyId: TIMELINE },
   };
   return {
     config,

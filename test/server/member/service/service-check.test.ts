@@ -79,7 +79,7 @@ test.each([
   ["disk", "not serving", "keeps"],
   ["backlog", "serving", "sends away"],
   ["backlog", "silent", "keeps"],
-] as const)("with the hindrance '%s' and peers that are %s, a member %s its clients", async (cause, peers, result) => {
+] as const)("with the cause '%s' and peers that are %s, a member %s its clients", async (cause, peers, result) => {
   const { world, after } = follower(peers);
   const sound = { ...world };
   expect(await after(5_000)).toEqual([undefined, "keeps"]);
@@ -120,7 +120,7 @@ test.each([
   ["no leader", "serving", "etcdserver: no leader", false],
   ["disk", "serving", "etcdserver: this member makes no progress", true],
   ["behind", "silent", "etcdserver: this member makes no progress", false],
-] as const)("with the hindrance '%s' and %s peers, the refusal is '%s'", async (cause, peers, message, forwards) => {
+] as const)("with the cause '%s' and %s peers, the refusal is '%s'", async (cause, peers, message, forwards) => {
   const { world, check, after } = follower(peers);
   Object.assign(world, FAULTS[cause]);
   await after(3_000);
@@ -140,13 +140,13 @@ test("after a relapse, a member waits before it takes its clients back, but is n
   expect(await after(5_000)).toEqual([undefined, "keeps"]);
 });
 
-test("a member that is cut off decides before its watches fail, whatever round trip it has measured", async () => {
+test("a member that is partitioned decides before its watches fail, whatever round trip it has measured", async () => {
   const { world, after } = follower("silent");
   world.leader = 0n;
   expect(await after(2_600)).toEqual(["no leader", "sends away"]);
 });
 
-test("neither a pause of the process nor a large entry is a hindrance", async () => {
+test("neither a pause of the process nor a large entry is a reason for not serving", async () => {
   const { world, after } = follower("serving");
   world.answersReads = false;
   expect(await after(120_000, 60_000)).toEqual([undefined, "keeps"]);

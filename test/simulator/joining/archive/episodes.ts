@@ -3,10 +3,10 @@ import { must } from "../../../../raft/assert.ts";
 import { PATIENT } from "../../../../src/api/call-limits.ts";
 import { ApiError } from "../../../../src/api/errors.ts";
 import { NEWEST, readCatalogs } from "../../../../src/server/archive/catalog.ts";
-import { addRecord, endOfHistory, readRegister } from "../../../../src/server/archive/lineage.ts";
-import { readPulse } from "../../../../src/server/archive/pulse.ts";
+import { readHeartbeat } from "../../../../src/server/archive/heartbeat.ts";
+import { addRecord, endOfTimeline, readRegister } from "../../../../src/server/archive/lineage.ts";
 import { Lie } from "../../archive-lies.ts";
-import { historyAt } from "../../sim-archive.ts";
+import { timelineAt } from "../../sim-archive.ts";
 import type { Episode } from "../episodes.ts";
 import { type Pod, RECIPIENT } from "../fleet.ts";
 import { converge, type Stage, until, writeAt } from "../stage.ts";
@@ -53,7 +53,7 @@ async function awaitPromise(stage: Stage): Promise<void> {
   await until(stage, `the ${label}cluster reports no lag`, () => (witness.promises.get(label)?.at ?? 0) > since);
 }
 
-/** After each episode, the archive must become restorable. The operator chooses a history only if a member asks for that. */
+/** After each episode, the archive must become restorable. The operator chooses a timeline only if a member asks for that. */
 export async function settleArchive(stage: Stage, episode: string): Promise<void> {
   const { fleet, witness, archive, counts, world, sleep } = stage;
   const authenticate = { name: "root", password: "", simpleToken: LOGIN_TOKEN };
@@ -62,13 +62,13 @@ export async function settleArchive(stage: Stage, episode: string): Promise<void
   await until(stage, `the archive can be restored after "${episode}"`, async () => {
     if (reportsRival(stage)) {
       if (!witness.mayNeedChoice) stage.fail("archive", `the only cluster reports a rival after "${episode}"`);
-      const history = historyAt(must(witness.promises.get(""), "an upload").path);
+      const timeline = timelineAt(must(witness.promises.get(""), "an upload").path);
       const replaces = (await readCatalogs(archive.stored))
-        .filter((each) => each.history !== history)
-        .map(endOfHistory);
-      const record = { history, event: "chosen", writer: "command", replaces };
+        .filter((each) => each.history !== timeline)
+        .map(endOfTimeline);
+      const record = { history: timeline, event: "chosen", writer: "command", replaces };
       await addRecord(archive.stored, await readRegister(archive.stored), record);
-      world.note("operator", "chooses", history);
+      world.note("operator", "chooses", timeline);
       witness.promises.delete(RIVAL);
       counts.add(`archive: choice after ${episode}`);
     }
@@ -88,7 +88,7 @@ async function loseAll(stage: Stage): Promise<void> {
   const { fleet, faults, archive, ledger, random, counts, sleep } = stage;
   await sleep(random.real(0, 3_000));
   const promise = must(stage.witness.promises.get(""), "an upload");
-  const own = (await readCatalogs(archive.stored)).find(({ history }) => history === historyAt(promise.path));
+  const own = (await readCatalogs(archive.stored)).find(({ history }) => history === timelineAt(promise.path));
   const lies = random.chance(0.6);
   // A short list can hide an object that has no seal yet.
   ledger.keepArchived(lies ? promise.revision : must(own, "a history").last.revision);
@@ -118,7 +118,7 @@ async function startSecond(stage: Stage): Promise<void> {
   stage.world.note("operator", "starts a second cluster", kind);
   stage.ledger.isIdle = stage.random.chance(0.5);
   // Beside a cluster that shows life, only a read-only copy is restored. The operator then removes that flag.
-  const showsLife = !stage.ledger.isIdle || (await readPulse(stage.archive.stored)) !== undefined;
+  const showsLife = !stage.ledger.isIdle || (await readHeartbeat(stage.archive.stored)) !== undefined;
   pod.flags = kind === "foreign" ? NO_ARCHIVE : { "archive-read-only": kind === "read-only" || showsLife };
   other.fleet.switchOn(pod);
   await converge(other, "the start of a second cluster");

@@ -3,7 +3,7 @@
  * check, and the episodes that are aimed at it.
  */
 import { must } from "../../../../raft/assert.ts";
-import { historyAt } from "../../sim-archive.ts";
+import { timelineAt } from "../../sim-archive.ts";
 import type { Episode } from "../episodes.ts";
 import { converge, type Stage, writeAt } from "../stage.ts";
 
@@ -24,9 +24,9 @@ export const OF_THE_UPKEEP: readonly Episode[] = [
   { name: "months with daily restarts", minMembers: 1, play: restartDaily, sign: /pruned the archive/ },
 ];
 
-/** The names in a folder of the history that the cluster writes to. */
+/** The names in a folder of the timeline that the cluster writes to. */
 function namesIn({ archive, witness }: Stage, folder: "base" | "log" | "seals"): string[] {
-  const prefix = `${historyAt(must(witness.promises.get(""), "an upload").path)}/${folder}/`;
+  const prefix = `${timelineAt(must(witness.promises.get(""), "an upload").path)}/${folder}/`;
   const paths = [...archive.stored.objects.keys()].filter((path) => path.startsWith(prefix));
   return paths.map((path) => path.slice(prefix.length)).sort();
 }
@@ -44,7 +44,7 @@ async function expectSoon(stage: Stage, defect: () => string | undefined): Promi
   }
 }
 
-/** The clients pause. One base then has all moments of the retention, so nothing else may stay. */
+/** The clients pause. One base then has all points in time of the retention, so nothing else may stay. */
 export async function expectUpkeep(stage: Stage): Promise<void> {
   const { fleet, ledger, world, checked } = stage;
   const since = world.now;

@@ -3,14 +3,14 @@
  * the newest archived one if none was named, or it fails with the reason.
  */
 import { ENCRYPTED } from "../../../../src/server/archive/archive.ts";
-import { type Moment, NEWEST, NoMomentError, readCatalogs } from "../../../../src/server/archive/catalog.ts";
-import { chooseHistory } from "../../../../src/server/archive/which-history-to-restore.ts";
+import { NEWEST, NoPointInTimeError, type PointInTime, readCatalogs } from "../../../../src/server/archive/catalog.ts";
+import { chooseTimeline } from "../../../../src/server/archive/which-timeline-to-restore.ts";
 import type { Config } from "../../../../src/server/config/config.ts";
 import type { StateMachine } from "../../../../src/server/state/machine.ts";
 import { Lie } from "../../archive-lies.ts";
 import { restored } from "../../checkers/archive.ts";
 import type { Random } from "../../random.ts";
-import { ARCHIVE_URL, type ArchiveEvents, historyAt, MemoryArchive, objectAt } from "../../sim-archive.ts";
+import { ARCHIVE_URL, type ArchiveEvents, MemoryArchive, objectAt, timelineAt } from "../../sim-archive.ts";
 import { wallClockOf } from "../../sim-env.ts";
 import type { Process } from "../process.ts";
 import type { Scene } from "../scene.ts";
@@ -40,7 +40,7 @@ export class Witness {
   readonly writes = new Map<string, { readonly from: number; to?: number }>();
   /** For each cluster, the last upload after which its leader has reported no lag. */
   readonly promises = new Map<string, Upload>();
-  /** Set once a second cluster has written, or the store has lied, which can destroy records or invent a history. */
+  /** Set once a second cluster has written, or the store has lied, which can destroy records or invent a timeline. */
   mayNeedChoice = false;
   readonly #scene: Omit<Scene, "witness" | "network">;
   readonly #random: Random;
@@ -63,55 +63,55 @@ export class Witness {
     if (server.measure().archive?.lagMs === 0) this.promises.set(cluster, upload);
   }
 
-  /** Restores some moment, often through a store that lies. */
+  /** Restores some point in time, often through a store that lies. */
   async drill(config: Config): Promise<void> {
     const [{ world, counts }, random] = [this.#scene, this.#random];
     if (this.#uploads.length === 0) return;
     const { path, keys, revision } = random.pick(this.#uploads.slice(-20));
-    const moment = random.pick<Moment>([
+    const pointInTime = random.pick<PointInTime>([
       NEWEST,
       { kind: "revision", revision: keys.at(-random.between(1, 3))?.[1] ?? revision },
       { kind: "time", time: realTime(world.now - random.logReal(1_000, 40_000)) },
     ]);
-    const history = moment.kind === "revision" && random.chance(0.5) ? historyAt(path) : undefined;
-    await this.restore(config, moment, history, random.chance(0.4) ? Lie.toReader(random, counts) : undefined);
+    const timeline = pointInTime.kind === "revision" && random.chance(0.5) ? timelineAt(path) : undefined;
+    await this.restore(config, pointInTime, timeline, random.chance(0.4) ? Lie.toReader(random, counts) : undefined);
   }
 
   /** Returns the reason if the restore is refused. It takes no simulated time. */
-  async restore(config: Config, moment: Moment, history?: string, lie?: Lie): Promise<string | undefined> {
+  async restore(config: Config, pointInTime: PointInTime, timeline?: string, lie?: Lie): Promise<string | undefined> {
     const { archive, world, checked } = this.#scene;
     const copy = new MemoryArchive(archive.stored.objects);
     copy.lie = lie;
-    const what = `a restore of ${JSON.stringify(moment)} with ${lie ?? "true answers"}`;
+    const what = `a restore of ${JSON.stringify(pointInTime)} with ${lie ?? "true answers"}`;
     const count = (result: string) => checked.add(`restores ${result}${lie ? " amid lies" : ""}`);
     try {
-      const catalog = chooseHistory(ARCHIVE_URL, await readCatalogs(copy), moment, history);
-      const state = await restored(copy, catalog, moment, config, realTime(world.now));
-      const mistake = this.#mistakeIn(state, catalog.history, moment);
+      const catalog = chooseTimeline(ARCHIVE_URL, await readCatalogs(copy), pointInTime, timeline);
+      const state = await restored(copy, catalog, pointInTime, config, realTime(world.now));
+      const mistake = this.#mistakeIn(state, catalog.history, pointInTime);
       if (mistake) this.#fail(`${what} gives revision ${state.mvcc.currentRevision} of ${catalog.history}, ${mistake}`);
       count("compared");
       return undefined;
     } catch (error) {
-      if (!(error instanceof NoMomentError)) this.#fail(`${what} fails without a reason: ${error}`);
+      if (!(error instanceof NoPointInTimeError)) this.#fail(`${what} fails without a reason: ${error}`);
       world.note("operator", "is refused", `${what}: ${error}`);
       count("refused");
       return String(error);
     }
   }
 
-  #mistakeIn(state: StateMachine, history: string, moment: Moment): string | undefined {
+  #mistakeIn(state: StateMachine, timeline: string, pointInTime: PointInTime): string | undefined {
     const [keys, revision] = [this.#keysOf(state), state.mvcc.currentRevision];
     const isSource = (upload: Upload): boolean =>
-      historyAt(upload.path) === history &&
+      timelineAt(upload.path) === timeline &&
       upload.revision >= revision &&
       `${upTo(upload.keys, revision)}` === `${keys}`;
     if (!this.#uploads.some(isSource)) return "which no cluster has had";
-    if (moment.kind === "revision") return revision === moment.revision ? undefined : "which is another one";
+    if (pointInTime.kind === "revision") return revision === pointInTime.revision ? undefined : "which is another one";
     const has = new Set(keys.map(([key]) => key));
     let lacks = [...this.promises.values()].flatMap(({ keys }) => keys.flatMap(([key]) => (has.has(key) ? [] : key)));
-    if (moment.kind === "time") {
+    if (pointInTime.kind === "time") {
       const { hardware, setup, world } = this.#scene;
-      const [at, slack] = [moment.time - realTime(0), TIME_ERROR_MS + 2 * hardware.drift * world.now];
+      const [at, slack] = [pointInTime.time - realTime(0), TIME_ERROR_MS + 2 * hardware.drift * world.now];
       const later = [...has].filter((key) => (this.writes.get(key)?.from ?? 0) > at + slack);
       if (later.length > 0) return `which has the later writes ${later}`;
       // Behind a faulty link, the member that ships an entry may have applied it much later than the first one.
@@ -160,14 +160,14 @@ export class Witness {
     );
     const since = world.now - retentionMs / (1 + hardware.drift);
     const replaces = (base: Upload): boolean =>
-      base.path.startsWith(`${historyAt(path)}/base/`) &&
+      base.path.startsWith(`${timelineAt(path)}/base/`) &&
       base.path !== path &&
       base.index >= removed.index &&
       base.at <= since &&
       archive.stored.objects.get(base.path) === base.bytes;
     checked.add("removals from the archive");
     if (archive.stored.objects.has(path) && !this.#uploads.some(replaces))
-      this.#fail(`${process.name} removes ${path}, which a moment within the retention needs`);
+      this.#fail(`${process.name} removes ${path}, which a point in time within the retention needs`);
   }
 
   #fail(message: string): void {

@@ -1,4 +1,4 @@
-/** What must hold for replicas and for a site that was given up. ../ledger.ts checks the writes and the histories. */
+/** What must hold for replicas and for a site that was given up. ../ledger.ts checks the writes and the timelines. */
 import type { Message } from "../../../../raft/types.ts";
 import type { Fleet, Pod } from "../fleet.ts";
 import type { Scene } from "../scene.ts";
@@ -52,10 +52,10 @@ export async function expectOneWriter(stage: Stage, staying: readonly Pod[], yie
   checked.add("meetings of two clusters");
 }
 
-/** These members must take writes in their present history during `work`, and after it. */
+/** These members must take writes in their present timeline during `work`, and after it. */
 export async function expectServing(stage: Stage, pods: readonly Pod[], work: () => Promise<void>): Promise<void> {
   const { world, ledger, checked, sleep, fail } = stage;
-  const { history } = ledger;
+  const { timeline } = ledger;
   const probe = async (): Promise<void> => {
     for (const pod of pods) {
       const limit = world.schedule(undefined, PAUSE_MS, "patience", () =>
@@ -63,8 +63,8 @@ export async function expectServing(stage: Stage, pods: readonly Pod[], work: ()
       );
       await writeAt(stage, [pod]);
       limit.cancel();
-      if (ledger.history !== history)
-        fail("production", `${ledger.history} has replaced ${history} without an override`);
+      if (ledger.timeline !== timeline)
+        fail("production", `${ledger.timeline} has replaced ${timeline} without an override`);
       checked.add("writes beside a drill or a mistake");
     }
   };

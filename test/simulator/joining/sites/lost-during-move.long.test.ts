@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { must } from "../../../../raft/assert.ts";
 import { confChangesIn } from "../../../../raft/entry-list.ts";
-import { playOnStage } from "../../../server/member/lifecycle/history/branch-scene.ts";
+import { playOnStage } from "../../../server/member/lifecycle/timeline/branch-scene.ts";
 import { forceNewCluster, namesOf, orderVoters } from "../commands.ts";
 import type { Pod } from "../fleet.ts";
 import { converge, type Stage, writeAt } from "../stage.ts";
@@ -39,7 +39,7 @@ async function beginMove(stage: Stage, changes: number, informed: Informed): Pro
 /** Returns whether a new cluster was needed. */
 async function recoverAt(stage: Stage, left: readonly Pod[]): Promise<boolean> {
   const { fleet, random } = stage;
-  // The other site is only cut off, and may keep its majority.
+  // The other site is only partitioned, and may keep its majority.
   const options = { isLossConfirmed: true, overridesLife: true };
   const force = () => forceNewCluster(stage, random.pick(left.filter(({ isOn }) => isOn)), options);
   let output = await force();
@@ -80,7 +80,7 @@ test.for<[site: "A" | "B", changes: number, informed: Informed, isForced: boolea
     const { fleet, faults, ledger, sleep } = stage;
     const [lost, left] = site === "A" ? [fleet.wanted, fleet.standby] : [fleet.standby, fleet.wanted];
     for (const pod of fleet.members) fleet.switchOn(pod, 0);
-    await converge(stage, "the founding");
+    await converge(stage, "the bootstrap");
     await beginMove(stage, changes, informed);
     const reconnect = isForced ? giveUp(stage, lost, left) : faults.separate(lost);
     await sleep(ELECTED_MS);

@@ -1,4 +1,4 @@
-/** The operator promotes replicas without --even-if-alive, although the first site is only cut off. */
+/** The operator promotes replicas without --even-if-alive, although the first site is only partitioned. */
 import { forceNewCluster, namesOf } from "../commands.ts";
 import type { Episode } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";

@@ -1,4 +1,4 @@
-/** Planned moves between the sites. The ledger allows them no lost write and no new history. */
+/** Planned moves between the sites. The ledger allows them no lost write and no new timeline. */
 import { moveVoters, orderVoters } from "../commands.ts";
 import type { Episode } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";

@@ -22,7 +22,7 @@ export const NOTICED_MS = 2_500;
 
 const serversOf = (pods: readonly Pod[]) => pods.map(({ name, process }) => must(process?.server, `${name} serves`));
 
-/** Cuts `lost` off. Only the writes that one of `left` has applied must survive. Returns the function that ends the partition. */
+/** Partitions `lost`. Only the writes that one of `left` has applied must survive. Returns the function that ends the partition. */
 export function giveUp({ faults, ledger, witness }: Stage, lost: readonly Pod[], left: readonly Pod[]): () => void {
   ledger.giveUp(lost);
   ledger.keepOnly(serversOf(left));
@@ -37,10 +37,10 @@ export async function promote(
   voters = replicas.slice(0, stage.fleet.size),
 ): Promise<readonly Pod[]> {
   const { faults, ledger, random, sleep } = stage;
-  const former = ledger.history;
+  const former = ledger.timeline;
   const overridesLife = stage.fleet.members.some((pod) => pod.isOn && !replicas.includes(pod));
   const options = { isLossConfirmed: true, overridesLife, voters: namesOf(voters) };
-  const isPromoted = (): boolean => ledger.history !== former;
+  const isPromoted = (): boolean => ledger.timeline !== former;
   await sleep(NOTICED_MS);
   await forceNewCluster(stage, random.pick(replicas), options, (line, interrupt) => {
     if (!line.includes("Restarting it")) return;
@@ -80,12 +80,12 @@ async function retire(
 }
 
 /**
- * An empty founder joins only a cluster that knows the present addresses of the founders. A promoted cluster has these addresses
+ * An empty initial member joins only a cluster that knows the present addresses of the initial members. A promoted cluster has these addresses
  * only in its --join. So this restarts each replica whose --join is outdated, and returns whether there was one.
  */
 function updateJoinOfReplicas({ fleet }: Stage): boolean {
   const outdated = fleet.standby.filter(
-    ({ process }) => process && !fleet.founders().every(({ url }) => process.config.join?.founders.includes(url)),
+    ({ process }) => process && !fleet.initialMembers().every(({ url }) => process.config.join?.founders.includes(url)),
   );
   for (const { process } of outdated) process?.end("kill");
   return outdated.length > 0;
@@ -97,7 +97,7 @@ async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   for (const pod of fleet.pods) fleet.loseDisk(pod);
   for (const pod of fleet.wanted) pod.mayVote = false;
   // The members in --join keep their original settings.
-  const further = fleet.wanted.filter((pod) => !fleet.founders().includes(pod));
+  const further = fleet.wanted.filter((pod) => !fleet.initialMembers().includes(pod));
   for (const pod of further) pod.asReplica = true;
   updateJoinOfReplicas(stage);
   faults.begin();
@@ -140,7 +140,7 @@ async function promoteDuringPartition(stage: Stage): Promise<void> {
   await goBack(stage, voters);
 }
 
-/** Two operators reach the same replicas. Only one history may result. */
+/** Two operators reach the same replicas. Only one timeline may result. */
 async function promoteTwiceAtOnce(stage: Stage): Promise<void> {
   const { fleet, random, sleep } = stage;
   const { wanted, standby } = fleet;
@@ -178,7 +178,7 @@ async function promoteBothSides(stage: Stage): Promise<void> {
   await goBack(stage, voters);
 }
 
-/** The only voter of the promoted cluster is cut off too. The first site then meets only the successor of its successor. */
+/** The only voter of the promoted cluster is partitioned too. The first site then meets only the successor of its successor. */
 async function promoteInTurn(stage: Stage): Promise<void> {
   const { fleet, random, sleep } = stage;
   const [first, ...rest] = random.shuffled(fleet.standby) as [Pod, ...Pod[]];
@@ -194,17 +194,17 @@ async function promoteInTurn(stage: Stage): Promise<void> {
   await goBack(stage, voters);
 }
 
-/** Only the calls of the replicas keep the voters from founding an empty cluster, so no fault may drop them. */
+/** Only the calls of the replicas keep the voters from bootstrapping an empty cluster, so no fault may drop them. */
 export async function emptyAllVoters(stage: Stage): Promise<void> {
   const { fleet, ledger, random, sleep } = stage;
   if (updateJoinOfReplicas(stage)) await converge(stage, "the restart of the replicas");
-  const former = ledger.history;
+  const former = ledger.timeline;
   for (const pod of fleet.pods) fleet.loseDisk(pod);
   ledger.keepOnly(serversOf(fleet.standby));
   await sleep(random.real(5_000, 20_000));
   await until(stage, "force-new-cluster has worked", async () => {
     await forceNewCluster(stage, random.pick(fleet.members), {});
-    return ledger.history !== former;
+    return ledger.timeline !== former;
   });
   await relieveReplica(stage);
 }

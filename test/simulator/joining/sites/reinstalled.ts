@@ -26,11 +26,11 @@ async function play(stage: Stage): Promise<void> {
 /** The ledger fails the run if the empty site serves a cluster of its own. */
 async function reinstall(stage: Stage, site: readonly Pod[], voters: readonly Pod[]): Promise<void> {
   const { fleet, faults, ledger, setup, random, sleep } = stage;
-  // Without --standby and an archive, only the calls of the voters keep empty founders from founding.
-  const mayBeCutOff = setup.namesStandby || setup.archives || site === fleet.standby;
+  // Without --standby and an archive, only the calls of the voters keep empty initial members from bootstrapping.
+  const mayBePartitioned = setup.namesStandby || setup.archives || site === fleet.standby;
   ledger.isIdle = random.chance(0.4);
   await expectServing(stage, voters, async () => {
-    const reconnect = faults.separate(mayBeCutOff && random.chance(0.8) ? site : []);
+    const reconnect = faults.separate(mayBePartitioned && random.chance(0.8) ? site : []);
     for (const pod of site) fleet.loseDisk(pod);
     await sleep(random.real(5_000, 40_000));
     reconnect();

@@ -1,6 +1,6 @@
 /** Losses and mistakes at replicas. None of them may change a role. */
 import { must } from "../../../../raft/assert.ts";
-import { HISTORY_FILE } from "../../../../src/server/datadir/history/history-file.ts";
+import { TIMELINE_FILE } from "../../../../src/server/datadir/timeline/timeline-file.ts";
 import { changeAddress, type Episode, expectRefusal, remove } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";
 import { snapshot } from "../mistakes.ts";
@@ -8,15 +8,15 @@ import { converge, type Stage, writeAt } from "../stage.ts";
 
 export const OF_REPLICAS: readonly Episode[] = [
   { name: "replicas lose data", minMembers: 1, play: loseData, sign: /m1\d +loses its/ },
-  { name: "replicas set back", minMembers: 1, play: setBackReplicas, sign: /is set back/ },
+  { name: "replicas set back", minMembers: 1, play: rollBackReplicas, sign: /is set back/ },
   { name: "clone at a replica", minMembers: 1, play: cloneOntoReplica, sign: /is refused .* already runs/ },
   { name: "removed replica", minMembers: 1, play: removeReplica, sign: /was removed by the operator/ },
 ];
 
-export async function loseHistoryFiles({ world }: Stage, pod: Pod): Promise<void> {
+export async function loseTimelineFiles({ world }: Stage, pod: Pod): Promise<void> {
   pod.process?.end("kill");
   for (const directory of ["/data/member", "/data/member/wal"]) {
-    await pod.disk.remove(`${directory}/${HISTORY_FILE}`);
+    await pod.disk.remove(`${directory}/${TIMELINE_FILE}`);
     await pod.disk.syncDirectory(directory);
   }
   world.note(pod.name, "loses its history files");
@@ -35,20 +35,20 @@ async function loseData(stage: Stage): Promise<void> {
     pod.process?.end("kill");
     if (loss === "disk") fleet.loseDisk(pod);
     if (loss === "store") await fleet.loseStore(pod);
-    if (loss === "history files") await loseHistoryFiles(stage, pod);
+    if (loss === "history files") await loseTimelineFiles(stage, pod);
     if (moves) changeAddress(stage, pod);
   }
   await converge(stage, "losses at replicas");
   for (const pod of fleet.standby) pod.asReplica = true;
 }
 
-export async function setBackReplicas(stage: Stage): Promise<void> {
+export async function rollBackReplicas(stage: Stage): Promise<void> {
   const { fleet, faults } = stage;
-  const setBack = snapshot(stage, fleet.standby);
+  const rollBack = snapshot(stage, fleet.standby);
   await writeAt(stage, fleet.members);
   for (const pod of fleet.standby) fleet.powerOff(pod);
   faults.begin();
-  setBack();
+  rollBack();
 }
 
 export async function cloneOntoReplica(stage: Stage): Promise<void> {

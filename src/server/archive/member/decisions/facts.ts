@@ -6,7 +6,7 @@ export interface Facts {
   readonly time: number;
   /** Undefined unless this member leads. */
   readonly leadingTerm: number | undefined;
-  readonly hasHistoryId: boolean;
+  readonly hasTimelineId: boolean;
   readonly appliedIndex: number;
   readonly storeBytes: number;
   /** The store of this member differs from those of the others. */

@@ -42,7 +42,7 @@ export type NextStep = (state: State, facts: Facts, tried: Tried) => Step | unde
 const LOOK_EVERY_MS = 52_000;
 /** Soon after an upload, it looks once in this many intervals. That adds little to the requests of the uploads. */
 const LOOK_EVERY_INTERVALS = 11;
-/** It lists the ends of all histories this often, to notice lost objects and writers that leave no seals. */
+/** It lists the ends of all timelines this often, to notice lost objects and writers that leave no seals. */
 const SURVEY_EVERY_MS = 3 * 3_600_000;
 /** A leader without a recipient looks this often whether the archive is still encrypted. */
 const SURVEY_WITHOUT_RECIPIENT_MS = 600_000;
@@ -62,7 +62,7 @@ export const nextStartStep: NextStep = (state, facts, tried) =>
 
 const nextCheck: NextStep = (state, facts, tried) => {
   if (!state.hasProbed && !tried.has("probe")) return "probe";
-  return !state.hasSurveyed && facts.hasHistoryId ? once("first survey", tried) : undefined;
+  return !state.hasSurveyed && facts.hasTimelineId ? once("first survey", tried) : undefined;
 };
 
 /** The rounds in which the leader uploads, and followers learn how far it has come. */

@@ -1,12 +1,12 @@
-/** Collects what decisions/which-history-to-continue.ts needs, and reports other writers. Changes nothing in the archive. */
-import type { HistoryPoint } from "../../../datadir/history/descent.ts";
-import type { History } from "../../../datadir/history/history-file.ts";
+/** Collects what decisions/which-timeline-to-continue.ts needs, and reports other writers. Changes nothing in the archive. */
+import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
+import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import { pointText } from "../../catalog.ts";
-import { type Records, restoredHistories } from "../../lineage.ts";
+import { type Records, restoredTimelines } from "../../lineage.ts";
 import { logsOf, newBranch } from "../../objects.ts";
 import { type Overview, readOverview, type Tip } from "../../overview.ts";
 import { checkArchiveId } from "../confirmation.ts";
-import { type Decision, whichHistoryToContinue } from "../decisions/which-history-to-continue.ts";
+import { type Decision, whichTimelineToContinue } from "../decisions/which-timeline-to-continue.ts";
 import type { Ownership } from "../own-log.ts";
 import { NO_RECIPIENT } from "../problems.ts";
 import type { Place } from "../state.ts";
@@ -15,9 +15,9 @@ import type { Tools } from "./tools.ts";
 
 export async function findPlace(tools: Tools): Promise<Place> {
   const { archive, problems, replicator, state } = tools;
-  const own = tools.history();
+  const own = tools.timeline();
   if (own === undefined) {
-    throw new Error("the cluster has no history id yet: it gets one when all members run, and none is etcd or older");
+    throw new Error("the cluster has no timeline id yet: it gets one when all members run, and none is etcd or older");
   }
   const unsureMs = state.unsureSince === undefined ? 0 : replicator.env.now() - state.unsureSince;
   const overview = await readOverview(archive);
@@ -26,7 +26,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   noteEarlierRestores(tools, overview.records);
   const { place, abandoned, waitsForPeers, rivalWarning } = await decide(tools, overview, own, unsureMs);
   if (abandoned !== undefined) {
-    const advice = `\`quorate recover ${archive.url} --history ${abandoned.history}\` brings their keys back`;
+    const advice = `\`quorate recover ${archive.url} --timeline ${abandoned.history}\` brings their keys back`;
     replicator.log.warn(
       { "up-to": pointText(abandoned.last), advice },
       "the archive has writes that the forced cluster lacks",
@@ -37,18 +37,18 @@ export async function findPlace(tools: Tools): Promise<Place> {
   return place;
 }
 
-/** Remembers the restored histories in the first complete register. A store that lists nothing, or only a part, does not count. */
+/** Remembers the restored timelines in the first complete register. A store that lists nothing, or only a part, does not count. */
 export function noteEarlierRestores({ state }: Tools, records: Records): void {
-  if (records.length > 0 && !records.includes(undefined)) state.restoredAtStart ??= restoredHistories(records);
+  if (records.length > 0 && !records.includes(undefined)) state.restoredAtStart ??= restoredTimelines(records);
 }
 
 /** Answers the questions of the decision until it has none left. */
-async function decide(tools: Tools, overview: Overview, own: History, unsureMs: number): Promise<Decision> {
+async function decide(tools: Tools, overview: Overview, own: Timeline, unsureMs: number): Promise<Decision> {
   const { archive, replicator, state, writer } = tools;
   const ownerships = new Map<string, Ownership>();
-  let fork: HistoryPoint | undefined;
+  let fork: TimelinePoint | undefined;
   for (;;) {
-    const next = whichHistoryToContinue({
+    const next = whichTimelineToContinue({
       overview,
       own,
       archive,
@@ -79,8 +79,8 @@ async function ownershipOf(tools: Tools, { history, last, lastSealed }: Tip): Pr
   return withPeers === "unknown" && isUnfinished ? await ownLog.ownership(history, lastSealed) : withPeers;
 }
 
-/** Returns the last archived entry that this cluster shares with the others of its history id. The index is 0 if it is unknown. */
-async function forkIn({ archive, ownLog, replicator, wal }: Tools, family: readonly Tip[]): Promise<HistoryPoint> {
+/** Returns the last archived entry that this cluster shares with the others of its timeline id. The index is 0 if it is unknown. */
+async function forkIn({ archive, ownLog, replicator, wal }: Tools, family: readonly Tip[]): Promise<TimelinePoint> {
   let fork = { history: (family[0] as Tip).history, index: 0 };
   // Comparing an object reads the log, so only the recent ones are compared.
   for (const { history, bases } of family) {

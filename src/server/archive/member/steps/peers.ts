@@ -52,8 +52,8 @@ async function followEarlierRelease(tools: Tools, leader: bigint): Promise<void>
   const outcome = await askPeer(tools, leader, ARCHIVED_INDEX);
   if (outcome.kind === "unsupported") throw new Error("the leader does not archive: give --archive to all members");
   const index = answerIn(outcome) ?? 0;
-  const history = tools.history()?.id;
-  if (history !== undefined && index > 0) await acceptShipped(tools, { history, index });
+  const timeline = tools.timeline()?.id;
+  if (timeline !== undefined && index > 0) await acceptShipped(tools, { history: timeline, index });
 }
 
 /** Before the probe has passed, an empty list would not show that the leader uses another archive. */

@@ -8,7 +8,7 @@ import { findPlace, noteEarlierRestores } from "./find-place.ts";
 import { judgeSeals } from "./sealing.ts";
 import { acceptShipped, leadershipOf, positionOf, type Tools } from "./tools.ts";
 
-/** Reads the ends of all histories, and replaces the position. Writes nothing, so it also works in a full store. */
+/** Reads the ends of all timelines, and replaces the position. Writes nothing, so it also works in a full store. */
 export async function survey(tools: Tools): Promise<void> {
   const { confirmation, replicator, state } = tools;
   const leadership = leadershipOf(tools);
@@ -30,12 +30,12 @@ export async function survey(tools: Tools): Promise<void> {
   await acceptShipped(tools, { history, index: tip.end.index }, tip.ageMs);
 }
 
-/** Writes what must precede an upload: the id of the archive, and the record of the history. Usually both are there. */
+/** Writes what must precede an upload: the id of the archive, and the record of the timeline. Usually both are there. */
 export async function claim(tools: Tools): Promise<void> {
   const { archive, replicator, state } = tools;
   const position = positionOf(tools);
   const { history, obstacle, overview, record, tip } = position.place;
-  assert(state.hasProbed, "a history is claimed only in a store that has passed the probe");
+  assert(state.hasProbed, "a timeline is claimed only in a store that has passed the probe");
   if (obstacle === "no recipient") throw new Error(NO_RECIPIENT);
   try {
     if (obstacle === "waiting for peers") {

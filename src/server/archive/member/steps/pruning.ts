@@ -2,7 +2,7 @@
 import { assert } from "../../../../../raft/assert.ts";
 import { isSetBack, oldestNeededBase, prune } from "../../what-to-prune.ts";
 import { distrustedBases } from "../decisions/which-outcome-counts.ts";
-import { contentOf, historyAgeMs, NEVER } from "../state.ts";
+import { contentOf, NEVER, timelineAgeMs } from "../state.ts";
 import { endFailure } from "./attempt.ts";
 import { positionOf, type Tools, upkeepOf } from "./tools.ts";
 
@@ -13,7 +13,7 @@ export async function findExpired(tools: Tools): Promise<void> {
   const newest = positionOf(tools).bases.at(-1);
   const now = replicator.env.now();
   const retentionMs = retentions.longestKnownMs;
-  const horizon = { time: clock.time() - retentionMs, ageMs: historyAgeMs(state, now) - retentionMs };
+  const horizon = { time: clock.time() - retentionMs, ageMs: timelineAgeMs(state, now) - retentionMs };
   upkeep.expired = undefined;
   const useless = [...upkeep.uselessBases, ...distrustedBases(notes.failedReplay)];
   const kept = await oldestNeededBase(archive, upkeep.history, horizon, useless);

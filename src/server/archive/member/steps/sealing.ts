@@ -11,7 +11,7 @@ import {
   sealsOf,
 } from "../../objects.ts";
 import type { Ownership } from "../own-log.ts";
-import { historyAgeMs, type Position } from "../state.ts";
+import { type Position, timelineAgeMs } from "../state.ts";
 import type { Tools } from "./tools.ts";
 
 /**
@@ -30,13 +30,13 @@ export async function storeAndSeal<T extends Base | LogObject>(
 ): Promise<T> {
   const { archive, keys, ownLog, replicator, state, writer } = tools;
   const { end } = position;
-  assert(position.isClaimed, "objects are uploaded only to a claimed history");
+  assert(position.isClaimed, "objects are uploaded only to a claimed timeline");
   position.unconfirmedUploads++;
   await ownLog.noteUpload({ index: object.index, fingerprint: object.fingerprint, digest });
 
   const { path, checksum } = await archive.put(object.path, content);
   const sealedAt = replicator.env.now();
-  const ageMs = historyAgeMs(state, sealedAt);
+  const ageMs = timelineAgeMs(state, sealedAt);
   const sealed = { ...object, path, seal: { checksum, previous: linkTo(end), digest, ageMs, writer, keys } };
   await putText(archive, sealPath(sealed));
   if (ageMs > state.sealedAge.ms) state.sealedAge = { ms: ageMs, learnedAt: sealedAt };
@@ -53,7 +53,7 @@ export async function storeAndSeal<T extends Base | LogObject>(
     throw new BadObjectError(path, "was uploaded, but the archive does not list it after what it continues");
   }
   if (verdict === "other") for (const each of [sealPath(sealed), path]) await archive.remove(each);
-  throw new Error("another writer has continued the same history");
+  throw new Error("another writer has continued the same timeline");
 }
 
 /** Says whose the seals after the object `from` are. Returns "missing" if the list lacks the seal of `from` or of `added`. */

@@ -1,7 +1,7 @@
 import { must } from "../../../../../raft/assert.ts";
 import { crc32c } from "../../../../../storage/crc32c.ts";
 import { hexId } from "../../../../api/ids.ts";
-import type { HistoryPoint } from "../../../datadir/history/descent.ts";
+import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import { untilAborted } from "../../archive.ts";
 import { Marks } from "../../marks.ts";
@@ -62,7 +62,7 @@ export const positionOf = (tools: Tools): Position => must(leadershipOf(tools).p
 export const upkeepOf = (tools: Tools): Upkeep => must(leadershipOf(tools).upkeep, "the upkeep follows a survey");
 
 /** Records that the archive has the log up to this point, and that its newest seal has this age. */
-export async function acceptShipped(tools: Tools, shipped: HistoryPoint, ageMs?: number): Promise<void> {
+export async function acceptShipped(tools: Tools, shipped: TimelinePoint, ageMs?: number): Promise<void> {
   const { marks, ownLog, replicator, state } = tools;
   state.shipped = shipped;
   marks.forget(shipped.index);

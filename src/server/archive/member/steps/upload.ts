@@ -42,7 +42,7 @@ export async function uploadBase(tools: Tools): Promise<void> {
   tools.background.base = attempt(tools, "base", () => shipBase(tools, position, upkeep, snapshot, false));
 }
 
-/** Uploads the first base of a history, or the first after a gap. The log waits, so that every log object can be reached from a base. */
+/** Uploads the first base of a timeline, or the first after a gap. The log waits, so that every log object can be reached from a base. */
 export async function restartFromBase(tools: Tools): Promise<void> {
   const { log, observer } = tools.replicator;
   const position = positionOf(tools);
@@ -50,7 +50,7 @@ export async function restartFromBase(tools: Tools): Promise<void> {
   const snapshot = openSnapshot(tools, position, place.tip !== undefined);
   await shipBase(tools, position, upkeepOf(tools), snapshot, true);
   if (end === undefined) {
-    // The next survey and claim record in the register that this history has objects.
+    // The next survey and claim record in the register that this timeline has objects.
     position.isOutdated = true;
   } else {
     observer.archiveGaps++;

@@ -16,14 +16,14 @@ export async function assignVerification(tools: Tools): Promise<void> {
   const upkeep = upkeepOf(tools);
   const { bases, end } = positionOf(tools);
   assert(upkeep.assignment === undefined, "one verification runs at a time");
-  const through = { history: upkeep.history, index: must(end, "only a history with a base is verified").index };
+  const through = { history: upkeep.history, index: must(end, "only a timeline with a base is verified").index };
   const after = tools.state.verified?.through.index ?? bases.at(-2)?.index ?? 0;
   const fit = (await reportsOfPeers(tools)).filter(({ id, isFit }) => isFit && id !== upkeep.suspect);
   // A replica may be slow or far from the archive, and the pruning waits for the verification.
   fit.sort((a, b) => Number(a.role === "replica") - Number(b.role === "replica"));
   const verifier = (fit.find(({ hasKeys }) => hasKeys) ?? fit[0])?.id ?? memberId;
   const task = { id: randomHex(env), verifier: hexId(verifier), after, through, kept: upkeep.expired?.kept };
-  const newestBase = must(bases.at(-1), "a history with an end has a base").path;
+  const newestBase = must(bases.at(-1), "a timeline with an end has a base").path;
   upkeep.assignment = { task, verifier, newestBase, heardAt: env.now() };
   tools.verifier.workOn(task);
 }

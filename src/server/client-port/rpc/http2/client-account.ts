@@ -6,7 +6,7 @@ import { Budget } from "../../../../platform/budget.ts";
 import { hostOf, remoteOf } from "../../../../platform/network/address.ts";
 import { commonNameOf } from "../../../../platform/tls/tls-gate.ts";
 import { failureFields } from "../../failure-fields.ts";
-import type { ConnectionRoom } from "../../unread-responses.ts";
+import type { ConnectionBudget } from "../../unread-responses.ts";
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 import type { ServerContext, Totals } from "./server-context.ts";
 
@@ -30,7 +30,7 @@ export class ClientAccount implements Intake {
   readonly resets: Budget;
   readonly settings: Budget;
   readonly idleFrames: Budget;
-  readonly room: ConnectionRoom;
+  readonly budget: ConnectionBudget;
   readonly #inflatedBytes: Budget;
   readonly #server: ServerContext;
   readonly #socket: Socket;
@@ -45,7 +45,7 @@ export class ClientAccount implements Intake {
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
-    this.room = server.unread.open(this.peer, () => this.disconnect());
+    this.budget = server.unread.open(this.peer, () => this.disconnect());
     this.certificateName = commonNameOf(socket);
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);
@@ -75,7 +75,7 @@ export class ClientAccount implements Intake {
   }
 
   countUnsent(bytes: number): void {
-    this.room.count(bytes);
+    this.budget.count(bytes);
     this.held.unsentBytes += bytes;
     this.#server.everywhere.unsentBytes += bytes;
   }

@@ -12,7 +12,7 @@ import {
 import type { Timer } from "../../../../platform/env.ts";
 import { microtask } from "../../../../platform/microtask.ts";
 import { failureFields } from "../../failure-fields.ts";
-import type { ConnectionRoom } from "../../unread-responses.ts";
+import type { ConnectionBudget } from "../../unread-responses.ts";
 import type { Upload, Uploads } from "../../uploads.ts";
 import {
   decodeRequest,
@@ -22,7 +22,7 @@ import {
   MAX_TIMER_MS,
   moreThanOneRequest,
   noRequest,
-  streamRoomBytes,
+  streamBudgetBytes,
   tooMuchUnread,
 } from "../call-rules.ts";
 import type { ClientAccount } from "./client-account.ts";
@@ -126,8 +126,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     return this.#client.certificateName;
   }
 
-  get room(): ConnectionRoom {
-    return this.#client.room;
+  get budget(): ConnectionBudget {
+    return this.#client.budget;
   }
 
   sendPart(part: Buffer, totalBytes: number): Promise<void> {
@@ -364,7 +364,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
     const { queuedBytes } = this.#stream;
     if (queuedBytes === 0) return true;
     const { options, everywhere } = this.#host;
-    return queuedBytes < streamRoomBytes(options, this.#client.held.unsentBytes, everywhere.unsentBytes);
+    return queuedBytes < streamBudgetBytes(options, this.#client.held.unsentBytes, everywhere.unsentBytes);
   }
 
   /** Releases what the call holds, and sends its status unless the stream is gone. The call must be open. */

@@ -5,10 +5,10 @@ import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import type { StateName } from "../../../../platform/member-state.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import type { History } from "../../../datadir/history/history-file.ts";
-import type { Split } from "../../../datadir/history/split.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
-import type { FirstStart } from "../../../datadir/start/founding.ts";
+import type { FirstStart } from "../../../datadir/start/initial-members.ts";
+import type { Split } from "../../../datadir/timeline/split.ts";
+import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { Finding } from "../inspect.ts";
 import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import type { MemberList, Survey } from "../survey.ts";
@@ -36,7 +36,7 @@ export interface Situation extends DiskSituation {
   readonly succession?: Succession | undefined;
 }
 
-/** Whether the archive shows that a restore has replaced the history on this disk. `none` also stands for an archive that is away. */
+/** Whether the archive shows that a restore has replaced the timeline on this disk. `none` also stands for an archive that is away. */
 export type Succession =
   | { readonly kind: "unchecked" | "none" }
   | {
@@ -63,11 +63,11 @@ export type Action =
   | Follow
   /** Gives up following, and looks at the unchanged data again. */
   | { readonly kind: "reopen"; readonly reason: string }
-  /** Creates the log of a founder, or the empty log of a member that was added. */
-  | { readonly kind: "found" | "enter"; readonly start: FirstStart }
+  /** Creates the log of an initial member, or the empty log of a member that was added. */
+  | { readonly kind: "bootstrap" | "enter"; readonly start: FirstStart }
   /** Converts the data of an etcd. */
   | { readonly kind: "adopt" }
-  /** Finds the other founders with the flags --discovery-... */
+  /** Finds the other initial members with the flags --discovery-... */
   | { readonly kind: "discover" }
   /** Creates the data from the archive. */
   | { readonly kind: "restore" }
@@ -80,7 +80,7 @@ export type Action =
   | Fetch
   /** Pauses until the next round. `readArchive` first looks whether the archive has data. */
   | { readonly kind: "wait" | "readArchive"; readonly state: StateName; readonly reason: string }
-  /** Looks in the archive for a successor of this history. With `reason`, one is known, and the member waits first. */
+  /** Looks in the archive for a successor of this timeline. With `reason`, one is known, and the member waits first. */
   | { readonly kind: "checkSuccessor"; readonly historyId: string; readonly reason?: string }
   /** Ends the process. */
   | { readonly kind: "refuse"; readonly error: Error };
@@ -96,7 +96,7 @@ export interface Retire {
 /** Begins to fetch the state of the promoted cluster. The data stays until that state has arrived. `member` belongs to that cluster. */
 export interface Follow {
   readonly kind: "follow";
-  readonly successor: History;
+  readonly successor: Timeline;
   readonly member: Presence;
 }
 
@@ -107,7 +107,7 @@ export interface Fetch {
   readonly ids: WalMetadata;
   readonly witnesses: readonly Witness[];
   readonly reasons: readonly string[];
-  readonly hasMetOtherHistory: boolean;
+  readonly hasMetOtherTimeline: boolean;
 }
 
 export const waitFor = (reason: string, state: StateName = "waiting"): Action => ({ kind: "wait", state, reason });

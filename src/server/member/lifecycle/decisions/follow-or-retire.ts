@@ -1,7 +1,7 @@
 /** What a member does when it meets the cluster to which its replicas were promoted. ../sites/README.md has the reasons. */
 import { hexId } from "../../../../api/ids.ts";
-import { asHistory, type History } from "../../../datadir/history/history-file.ts";
 import { TERM_LEAP } from "../../../datadir/recovery/force-new-cluster.ts";
+import { asTimeline, type Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { Identity } from "../inspect.ts";
 import type { Presence, View } from "../joining/messages.ts";
 import { isAt, runningMembers } from "../joining/presences.ts";
@@ -20,7 +20,7 @@ interface Own extends Pick<Identity, "historyId" | "promotion"> {
  */
 export function afterMeeting(own: Own, member: Presence, known: readonly View[] = []): Follow | Retire | undefined {
   const { name, view } = member;
-  const successor = asHistory(view?.promotion);
+  const successor = asTimeline(view?.promotion);
   // Without a leader, the successor can neither serve the clients nor give its state.
   if (view?.leaderId === undefined || successor === undefined || !isSupersededBy(own, successor)) return undefined;
   const cluster = known.filter(({ historyId }) => historyId === own.historyId);
@@ -29,7 +29,7 @@ export function afterMeeting(own: Own, member: Presence, known: readonly View[] 
     return {
       kind: "retire",
       split: successor.supersedes?.[0] === own.historyId ? successor.split : undefined,
-      reason: `its replicas were promoted, and ${name} has the new history ${successor.id}`,
+      reason: `its replicas were promoted, and ${name} has the new timeline ${successor.id}`,
     };
   }
   const isHealthy = cluster.some(({ leaderId }) => leaderId !== undefined);
@@ -37,7 +37,7 @@ export function afterMeeting(own: Own, member: Presence, known: readonly View[] 
 }
 
 /** A promoted member gives way to the cluster that the operator has wrongly declared lost. */
-export function afterMistake(promotion: History | undefined, { name, view }: Presence): Retire | undefined {
+export function afterMistake(promotion: Timeline | undefined, { name, view }: Presence): Retire | undefined {
   if (promotion === undefined || view?.leaderId === undefined || !hasOutlived(view, promotion)) return undefined;
   const { supersedes, split } = promotion;
   // After an election, the former cluster may have replaced the last entries that the promoted replica had.
@@ -50,15 +50,15 @@ export function afterMistake(promotion: History | undefined, { name, view }: Pre
 }
 
 /** Whether the cluster of this voter has run without a break since the promotion took it for lost. Terms need no clock. */
-function hasOutlived(view: View, promotion: History): boolean {
+function hasOutlived(view: View, promotion: Timeline): boolean {
   const { historyId = "", ledSinceTerm } = view;
   const { supersedes = [], lostInTerms } = promotion;
-  const earlier = asHistory(view.promotion);
+  const earlier = asTimeline(view.promotion);
   if (ledSinceTerm === undefined || lostInTerms === undefined) return false;
   if (supersedes.includes(historyId)) {
     const place = supersedes.indexOf(historyId);
     const term = lostInTerms[place] ?? 0;
-    // A site that was set back to older disks has early terms too, but its log ends before that of the promoted replica.
+    // A site that was rolled back to older disks has early terms too, but its log ends before that of the promoted replica.
     const index = (place === 0 ? promotion.split?.index : undefined) ?? 0;
     return ledSinceTerm <= term && (view.lastTerm > term || (view.lastTerm === term && view.lastIndex >= index));
   }
@@ -68,8 +68,8 @@ function hasOutlived(view: View, promotion: History): boolean {
   return ledSinceTerm <= termBefore + TERM_LEAP + 1;
 }
 
-/** Of two promotions from one history, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
-export function isSupersededBy({ historyId, promotion }: Identity, { id, since, supersedes = [] }: History): boolean {
+/** Of two promotions from one timeline, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
+export function isSupersededBy({ historyId, promotion }: Identity, { id, since, supersedes = [] }: Timeline): boolean {
   if (historyId !== undefined && supersedes.includes(historyId)) return true;
   if (promotion?.supersedes === undefined || promotion.supersedes.includes(id)) return false;
   const isRival = promotion.supersedes.some((former) => supersedes.includes(former));
@@ -91,7 +91,7 @@ export function withSuccessor(situation: Situation): Action | undefined {
     const [givingWay] = running.flatMap((member) => afterMistake(promotion, member) ?? []);
     return givingWay ?? listed.flatMap((member) => afterMeeting({ ...own, replicaId }, member, views) ?? [])[0];
   }
-  // Damaged data heals from its own history if it can. It may have no member list, as after a crash while it was being replaced.
+  // Damaged data heals from its own timeline if it can. It may have no member list, as after a crash while it was being replaced.
   if (running.some(({ view }) => view.historyId === historyId && view.leaderId !== undefined)) return undefined;
   const actions = (known.length > 0 ? listed : running).map((member) => {
     const record = member.view.records.find(({ id, name }) => (ids ? id === hexId(ids.nodeID) : name === config.name));

@@ -3,8 +3,8 @@ import { hasRun } from "../../../../../storage/stored-json.ts";
 import { checkInitialCluster } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import { LostDataError } from "../../../datadir/repair/damaged-data.ts";
-import { foundingOf } from "../../../datadir/start/founding.ts";
-import { addedMember, refuseFoundedCluster, refuseLostDisk } from "../../../datadir/start/join.ts";
+import { initialStartOf } from "../../../datadir/start/initial-members.ts";
+import { addedMember, refuseBootstrappedCluster, refuseLostDisk } from "../../../datadir/start/join.ts";
 import { knowsNoPeer } from "../survey.ts";
 import type { Action, Situation } from "./actions.ts";
 import { fromPeers } from "./which-peer-heals.ts";
@@ -12,7 +12,7 @@ import { fromPeers } from "./which-peer-heals.ts";
 /** An empty member with --heal waits as long as its peers start or heal, and for this many further surveys. */
 const QUIET_ROUNDS = 4;
 
-/** An empty disk, with etcd's flags: the member founds or enters a cluster. If it has run before, it must heal instead. */
+/** An empty disk, with etcd's flags: the member bootstraps or enters a cluster. If it has run before, it must heal instead. */
 export function withInitialCluster(situation: Situation): Action {
   const { config, isHealing, mayHeal, survey } = situation;
   const healing = fromPeers(situation);
@@ -20,10 +20,10 @@ export function withInitialCluster(situation: Situation): Action {
   const isAdded = config.initialClusterState === "existing";
   try {
     checkInitialCluster(config);
-    const start = isAdded ? addedMember(survey.lists) : foundingOf(config);
+    const start = isAdded ? addedMember(survey.lists) : initialStartOf(config);
     for (const { members } of survey.lists) refuseLostDisk(config, members, start.memberId);
-    if (!isAdded) for (const list of survey.lists) refuseFoundedCluster(config, list, start);
-    return { kind: isAdded ? "enter" : "found", start };
+    if (!isAdded) for (const list of survey.lists) refuseBootstrappedCluster(config, list, start);
+    return { kind: isAdded ? "enter" : "bootstrap", start };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     // The members may have changed since --initial-cluster was written. A peer then knows this one only by its address.

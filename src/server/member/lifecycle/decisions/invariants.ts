@@ -19,7 +19,7 @@ const ALLOWED_FINDINGS: Record<Action["kind"], readonly Finding["kind"][]> = {
   distrust: ["intact"],
   checkSuccessor: ["intact"],
   discover: ["empty"],
-  found: ["empty"],
+  bootstrap: ["empty"],
   enter: ["empty"],
   readArchive: ["empty"],
   restore: ["empty"],
@@ -37,7 +37,7 @@ export function assertInvariants(action: Action, { config, finding, mayHeal }: D
   );
   if (action.kind === "salvage" || action.kind === "distrust")
     assert(mayHeal, "only a member that may heal gives up its data");
-  if (action.kind === "found" || action.kind === "restore")
+  if (action.kind === "bootstrap" || action.kind === "restore")
     assert(!config.join?.asReplica, "a replica creates no cluster");
   if (action.kind === "restore")
     assert(config.archive?.restores === true, "only --archive-restore restores the archive");

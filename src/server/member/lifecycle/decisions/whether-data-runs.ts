@@ -1,8 +1,8 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
 import { type MemberRecord, roleVersion } from "../../../../../storage/stored-json.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { asHistory } from "../../../datadir/history/history-file.ts";
 import { HEAL_ADVICE } from "../../../datadir/repair/damaged-data.ts";
+import { asTimeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { Intact } from "../inspect.ts";
 import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";
 import type { MemberList, Survey } from "../survey.ts";
@@ -14,7 +14,7 @@ export function withData(situation: Situation, data: Intact): Action {
     refuseClone(situation, data) ??
     refuseDataOfOtherCluster(situation, data) ??
     stopOutdatedOnlyVoter(situation, data) ??
-    holdReplacedHistory(situation, data) ??
+    holdReplacedTimeline(situation, data) ??
     listenBeforeLeadingAlone(situation, data);
   return objection ?? { kind: "run", isBehind: isLeftBehind(situation, data) };
 }
@@ -29,19 +29,19 @@ function refuseClone({ config, join }: Situation, data: Intact): Action | undefi
   return original && refuse(twinRefusal(original));
 }
 
-/** The founders run another cluster, which has a member at this address. Its clients must not get the data of a wrong disk here. */
+/** The initial members run another cluster, which has a member at this address. Its clients must not get the data of a wrong disk here. */
 function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Action | undefined {
   const listed = ownRecord(data);
   const hasMoved = listed !== undefined && !isAt({ urls: listed.peerURLs }, config.advertisePeerUrls);
   const couldServe = data.isOnlyVoter || hasMoved;
   if (!couldServe) return undefined;
-  const founders = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
-  const other = founders.find(({ view }) => {
+  const initialMembers = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
+  const other = initialMembers.find(({ view }) => {
     if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
     // The old site may still run after a promotion. It stops when it meets this member.
     if (
       data.promotion !== undefined &&
-      isSupersededBy({ ...view, promotion: asHistory(view.promotion) }, data.promotion)
+      isSupersededBy({ ...view, promotion: asTimeline(view.promotion) }, data.promotion)
     )
       return false;
     return view.records.some((record) => isAt(record, config.advertisePeerUrls));
@@ -55,21 +55,21 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
   );
 }
 
-/** A cluster cannot grow without its only voter. If it has grown, this member's log once had that change, so its disk was set back. */
+/** A cluster cannot grow without its only voter. If it has grown, this member's log once had that change, so its disk was rolled back. */
 function stopOutdatedOnlyVoter({ config, mayHeal, survey }: Situation, data: Intact): Action | undefined {
   const grown = grownLists(survey, data);
   const peer = grown.find(({ lacksLog }) => lacksLog) ?? grown[0];
   if (!data.isOnlyVoter || peer === undefined) return undefined;
   const reason = `the data in ${config.dataDir} is an older copy: it has only one voter, but the cluster has grown, as ${peer.url} shows`;
   if (peer.lacksLog === undefined) return waitFor(reason);
-  // The copy has taken writes since it was set back, and no other member has them.
+  // The copy has taken writes since it was rolled back, and no other member has them.
   if (peer.lacksLog) return { kind: "run", isBehind: true, withdrawal: reason };
   if (mayHeal) return { kind: "distrust", reason };
   return refuse(`${reason}. Give this member its newest data back, or ${HEAL_ADVICE}; nothing was changed`);
 }
 
 /** The cluster was restored while this disk was away. Its clients have seen later writes and higher revisions than this data has. */
-function holdReplacedHistory({ config, join, succession }: Situation, { historyId }: Intact): Action | undefined {
+function holdReplacedTimeline({ config, join, succession }: Situation, { historyId }: Intact): Action | undefined {
   if (historyId === undefined || succession === undefined || succession.kind === "none") return undefined;
   // Peers that have also started unchecked are about to stop, so they prove nothing.
   const isLate = succession.kind === "replaced" && succession.isLate;
@@ -81,11 +81,11 @@ function holdReplacedHistory({ config, join, succession }: Situation, { historyI
   const { successor, archiveUrl } = succession;
   const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
   const reason =
-    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another history was ` +
-    `chosen. It has continued as history ${successor}. If that history is of a staging copy with the same peer URLs, give that copy ` +
-    `--archive-read-only, and run \`quorate archive choose ${archiveUrl} --history ${historyId}\`. This gives up the writes of ` +
+    `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another timeline was ` +
+    `chosen. It has continued as timeline ${successor}. If that timeline is of a staging copy with the same peer URLs, give that copy ` +
+    `--archive-read-only, and run \`quorate archive choose ${archiveUrl} --timeline ${historyId}\`. This gives up the writes of ` +
     `${successor}, and this member then starts by itself. If this member is the copy, give it --archive-read-only. To keep the writes of ` +
-    `${successor}, stop this member, and move its data away. Then put the data of that history in its place, or ${restore}` +
+    `${successor}, stop this member, and move its data away. Then put the data of that timeline in its place, or ${restore}` +
     (isLate
       ? ". Keep the outdated data: it has run while the archive was away, and the archive lacks the writes of that time"
       : "");
@@ -107,7 +107,7 @@ function isLeftBehind({ survey }: Situation, data: Intact): boolean {
   return isForcedOut || grownLists(survey, data).length > 0;
 }
 
-/** The member lists of the same history that show an addition or a change of a role which this member's log lacks. */
+/** The member lists of the same timeline that show an addition or a change of a role which this member's log lacks. */
 function grownLists({ lists }: Survey, { historyId, latestMembers, removedIds }: Intact): MemberList[] {
   const isNew = (listed: MemberRecord): boolean => {
     const known = latestMembers.find(({ id }) => id === listed.id);

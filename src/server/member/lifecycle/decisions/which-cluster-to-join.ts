@@ -1,4 +1,4 @@
-/** What a member with --join does without usable data. It gets a record in the running cluster and then its state, or it founds the cluster. */
+/** What a member with --join does without usable data. It gets a record in the running cluster and then its state, or it bootstraps the cluster. */
 import { hasRun } from "../../../../../storage/stored-json.ts";
 import { hexId, memberIdOf } from "../../../../api/ids.ts";
 import type { Finding } from "../inspect.ts";
@@ -11,17 +11,17 @@ import {
   KNOWS_NO_REPLICAS,
   knowsReplicas,
   leaderlessText,
-  objectionsToFounding,
+  objectionsToBootstrap,
   runningMembers,
   twinRefusal,
 } from "../joining/presences.ts";
 import { type Action, refuse, type Situation, waitFor } from "./actions.ts";
-import { withEmptyFounders } from "./found-or-restore.ts";
+import { withEmptyInitialMembers } from "./bootstrap-or-restore.ts";
 import { fromPeers } from "./which-peer-heals.ts";
 
 export function withJoin(situation: Situation, join: JoinSurvey): Action {
   return (
-    useGrantedRecord(situation, join) ?? joinRunningCluster(situation, join) ?? foundIfAllAreEmpty(situation, join)
+    useGrantedRecord(situation, join) ?? joinRunningCluster(situation, join) ?? bootstrapIfAllAreEmpty(situation, join)
   );
 }
 
@@ -78,21 +78,22 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
 /** After `member add` has made this member the second voter, the cluster has no leader until it starts. So it cannot ask a leader. */
 function enterAsSecondVoter({ config, finding, survey }: Situation, own: Presence, url: string): Action | undefined {
   const { own: added, clusterId = 0n, members = [] } = survey.lists.find((list) => list.url === url) ?? {};
-  const isFounder = own.urls.some((each) => memberIdOf([each], config.initialClusterToken) === added?.id);
+  const isInitialMember = own.urls.some((each) => memberIdOf([each], config.initialClusterToken) === added?.id);
   const isOneOfTwo = members.filter(({ role }) => role !== "replica").length === 2;
-  const isSecondVoter = added?.name === "" && added.role === "voter" && !hasRun(added) && !isFounder && isOneOfTwo;
+  const isSecondVoter =
+    added?.name === "" && added.role === "voter" && !hasRun(added) && !isInitialMember && isOneOfTwo;
   if (!isSecondVoter || finding.kind !== "empty" || config.join?.asReplica) return undefined;
   return { kind: "enter", start: { memberId: added.id, clusterId, entries: [], joined: members } };
 }
 
-function foundIfAllAreEmpty({ config, finding }: Situation, join: JoinSurvey): Action {
+function bootstrapIfAllAreEmpty({ config, finding }: Situation, join: JoinSurvey): Action {
   const { own, answers } = join;
-  const objections = objectionsToFounding(own, answers);
+  const objections = objectionsToBootstrap(own, answers);
   const rule = "no member with data answers, and a new cluster needs all founders to be empty";
   if (objections.length > 0) return wait(finding, `${rule}: ${objections.join("; ")}`);
   if (!isAt(own, own.founders) || config.join?.asReplica)
-    return wait(finding, "the founders have not founded the cluster yet");
-  return own.phase === "empty" ? withEmptyFounders(config, join) : wait(finding, rule);
+    return wait(finding, "the initial members have not bootstrapped the cluster yet");
+  return own.phase === "empty" ? withEmptyInitialMembers(config, join) : wait(finding, rule);
 }
 
 function wait(finding: Finding, reason: string): Action {

@@ -1,5 +1,5 @@
 /**
- * Which peer gives its state to a member that heals or joins. Only a *witness* may: a peer of the same cluster and history that lists
+ * Which peer gives its state to a member that heals or joins. Only a *witness* may: a peer of the same cluster and timeline that lists
  * this member at its address. The witnesses are asked in turn, until one agrees. ../healing/donor.ts says when a peer declines.
  */
 import { hasRun } from "../../../../../storage/stored-json.ts";
@@ -28,10 +28,10 @@ export function fromPeers({ config, finding, survey, join }: Situation): Action 
   const ids = finding.ids ?? (first && { nodeID: first.own.id, clusterID: first.clusterId });
   if (ids === undefined) return waitFor(reasons.join("; "), "healing");
   const isNew = join !== undefined && first !== undefined && !witnesses.some(({ own }) => hasRun(own));
-  const hasMetOtherHistory = survey.lists.some(
+  const hasMetOtherTimeline = survey.lists.some(
     (list) => list.clusterId === ids.clusterID && conflictWith(identity, list),
   );
-  return { kind: "fetch", state: isNew ? "joining" : "healing", ids, witnesses, reasons, hasMetOtherHistory };
+  return { kind: "fetch", state: isNew ? "joining" : "healing", ids, witnesses, reasons, hasMetOtherTimeline };
 }
 
 /** Each transfer that was promised moves the start on by one witness, so a peer whose state never arrives cannot block the healing. */

@@ -30,7 +30,7 @@ const MAX_ROW_BYTES = 16 << 20;
 const MAX_ENTRY_BYTES = 4 << 20;
 const MAX_ANSWERING = 8;
 
-/** Asks one peer. A peer of another history is silent. */
+/** Asks one peer. A peer of another timeline is silent. */
 export type AskPeer = <Answer>(question: Question<Answer>, argument: string) => Promise<Outcome<Answer>>;
 
 export interface CopiesDeps {

@@ -11,11 +11,11 @@ import { ETCD_API_VERSION } from "../../../../platform/version.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
 import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/files/state-files.ts";
-import type { History } from "../../../datadir/history/history-file.ts";
 import { asideNumbers, incomingDirOf } from "../../../datadir/repair/damaged-data.ts";
 import { Repair } from "../../../datadir/repair/repair.ts";
-import { HISTORY_HEADER, isHistoryId } from "../../../peer/history-claim.ts";
+import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import { outcomeOf } from "../../../peer/question.ts";
+import { isTimelineId, TIMELINE_HEADER } from "../../../peer/timeline-claim.ts";
 import { PeerCallError, type PeerTransport } from "../../../peer/transport.ts";
 import { nextTurn } from "../../../replication/timers.ts";
 import { storedPoint } from "../../../state/open-machine.ts";
@@ -23,7 +23,7 @@ import type { Fetch, Witness } from "../decisions/actions.ts";
 import { donorsInOrder } from "../decisions/which-peer-heals.ts";
 import type { LoopDeps } from "../host.ts";
 import type { Damaged } from "../inspect.ts";
-import { historyConflict, reportAt, storedUrls } from "../survey.ts";
+import { reportAt, storedUrls, timelineConflict } from "../survey.ts";
 import type { Waiting } from "../waiting.ts";
 import { type AskPeer, Copies } from "./copies.ts";
 import { type Donation, HEAL_PATH } from "./donor.ts";
@@ -41,8 +41,8 @@ export interface HealingDeps extends LoopDeps {
   readonly cause: string;
   /** An operator has called `quorate heal`. */
   readonly isRequested: boolean;
-  /** This member is a replica that follows the promoted cluster with this history. */
-  readonly newHistory?: History | undefined;
+  /** This member is a replica that follows the promoted cluster with this timeline. */
+  readonly newTimeline?: Timeline | undefined;
 }
 
 /** Only damaged parts were replaced; the store was replaced; or nothing was, because the store may have the last copy of some data. */
@@ -77,7 +77,7 @@ export class Healing {
       cause: deps.cause,
       formerCopies: 0,
       isTried: false,
-      isFollowing: deps.newHistory !== undefined,
+      isFollowing: deps.newTimeline !== undefined,
     };
     this.#deps = deps;
     this.#cutsAt = deps.env.now() + CUT_PATIENCE * deps.config.electionMs;
@@ -154,25 +154,25 @@ export class Healing {
   }
 
   async #examine(): Promise<void> {
-    const { config, disk, stopSignal: signal, openBackend, newHistory } = this.#deps;
+    const { config, disk, stopSignal: signal, openBackend, newTimeline } = this.#deps;
     await this.disconnect();
     await this.#repair?.close();
     const openStore = (path: string) => openBackend(path, undefined, true);
-    const repair = await Repair.open(config, { disk, signal, openStore, newHistory });
+    const repair = await Repair.open(config, { disk, signal, openStore, newTimeline });
     this.#repair = repair;
     // Data without visible damage may be an older copy.
     if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
     if (repair.isDisputed) await repair.protectOwnData();
-    const { ids, members, history, hardState } = repair;
+    const { ids, members, timeline, hardState } = repair;
     const own = members.find(({ id, name }) => (ids === undefined ? name === config.name : id === ids.nodeID));
-    const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !history.history && !history.candidate;
-    const promotion = history.history?.supersedes && history.history;
+    const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !timeline.history && !timeline.candidate;
+    const promotion = timeline.history?.supersedes && timeline.history;
     this.finding = {
       ...this.finding,
       ids,
       members,
       promotion,
-      historyId: history.history?.id,
+      historyId: timeline.history?.id,
       isUnnamed,
       isTried: false,
     };
@@ -183,7 +183,7 @@ export class Healing {
     const { config, state } = deps;
     const { nodeID: memberId, clusterID: clusterId } = ids;
     repair.ids = ids;
-    repair.donorHistory = undefined;
+    repair.donorTimeline = undefined;
     const integrity = () => (repair.isDisputed ? undefined : repair.rows);
     const peers = () => [...deps.urls].map(this.#peerAt);
     // The settings may still have the addresses of former members, so they count only without any member list.
@@ -197,17 +197,17 @@ export class Healing {
       await this.#lock(true);
       await deps.disk.makeDirectory(repair.receivingDir);
     };
-    // No peer of the new history may repair itself with the data of the former one.
-    const given = deps.newHistory ? { handle: async () => undefined } : copies;
+    // No peer of the new timeline may repair itself with the data of the former one.
+    const given = deps.newTimeline ? { handle: async () => undefined } : copies;
     const intake = new Intake({ ...deps, repair, copies: given, prepare, onEnded: deps.waiting.wake });
     const identity = {
       memberId,
       clusterId,
       serverVersion: ETCD_API_VERSION,
       peerUrls: config.advertisePeerUrls,
-      get history() {
-        const history = repair.history.history ?? repair.donorHistory;
-        return history && { claim: history.id };
+      get timeline() {
+        const timeline = repair.timeline.history ?? repair.donorTimeline;
+        return timeline && { claim: timeline.id };
       },
     };
     return { repair, ids, copies, intake, transport: await deps.createTransport(identity, intake) };
@@ -221,13 +221,13 @@ export class Healing {
   async #get(url: string, path: string, timeoutMs: number) {
     const response = await this.#deps.askPeer(url, path, timeoutMs);
     const isKnownThere = !!this.#witnessed?.witnesses.some((witness) => witness.url === url && hasRun(witness.own));
-    const conflict = historyConflict(this.finding, response.headers[HISTORY_HEADER]?.toString(), isKnownThere);
+    const conflict = timelineConflict(this.finding, response.headers[TIMELINE_HEADER]?.toString(), isKnownThere);
     if (conflict !== undefined) throw new PeerCallError(`${url}: ${conflict}`, true);
     return response;
   }
 
   /** Asks for copies of the damaged parts, and for a whole state if they are not enough. */
-  async #request(session: Session, { witnesses, reasons, hasMetOtherHistory }: Fetch): Promise<Outcome | undefined> {
+  async #request(session: Session, { witnesses, reasons, hasMetOtherTimeline }: Fetch): Promise<Outcome | undefined> {
     const { env, waiting, urls } = this.#deps;
     const { repair } = session;
     const startedAt = env.now();
@@ -238,17 +238,17 @@ export class Healing {
       return void (await this.#examine());
     }
     if (urls.size === 0) return undefined;
-    const keepsUnnamedLog = !repair.history.history && repair.neededIndex !== undefined;
-    if (keepsUnnamedLog && witnesses.some(({ claim }) => isHistoryId(claim))) {
-      // Nothing shows that this log and their state have the same history.
+    const keepsUnnamedLog = !repair.timeline.history && repair.neededIndex !== undefined;
+    if (keepsUnnamedLog && witnesses.some(({ claim }) => isTimelineId(claim))) {
+      // Nothing shows that this log and their state have the same timeline.
       await this.disconnect();
       return void repair.distrustLog();
     }
     const refusals = await this.#askDonors(session, witnesses);
     if (refusals === undefined) return await this.#receive(session);
     const need = repair.neededIndex !== undefined ? "copies" : witnesses.length > 0 ? "majority" : "witness";
-    const isLeftOut = witnesses.length === 0 && hasMetOtherHistory;
-    await waiting.forPeers([...damage, ...reasons, ...refusals].join("; "), isLeftOut ? "history" : need, patchMs);
+    const isLeftOut = witnesses.length === 0 && hasMetOtherTimeline;
+    await waiting.forPeers([...damage, ...reasons, ...refusals].join("; "), isLeftOut ? "timeline" : need, patchMs);
     return undefined;
   }
 
@@ -312,8 +312,8 @@ export class Healing {
     for (const witness of donorsInOrder(witnesses, this.#promisedTransfers)) {
       const { url } = witness;
       if (intake.hasNews) return undefined;
-      if (!(await this.#followHistory(repair, intake, witness))) {
-        refusals.push(`${url}: it has not told its history, or has another one than the first donor`);
+      if (!(await this.#followTimeline(repair, intake, witness))) {
+        refusals.push(`${url}: it has not told its timeline, or has another one than the first donor`);
         continue;
       }
       const asked = this.#ask(url, ids, repair.neededIndex);
@@ -330,13 +330,13 @@ export class Healing {
     return refusals;
   }
 
-  /** Data without a history id takes that of its donor. The peer port then refuses the states of other histories. */
-  async #followHistory(repair: Repair, intake: Intake, { url, claim }: Witness): Promise<boolean> {
-    const id = isHistoryId(claim) ? claim : undefined;
-    if (repair.history.history !== undefined || id === repair.donorHistory?.id) return true;
-    if (repair.donorHistory !== undefined && (await intake.expectsState())) return id === undefined;
-    repair.donorHistory = id === undefined ? undefined : (await reportAt(url, this.#deps))?.history;
-    return id === repair.donorHistory?.id;
+  /** Data without a timeline id takes that of its donor. The peer port then refuses the states of other timelines. */
+  async #followTimeline(repair: Repair, intake: Intake, { url, claim }: Witness): Promise<boolean> {
+    const id = isTimelineId(claim) ? claim : undefined;
+    if (repair.timeline.history !== undefined || id === repair.donorTimeline?.id) return true;
+    if (repair.donorTimeline !== undefined && (await intake.expectsState())) return id === undefined;
+    repair.donorTimeline = id === undefined ? undefined : (await reportAt(url, this.#deps))?.history;
+    return id === repair.donorTimeline?.id;
   }
 
   async #ask(url: string, ids: WalMetadata, neededIndex?: number): Promise<Donation> {

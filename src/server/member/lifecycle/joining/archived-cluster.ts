@@ -1,14 +1,14 @@
-/** Keeps empty founders from starting an empty cluster while their archive has the data, and restores that. */
+/** Keeps empty initial members from starting an empty cluster while their archive has the data, and restores that. */
 import { must } from "../../../../../raft/assert.ts";
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { createProgress } from "../../../../platform/logging/progress.ts";
 import { type Archive, untilAborted } from "../../../archive/archive.ts";
 import { choicesText, NEWEST } from "../../../archive/catalog.ts";
 import { type Life, LifeWatch } from "../../../archive/life.ts";
-import { openHistories, readOverview } from "../../../archive/overview.ts";
+import { openTimelines, readOverview } from "../../../archive/overview.ts";
 import { probe } from "../../../archive/probe.ts";
 import { restoreArchive } from "../../../archive/restore.ts";
-import { asOnlyFounder } from "../../../datadir/start/founding.ts";
+import { asOnlyInitialMember } from "../../../datadir/start/initial-members.ts";
 import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
 
@@ -20,16 +20,16 @@ const LOOK_WHILE_UNSURE_MS = 1_000;
 
 const SIGNS_OF_LIFE = {
   alive:
-    "all founders are empty, but a running cluster writes to the archive: repair the network to its members, and this one " +
+    "all initial members are empty, but a running cluster writes to the archive: repair the network to its members, and this one " +
     "joins them. For a copy of that cluster, add --archive-read-only",
-  unsure: "all founders are empty, and watch the archive for some seconds, because its cluster may still run",
+  unsure: "all initial members are empty, and watch the archive for some seconds, because its cluster may still run",
   silent: undefined,
 };
 
 export class ArchivedCluster {
-  /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just founded. */
+  /** Only a finding from before the last survey counts. A later one may show the cluster that the others have just bootstrapped. */
   finding: ArchiveFinding = "unknown";
-  /** What the last look has found, for the comparison with the other founders. */
+  /** What the last look has found, for the comparison with the other initial members. */
   content: string | undefined;
   readonly #deps: LoopDeps & { readonly archive: Archive };
   #lookedAt = 0;
@@ -59,8 +59,8 @@ export class ArchivedCluster {
       this.#watch ??= new LifeWatch(env, intervalMs);
       // A copy that never writes to the archive is meant to run beside its original.
       if (!isReadOnly) this.#life = await this.#watch.look(archive, overview);
-      const open = openHistories(overview.tips, overview.records);
-      // The archive of a running cluster grows between the looks of two founders.
+      const open = openTimelines(overview.tips, overview.records);
+      // The archive of a running cluster grows between the looks of two initial members.
       const ends = open.map(({ history, last }) => (isReadOnly ? history : `${history} up to entry ${last.index}`));
       this.finding = overview.tips.length > 0 ? "used" : "empty";
       // A running cluster may not have finished its first base.
@@ -73,13 +73,13 @@ export class ArchivedCluster {
       this.#doubt =
         open.length < 2
           ? SIGNS_OF_LIFE[this.#life]
-          : `all founders are empty, and the archive has histories that do not continue each other: ${choicesText(open)}. Choose ` +
-            `one with \`quorate archive choose ${archive.url} --history ID\``;
+          : `all initial members are empty, and the archive has timelines that do not continue each other: ${choicesText(open)}. Choose ` +
+            `one with \`quorate archive choose ${archive.url} --timeline ID\``;
       return this.#doubt;
     } catch (error) {
       this.finding = "unknown";
       this.#watch = undefined;
-      return `all founders are empty, but the archive ${this.#deps.archive.url} may have data, and cannot be read: ${messageOf(error)}`;
+      return `all initial members are empty, but the archive ${this.#deps.archive.url} may have data, and cannot be read: ${messageOf(error)}`;
     }
   }
 
@@ -88,7 +88,7 @@ export class ArchivedCluster {
     const { env, log, archive, stopSignal: signal, setState } = this.#deps;
     if (env.now() < this.#failure.until) return (await this.look()) ?? this.#failure.reason;
     if (this.#doubt !== undefined) return (await this.look()) ?? "the archive has changed";
-    const config = asOnlyFounder(this.#deps.config);
+    const config = asOnlyInitialMember(this.#deps.config);
     const confirm = async (): Promise<void> => {
       const doubt = config.archive?.isReadOnly ? undefined : await this.#read();
       if (doubt !== undefined) throw new Error(doubt);
@@ -99,11 +99,14 @@ export class ArchivedCluster {
       setState("restoring", line.trim());
       log.info({ archive: archive.url, progress: line.trim() }, "restoring the archive");
     };
-    report("all founders are empty");
+    report("all initial members are empty");
     try {
       const progress = createProgress(report, env.now);
       const deps = { ...this.#deps, config, signal, confirm, progress, wallClock: env.wallClock };
-      const { revision, keys, alarms } = await restoreArchive({ moment: NEWEST }, { ...deps, mayHaveOtherFiles: true });
+      const { revision, keys, alarms } = await restoreArchive(
+        { pointInTime: NEWEST },
+        { ...deps, mayHaveOtherFiles: true },
+      );
       log.warn(
         { archive: archive.url, revision, keys, alarms },
         "restored the archive; the other members join this one",

@@ -45,7 +45,7 @@ const QUORUM_CHECK_ELECTIONS = 2.5;
 const SLOW_START_ELECTIONS = 3;
 /**
  * A starting member delays its readiness for at most this time, while it removes surplus members that have stopped. A rolling update
- * would otherwise stop the next member while those still count as voters, and the cluster could lose its majority.
+ * would otherwise stop the next member while those still count as voters, and the cluster could lose quorum.
  */
 const SHRINK_MS = 15_000;
 /** A stopping member gives up waiting when no other member has been running for this long. The whole cluster may be shutting down. */
@@ -105,7 +105,7 @@ export class Autopilot implements Part {
 
   readonly view = (): View => {
     const { clusterId, memberId, machine, role, raft } = this.#replicator;
-    const { history } = this.#cluster.history.summary;
+    const { history } = this.#cluster.timeline.summary;
     return {
       clusterId: hexId(clusterId),
       historyId: history?.id,
@@ -158,10 +158,10 @@ export class Autopilot implements Part {
     if (from !== undefined) {
       this.#shrinking?.heard(from);
       // A call may be a recording, so only the answer to a call back counts.
-      if (from !== undefined && afterMistake(this.#cluster.history.summary.history, from) !== undefined) {
+      if (from !== undefined && afterMistake(this.#cluster.timeline.summary.history, from) !== undefined) {
         for (const callerUrl of from.urls) this.#call(callerUrl).catch(this.#events.onFatal);
       }
-      this.#cluster.history.leftBehind.heard(from, this.view());
+      this.#cluster.timeline.leftBehind.heard(from, this.view());
     }
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
   }
@@ -261,8 +261,8 @@ export class Autopilot implements Part {
   }
 
   /**
-   * Calls each member to which there is no connection, for as long as this member runs. If all founders have lost their disks, only
-   * this call tells them that the cluster still exists, and keeps them from founding a second one.
+   * Calls each member to which there is no connection, for as long as this member runs. If all initial members have lost their disks, only
+   * this call tells them that the cluster still exists, and keeps them from bootstrapping a second one.
    */
   async #callMissing(): Promise<false> {
     const { records, memberId } = this.view();
@@ -271,10 +271,10 @@ export class Autopilot implements Part {
       transport.activeSince(id) === undefined || transport.traffic(id)?.hasDialed === false;
     const urls = records.flatMap(({ id, urls }) => (id !== memberId && isMissing(idOf(id)) ? urls : []));
     const { founders } = this.#join;
-    // A recovery or `member remove` may have removed all founders, which must then be called too. While the list has a founder,
-    // that is not needed, because the other founders cannot found a cluster without it.
+    // A recovery or `member remove` may have removed all initial members, which must then be called too. While the list has an initial member,
+    // that is not needed, because the other initial members cannot bootstrap a cluster without it.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
-    // An empty founder listens for only one election timeout, so the next calls must not wait for one that hangs.
+    // An empty initial member listens for only one election timeout, so the next calls must not wait for one that hangs.
     for (const url of [...new Set(urls)].slice(0, MAX_URLS)) this.#call(url).catch(this.#events.onFatal);
     return false;
   }

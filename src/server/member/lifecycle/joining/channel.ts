@@ -6,7 +6,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import type { Env } from "../../../../platform/env.ts";
 import { parseAddress } from "../../../../platform/network/address.ts";
 import { stateInResponse } from "../../../datadir/start/join.ts";
-import { JOIN_PATH } from "../../../peer/history-claim.ts";
+import { JOIN_PATH } from "../../../peer/timeline-claim.ts";
 import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
 import type { Host } from "../host.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";

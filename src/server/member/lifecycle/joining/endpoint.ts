@@ -173,10 +173,15 @@ export class JoinEndpoint {
     };
     if (autopilot !== undefined) {
       const view = shortened(autopilot.view());
-      const foundedId = hexId(clusterIdOf(founders.map((url) => memberIdOf([url], initialClusterToken))));
+      const bootstrappedId = hexId(clusterIdOf(founders.map((url) => memberIdOf([url], initialClusterToken))));
       // No leader is elected in term 1. A restored cluster has another id.
-      const isFounding = view.clusterId === foundedId && view.lastTerm === 1;
-      return { ...common, phase: isFounding ? "empty" : autopilot.phase, view, application: autopilot.application };
+      const isBootstrapping = view.clusterId === bootstrappedId && view.lastTerm === 1;
+      return {
+        ...common,
+        phase: isBootstrapping ? "empty" : autopilot.phase,
+        view,
+        application: autopilot.application,
+      };
     }
     if (finding === undefined || !needsData(finding)) return { ...common, phase: "starting" };
     const memberId = finding.ids && hexId(finding.ids.nodeID);

@@ -6,7 +6,7 @@ import { requestTimeoutMs } from "../../../config/config.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import { whoPreventsReplicas } from "../sites/replica-support.ts";
-import { returnsToStandby } from "../sites/returning-founder.ts";
+import { returnsToStandby } from "../sites/returning-initial-member.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
 import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";

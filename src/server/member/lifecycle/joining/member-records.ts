@@ -6,7 +6,7 @@ import { hasUrls, isAt, labelOf } from "./presences.ts";
 
 export type RecordChange =
   | { readonly kind: "add" }
-  /** `replace` removes the member and adds a new one. The former process may only be cut off, and two must not vote with one id. */
+  /** `replace` removes the member and adds a new one. The former process may only be partitioned, and two must not vote with one id. */
   | { readonly kind: "keep" | "move" | "replace"; readonly record: MemberRecord }
   /** Another member is listed at the address at which the applicant has answered. The list cannot have an address twice. */
   | { readonly kind: "vacate"; readonly record: MemberRecord }
@@ -75,9 +75,11 @@ function byName(a: MemberRecord, b: MemberRecord): number {
   return key(a) < key(b) ? -1 : 1;
 }
 
-/** The ids of the members beyond the declared size, the last one first. Founders stay, because new members ask them. */
-export function surplusOf(records: readonly MemberRecord[], founders: readonly string[], size: number): string[] {
-  const ranked = records.toSorted((a, b) => Number(isAt(b, founders)) - Number(isAt(a, founders)) || byName(a, b));
+/** The ids of the members beyond the declared size, the last one first. Initial members stay, because new members ask them. */
+export function surplusOf(records: readonly MemberRecord[], initialMembers: readonly string[], size: number): string[] {
+  const ranked = records.toSorted(
+    (a, b) => Number(isAt(b, initialMembers)) - Number(isAt(a, initialMembers)) || byName(a, b),
+  );
   return ranked
     .slice(size + extraIn(records))
     .map(({ id }) => id)

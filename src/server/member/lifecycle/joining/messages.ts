@@ -3,11 +3,11 @@ import type { MemberRole } from "../../../../../storage/member-role.ts";
 import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import { type Check, count, flag, list, optional, shape, text } from "../../../../platform/json-shape.ts";
 import { parseAddress } from "../../../../platform/network/address.ts";
-import { isHistoryPoint } from "../../../archive/lineage.ts";
-import { asHistory, type History } from "../../../datadir/history/history-file.ts";
+import { isTimelinePoint } from "../../../archive/lineage.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
+import { asTimeline, type Timeline } from "../../../datadir/timeline/timeline-file.ts";
 
-/** An entry of the member list. The name is empty until a founder, or a member of `member add`, has started. */
+/** An entry of the member list. The name is empty until an initial member, or a member of `member add`, has started. */
 export interface MemberRecord {
   readonly id: string;
   readonly name: string;
@@ -41,13 +41,13 @@ export interface View {
   readonly lagMs?: number | undefined;
   /** Of a replica: its store differs from those of the voters. */
   readonly isCorrupt?: boolean | undefined;
-  /** The history, if it supersedes others. */
-  readonly promotion?: History | undefined;
+  /** The timeline, if it supersedes others. */
+  readonly promotion?: Timeline | undefined;
 }
 
 /**
- * - `empty`: has no data, or only the founding entries, and knows of no cluster.
- * - `waiting`: has no usable data, and does not take part in a founding.
+ * - `empty`: has no data, or only the bootstrap entries, and knows of no cluster.
+ * - `waiting`: has no usable data, and does not take part in a bootstrap.
  * - `starting`: reads or heals its data, or has not caught up.
  * - `stopping`: waits for its turn to stop. `stopped`: has taken it.
  */
@@ -69,7 +69,7 @@ export interface Presence {
   readonly application?: Application | undefined;
   /** Set while it waits with --archive. */
   readonly archive?: ArchiveFinding | undefined;
-  /** The id of the archive and its newest states. Founders compare this text. */
+  /** The id of the archive and its newest states. Initial members compare this text. */
   readonly archived?: string | undefined;
   /** How many orders of `quorate set-voters` it has taken. Missing in the releases without replicas. */
   readonly orders?: number | undefined;
@@ -77,7 +77,7 @@ export interface Presence {
   readonly hasReplicaFlag?: boolean | undefined;
 }
 
-/** Whether the archive has a history. */
+/** Whether the archive has a timeline. */
 export type ArchiveFinding = "unknown" | "empty" | "used";
 
 export interface Application {
@@ -153,7 +153,7 @@ export const isSilent = (answer: Answer | undefined): boolean => answer instance
 /** What one round of questions has shown. */
 export interface JoinSurvey {
   readonly own: Presence;
-  /** From all founders, and from all members of which this process has heard. */
+  /** From all initial members, and from all members of which this process has heard. */
   readonly answers: Answers;
   /** Running members had the time to call this process before the round began. */
   readonly hasListened: boolean;
@@ -213,7 +213,7 @@ const presence = shape<Presence>({
       hasAlarm: optional(flag),
       lagMs: optional(count),
       isCorrupt: optional(flag),
-      promotion: optional((value) => asHistory(value) !== undefined),
+      promotion: optional((value) => asTimeline(value) !== undefined),
     }),
   ),
   application: optional(
@@ -232,7 +232,7 @@ export const isJoinRequest = shape<JoinRequest>({
       keepsRevision: optional(flag),
       keepsRoles: optional(flag),
       overridesLife: optional(flag),
-      archived: optional(isHistoryPoint),
+      archived: optional(isTimelinePoint),
       knownRevision: optional(count),
     }),
   ),

@@ -35,7 +35,7 @@ export const KNOWS_NO_REPLICAS = "runs a release without replicas: upgrade all m
 
 export type Running = Presence & { readonly url: string; readonly view: View };
 
-/** The members that take part in Raft with more than the founding entries. The one with the latest log is first. */
+/** The members that take part in Raft with more than the bootstrap entries. The one with the latest log is first. */
 export function runningMembers(answers: Answers = new Map()): Running[] {
   return [...answers]
     .flatMap(([url, each]) =>
@@ -53,13 +53,13 @@ export function runningMembers(answers: Answers = new Map()): Running[] {
 export const isReplica = ({ view }: Presence): boolean =>
   view?.records.some((record) => record.id === view.memberId && record.role === "replica") === true;
 
-/** The founding entries alone do not count. */
+/** The bootstrap entries alone do not count. */
 export const hasMemberData = ({ phase, application }: Presence): boolean =>
   phase !== "empty" && application?.memberId !== undefined;
 
 /**
  * Whether the --join of this process means the cluster of `view`. Clusters may share a token and reuse addresses, so neither a
- * call from a cluster nor one common address shows that. The lists may differ, because operators add and replace founders.
+ * call from a cluster nor one common address shows that. The lists may differ, because operators add and replace initial members.
  */
 export function isIntended({ name, urls, founders }: Presence, view: View, running: readonly Running[]): boolean {
   const members = running.filter((each) => isSameCluster(each.view, view));
@@ -110,8 +110,8 @@ export function twinRefusal({ name, urls }: Presence): string {
   );
 }
 
-/** A founding needs every founder, and every member of which this process has heard, to answer that it is empty. */
-export function objectionsToFounding(own: Presence, answers: Answers): string[] {
+/** A bootstrap needs every initial member, and every member of which this process has heard, to answer that it is empty. */
+export function objectionsToBootstrap(own: Presence, answers: Answers): string[] {
   return [...answers].flatMap(([url, answer]) => {
     const objection = answer instanceof NoReply ? answer.text : objectionOf(own, url, answer, answers);
     return objection === undefined ? [] : `${url} ${objection}`;
@@ -128,9 +128,9 @@ function objectionOf(own: Presence, url: string, other: Presence, answers: Answe
   if (!own.founders.includes(url)) return undefined;
   if (other.application?.asReplica) return "has --replica, and a replica only joins a cluster that runs";
   if (!hasUrls({ urls: other.founders }, own.founders)) return `has another --join, ${other.founders.join()}`;
-  const isNamesake = (founder: string): boolean => {
-    const answer = answers.get(founder);
-    return founder < url && isPresence(answer) && answer.name === other.name;
+  const isNamesake = (initialMember: string): boolean => {
+    const answer = answers.get(initialMember);
+    return initialMember < url && isPresence(answer) && answer.name === other.name;
   };
   const namesake = own.founders.find(isNamesake);
   return namesake && `has the same --name as ${namesake}, ${other.name}`;

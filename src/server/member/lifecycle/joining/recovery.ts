@@ -1,4 +1,4 @@
-/** `quorate force-new-cluster`: after the loss of a majority, makes the running member with the latest log continue alone. */
+/** `quorate force-new-cluster`: after the loss of quorum, makes the running member with the latest log continue alone. */
 import { majority } from "../../../../../raft/quorum.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
@@ -9,10 +9,10 @@ import {
   ageText,
   areOnlyReplicasLeft,
   bestSource,
-  CUT_OFF_WARNING,
   hasReplicas,
   meetingText,
   newVoters,
+  PARTITION_WARNING,
   removedReplicas,
   silentReplicas,
   stalemateAdvice,
@@ -95,7 +95,7 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   const leftOut = [...others, ...removedReplicas(forced, answers)];
   if (leftOut.length > 0) say(`To let ${leftOut.join(", ")} join, restart each with an empty data directory.`);
-  // The new cluster calls only its members and the founders, and all founders may be at the lost site.
+  // The new cluster calls only its members and the initial members, and all initial members may be at the lost site.
   const hasRemovedJoiner = view.records.some(
     (record) => !isAt(record, chosen.founders) && !forced.records.some(({ id }) => id === record.id),
   );
@@ -115,7 +115,7 @@ async function showPlan(recovery: Recovery, { answers, askedAt }: Survey, chosen
   say(`Source: ${name}, up to entry ${view.lastIndex}.${age}`);
   say(`Archive: ${plan.writes}.`);
   say(`Signs of life: ${mayLive ? plan.life : "none. All members answer, and none has a leader"}.`);
-  if (hasReplicas(view)) say(`Warning: ${CUT_OFF_WARNING}. ${meetingText(view, overridesLife)}.`);
+  if (hasReplicas(view)) say(`Warning: ${PARTITION_WARNING}. ${meetingText(view, overridesLife)}.`);
   for (const silent of silentReplicas(view, answers)) {
     say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
   }
@@ -131,7 +131,7 @@ function refuseByArchive({ archive, skipsArchived, say }: Recovery, plan: Archiv
   }
   if (!plan.isLoss) return;
   if (!skipsArchived) throw refusal(`${plan.writes}. ${WITHOUT_ARCHIVED}`);
-  say(`Warning: ${plan.writes}. \`quorate recover ${archive?.url} --history ${view.historyId}\` can read them.`);
+  say(`Warning: ${plan.writes}. \`quorate recover ${archive?.url} --timeline ${view.historyId}\` can read them.`);
 }
 
 async function promoteReplicas(
@@ -224,7 +224,7 @@ async function restartAlone(
       continue;
     }
     // If a reply is lost, the request is sent again, and the member refuses it because it follows the first one. So a refusal
-    // counts only when the member runs with its former history.
+    // counts only when the member runs with its former timeline.
     const reason = reply instanceof NoReply ? undefined : (reply.refusal ?? answer.refusal);
     if (reason !== undefined && now.historyId === view.historyId) {
       const advice = reason.includes("the quorum is not lost") ? stalemateAdvice(survivor, answers) : "";
@@ -278,7 +278,7 @@ export function chooseSurvivor(answers: Answers, voters: readonly string[] = [])
   }
   const rival = survivors.find(({ view }) => !isSameCluster(view, chosen.view));
   if (rival !== undefined)
-    throw refusal(`${chosen.name} and ${rival.name} have different histories: stop the unwanted one`);
+    throw refusal(`${chosen.name} and ${rival.name} have different timelines: stop the unwanted one`);
   const { running, lost, silent } = attendanceOf(chosen.view, answers);
   if (running.length >= majority(running.length + lost.length + silent.length)) {
     throw refusal(

@@ -22,10 +22,10 @@ export class Shrinking {
   readonly #calls = new Map<string, { readonly at: number; readonly phase: Presence["phase"] }>();
 
   /** This member must have caught up with the leader, so that its member list is current. */
-  constructor(context: JoinContext, founders: readonly string[], size: number) {
+  constructor(context: JoinContext, initialMembers: readonly string[], size: number) {
     this.#context = context;
     this.#size = size;
-    this.surplus = context.replicator.hasReplicaRole ? [] : surplusOf(this.#view.records, founders, size);
+    this.surplus = context.replicator.hasReplicaRole ? [] : surplusOf(this.#view.records, initialMembers, size);
   }
 
   /** Notes the phase of a member that has called. That phase counts if this member cannot reach the caller at its URL. */

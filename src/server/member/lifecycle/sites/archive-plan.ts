@@ -3,17 +3,17 @@ import { messageOf } from "../../../../../storage/is-error.ts";
 import type { Env } from "../../../../platform/env.ts";
 import { type Archive, WrongKeyError } from "../../../archive/archive.ts";
 import { choicesText, pointText } from "../../../archive/catalog.ts";
+import { quietMsOf, readHeartbeat } from "../../../archive/heartbeat.ts";
 import { laterEntries, unlessSilent } from "../../../archive/later-entries.ts";
-import { endOfHistory, highestRevision, isLost } from "../../../archive/lineage.ts";
-import { historyIdOf } from "../../../archive/objects.ts";
-import { type Overview, openHistories, readOverview, type Tip } from "../../../archive/overview.ts";
-import { quietMsOf, readPulse } from "../../../archive/pulse.ts";
-import type { HistoryPoint } from "../../../datadir/history/descent.ts";
+import { endOfTimeline, highestRevision, isLost } from "../../../archive/lineage.ts";
+import { timelineIdOf } from "../../../archive/objects.ts";
+import { type Overview, openTimelines, readOverview, type Tip } from "../../../archive/overview.ts";
+import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
 import { sleep } from "../../../replication/timers.ts";
 import type { Running } from "../joining/presences.ts";
 
 const USUAL_ELECTION_MS = 1_000;
-/** Without a pulse, a long --archive-interval must not delay the recovery from a real disaster. */
+/** Without a heartbeat, a long --archive-interval must not delay the recovery from a real disaster. */
 const LONGEST_WATCH_MS = 30_000;
 const PROGRESS_MS = 5_000;
 
@@ -30,13 +30,13 @@ interface Writes {
   /** For the operator. */
   readonly writes: string;
   /** The chosen member must complete its log up to here. */
-  readonly end?: HistoryPoint;
+  readonly end?: TimelinePoint;
   /** The archive has later writes that the new cluster would lack, or may have them. */
   readonly isLoss?: boolean;
 }
 
 export interface ArchivePlan extends Writes {
-  /** The highest revision of all histories, or 0. */
+  /** The highest revision of all timelines, or 0. */
   readonly revision: number;
   /** For the operator. */
   readonly life: string;
@@ -47,7 +47,7 @@ export interface ArchivePlan extends Writes {
 export async function planArchive(access: ArchiveAccess, chosen: Running, watches: boolean): Promise<ArchivePlan> {
   const { env, archive } = access;
   if (archive === undefined)
-    return { revision: 0, writes: "none", life: "unknown, because only an archive shows a site that is cut off" };
+    return { revision: 0, writes: "none", life: "unknown, because only an archive shows a site that is partitioned" };
   try {
     const first = await unlessSilent(env, readOverview(archive));
     const { overview, ...signs } = watches
@@ -68,11 +68,11 @@ async function watch(
   first: Overview,
   chosen: Running,
 ) {
-  // With --archive-read-only, the pulse is that of another cluster.
+  // With --archive-read-only, the heartbeat is that of another cluster.
   if (withDescendants(first, chosen).length === 0)
     return { overview: first, life: "unknown, because the archive has nothing of this cluster" };
-  const pulse = await unlessSilent(env, readPulse(archive));
-  const quietMs = pulse?.quietMs ?? Math.min(quietMsOf(archiveIntervalMs, USUAL_ELECTION_MS), LONGEST_WATCH_MS);
+  const heartbeat = await unlessSilent(env, readHeartbeat(archive));
+  const quietMs = heartbeat?.quietMs ?? Math.min(quietMsOf(archiveIntervalMs, USUAL_ELECTION_MS), LONGEST_WATCH_MS);
   const duration = `${Math.ceil(quietMs / 1_000)} s`;
   say(`Watching ${archive.url} for ${duration}, to see whether the cluster still writes to it.`);
   await sleep(env, quietMs);
@@ -80,19 +80,19 @@ async function watch(
   const hasGrown = withDescendants(overview, chosen).some(
     ({ history, last }) => last.index > (first.tips.find((tip) => tip.history === history)?.last.index ?? 0),
   );
-  if (hasGrown || (await unlessSilent(env, readPulse(archive)))?.text !== pulse?.text)
+  if (hasGrown || (await unlessSilent(env, readHeartbeat(archive)))?.text !== heartbeat?.text)
     return { overview, isAlive: true, life: `the cluster has written to the archive within the last ${duration}` };
-  const doubt = pulse === undefined ? ", but this cluster shows none while it is idle" : "";
+  const doubt = heartbeat === undefined ? ", but this cluster shows none while it is idle" : "";
   return { overview, life: `none in the archive for ${duration}${doubt}` };
 }
 
-/** The history of the member, its branches, and the histories to which other recoveries have led from there. */
+/** The timeline of the member, its branches, and the timelines to which other recoveries have led from there. */
 function withDescendants({ tips, records }: Overview, { view }: Running): Tip[] {
   const ids = new Set([view.historyId]);
   for (const record of records) {
-    if (record?.parent && ids.has(historyIdOf(record.parent.history))) ids.add(historyIdOf(record.history));
+    if (record?.parent && ids.has(timelineIdOf(record.parent.history))) ids.add(timelineIdOf(record.history));
   }
-  return tips.filter(({ history }) => ids.has(historyIdOf(history)));
+  return tips.filter(({ history }) => ids.has(timelineIdOf(history)));
 }
 
 async function laterWrites(
@@ -106,8 +106,8 @@ async function laterWrites(
   if (overview.tips.every(isLost))
     return loss(`the archive ${archive.url} is empty or not mounted, so later writes may be missing`);
   const related = withDescendants(overview, chosen);
-  const open = openHistories(overview.tips, overview.records).filter((tip) => related.includes(tip));
-  const own = open.filter(({ history }) => historyIdOf(history) === view.historyId);
+  const open = openTimelines(overview.tips, overview.records).filter((tip) => related.includes(tip));
+  const own = open.filter(({ history }) => timelineIdOf(history) === view.historyId);
   if (own.length === 0 && open.length > 0)
     return loss(`the archive shows that the cluster has already continued as ${choicesText(open)}`);
   const index = view.commitIndex ?? view.lastIndex;
@@ -122,7 +122,7 @@ async function laterWrites(
   const found = `the archive has ${tip.last.index - index} later entries than any remaining member, up to ${pointText(tip.last)}`;
   if (access.skipsArchived) return loss(found);
   if (view.commitIndex === undefined) return loss(`${found}, but ${name} can apply them only after an upgrade`);
-  const end = endOfHistory(tip);
+  const end = endOfTimeline(tip);
   try {
     await readThrough(access, archive, index, end);
     return { writes: `${found}. ${name} applies them first`, end };
@@ -136,7 +136,7 @@ async function readThrough(
   { env, say }: ArchiveAccess,
   archive: Archive,
   index: number,
-  end: HistoryPoint,
+  end: TimelinePoint,
 ): Promise<void> {
   let saidAt = env.now();
   for await (const [entry] of laterEntries(env, archive, { index }, end)) {

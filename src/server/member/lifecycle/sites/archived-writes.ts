@@ -14,15 +14,15 @@ import { untilAborted } from "../../../archive/archive.ts";
 import { laterEntries } from "../../../archive/later-entries.ts";
 import { digestAt } from "../../../archive/log-object.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import type { HistoryPoint } from "../../../datadir/history/descent.ts";
 import { refuseWithQuorum } from "../../../datadir/recovery/force-new-cluster.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { membersAfter } from "../../../datadir/start/members-ahead.ts";
+import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
 import type { LoopDeps } from "../host.ts";
 import { WITHOUT_ARCHIVED } from "./promotion.ts";
 
 /** `data` is outdated afterwards, also after a failure, and must be opened again. Throws ConfigError if the entries cannot be used. */
-export async function appendArchived(deps: LoopDeps, data: MemberData, end: HistoryPoint): Promise<void> {
+export async function appendArchived(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   await check(deps, data, end);
   await refuseWithQuorum(deps.config, deps, data);
   let { hardState } = data.restored;
@@ -37,7 +37,7 @@ export async function appendArchived(deps: LoopDeps, data: MemberData, end: Hist
 }
 
 /** Reads all entries once before the first is stored, so that a refusal leaves the log as it is. */
-async function check(deps: LoopDeps, data: MemberData, end: HistoryPoint): Promise<void> {
+async function check(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   const { maxLearners, walDir, walSegmentBytes } = deps.config;
   let cluster = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
   let neededBytes = 2 * walSegmentBytes;
@@ -56,7 +56,7 @@ async function check(deps: LoopDeps, data: MemberData, end: HistoryPoint): Promi
 async function* missingEntries(
   { env, log, archive, stopSignal }: LoopDeps,
   { restored, wal }: MemberData,
-  end: HistoryPoint,
+  end: TimelinePoint,
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   if (archive === undefined) throw unusable("it runs without --archive");
   const committed = Math.max(restored.hardState.commit, restored.applied);

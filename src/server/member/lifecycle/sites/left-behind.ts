@@ -7,7 +7,7 @@ import { isReplica, isSameCluster } from "../joining/presences.ts";
 const FORGET_AFTER = 10;
 
 /**
- * The replicas that still have the history from before a restore of the voters. The new member list lacks them, so only their calls
+ * The replicas that still have the timeline from before a restore of the voters. The new member list lacks them, so only their calls
  * show that they exist. They do not follow by themselves, because they may have later writes than the backup.
  */
 export class LeftBehindReplicas {

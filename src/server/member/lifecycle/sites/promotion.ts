@@ -11,14 +11,14 @@ import {
 } from "../joining/presences.ts";
 import { mistakeIn } from "./next-role-change.ts";
 
-export const CUT_OFF_WARNING =
-  "A site that is only cut off goes on serving its clients, and its writes and locks then conflict with those of the new cluster";
+export const PARTITION_WARNING =
+  "A site that is only partitioned goes on serving its clients, and its writes and locks then conflict with those of the new cluster";
 
 export const WITHOUT_ARCHIVED =
   "To keep the archived writes, remove that cause, or move the data of the remaining members away and restore the archive. To " +
   "continue without them, add --skip-archived-writes";
 
-/** Continues CUT_OFF_WARNING. A member of 0.5 reports no commit index, and its promotion always replaces the former cluster. */
+/** Continues PARTITION_WARNING. A member of 0.5 reports no commit index, and its promotion always replaces the former cluster. */
 export function meetingText({ commitIndex }: View, overridesLife: boolean): string {
   return overridesLife || commitIndex === undefined
     ? "It stops by itself only when it reaches the new cluster, so you have to stop it"

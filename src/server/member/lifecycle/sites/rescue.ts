@@ -2,10 +2,10 @@ import { entriesAfter, isInstalling } from "../../../../../raft/log.ts";
 import type { Wal } from "../../../../../storage/wal/wal.ts";
 import { SUPERSEDED } from "../../../../api/data-lost.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { type Split, SUPERSEDED_ROW, type SupersededNote } from "../../../datadir/history/split.ts";
+import { type Split, SUPERSEDED_ROW, type SupersededNote } from "../../../datadir/timeline/split.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { DatabaseFile, Databases } from "../../../replication/snapshots/databases.ts";
-import { endOfLog, pointOf } from "../history/report.ts";
+import { endOfLog, pointOf } from "../timeline/report.ts";
 
 export interface RescueDeps {
   readonly wal: Wal;

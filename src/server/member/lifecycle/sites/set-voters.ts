@@ -75,7 +75,7 @@ async function findCluster({ channel, urls }: VoterMove): Promise<Running> {
   const rival = led.find(({ view }) => !isSameCluster(view, first.view));
   if (rival === undefined) return first;
   throw new ConfigError(
-    `${first.name} and ${rival.name} have different histories: stop the unwanted one; nothing was changed`,
+    `${first.name} and ${rival.name} have different timelines: stop the unwanted one; nothing was changed`,
   );
 }
 

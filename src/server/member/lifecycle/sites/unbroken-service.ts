@@ -3,7 +3,7 @@ import type { Replicator } from "../../../replication/replicator.ts";
 /** A cluster that has had no leader for this many election timeouts was down. A shorter time is an ordinary election. */
 const BREAK_ELECTIONS = 10;
 
-/** Tells a cluster that was only cut off from one that has returned after a failure. Only the second gives way to a promotion. */
+/** Tells a cluster that was only partitioned from one that has returned after a failure. Only the second gives way to a promotion. */
 export class UnbrokenService {
   readonly #replicator: Replicator;
   #service: { readonly sinceTerm: number; readonly seenInTerm: number; readonly seenAt: number } | undefined;

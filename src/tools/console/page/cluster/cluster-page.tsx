@@ -152,7 +152,7 @@ function Version({ program, version }: MemberState) {
   return <UserText prose text={`${program === "quorate" ? "Quorate" : (program ?? "")} ${version}`.trim()} />;
 }
 
-/** A replica shows the age of its state. A count of entries would be 0 at a site that is cut off as a whole. */
+/** A replica shows the age of its state. A count of entries would be 0 at a site that is partitioned as a whole. */
 function Lag(member: MemberState) {
   const { role, lag, lagMs } = member;
   if (role === "replica") return lagMs === undefined ? UNKNOWN : lagText(member);

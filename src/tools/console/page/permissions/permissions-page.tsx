@@ -11,7 +11,7 @@ import { Filter, Pager } from "../lists.tsx";
 import { numberIn, usePlace } from "../router.ts";
 import { type Column, Table } from "../table.tsx";
 import { UserText } from "../user-text.tsx";
-import { LEVELS, Question } from "./question.tsx";
+import { AccessCheck, LEVELS } from "./access-check.tsx";
 
 /** A user with one of its roles. Users without roles and roles without users have a row too. */
 interface Row {
@@ -31,7 +31,7 @@ export function PermissionsPage() {
       {(overview) => (
         <div class="stack permissions">
           <Limits overview={overview} />
-          <Question overview={overview} />
+          <AccessCheck overview={overview} />
           <Grants overview={overview} reload={loaded.reload} />
         </div>
       )}

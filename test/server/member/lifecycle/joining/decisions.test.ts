@@ -93,7 +93,7 @@ test.for<[boolean, Answer]>([
   expect(isNameInUse(empty(7, { name: "m1" }), answersOf(answer, member(2)))).toBe(isInUse);
 });
 
-test("the founding entries do not keep the other founders waiting", () => {
+test("the bootstrap entries do not keep the other initial members waiting", () => {
   expect(hasMemberData(empty(3, { application: { mayReplace: false, memberId: "3" } }))).toBe(false);
 });
 
@@ -110,7 +110,7 @@ const conditions =
   ({ id }: MemberRecord) =>
     CONDITIONS[letters[Number(id) - 1] as string] as Condition;
 
-test("founders stay, then the lowest names", () => {
+test("initial members stay, then the lowest names", () => {
   expect(surplusOf([record(10), record(2), record(3, { name: "" }), record(11)], [url(11)], 2)).toEqual(["3", "10"]);
 });
 

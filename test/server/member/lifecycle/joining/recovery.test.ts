@@ -66,7 +66,7 @@ test("fails if the survivor leads without a raised revision", async () => {
   expect(await force({ before: 5 })).toContain("has not raised the revision");
 });
 
-test("a refusal counts only if the survivor keeps its history", async () => {
+test("a refusal counts only if the survivor keeps its timeline", async () => {
   expect(await force({ before: 5, after: 2e9, refuses: "repetition" })).toContain("The revision is now 2000000000");
   expect(await force({ before: 5, refuses: "order" })).toContain("m1 refuses: it has restarted; nothing was changed");
 });

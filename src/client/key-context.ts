@@ -1,0 +1,12 @@
+import type { Connection } from "./connection.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
+import type { ValueCodec } from "./value-codec.ts";
+
+/** Where and how the keys and values of a program are stored. */
+export interface KeyContext<Value> {
+  readonly connection: Connection;
+  readonly prefix: KeyPrefix;
+  readonly codec: ValueCodec<Value>;
+  /** Shortens the time for which watches and queues retry after a denial. */
+  readonly denialPatienceMs?: number;
+}

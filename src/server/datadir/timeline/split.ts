@@ -1,0 +1,50 @@
+/**
+ * The split is the last state that a promoted cluster shares with the cluster that it supersedes. `quorate recover` needs it to
+ * tell which of the two has changed a key:
+ *
+ * 1. The promoted member records the split in its timeline, which it shows to the former voters.
+ * 2. A former voter keeps the split in its marker `superseded-ID`.
+ * 3. A snapshot of that member has the split in the row SUPERSEDED_ROW.
+ */
+import { count, flag, optional, shape, text } from "../../../platform/json-shape.ts";
+
+export interface Split {
+  /** The last entry that the promoted member has taken from the former cluster. */
+  readonly index: number;
+  readonly term: number;
+  /** The state after that entry. */
+  readonly revision: number;
+  readonly authRevision: number;
+  readonly isAuthEnabled: boolean;
+  /** The revision that the same keys have in the promoted cluster. */
+  readonly raisedTo: number;
+  /** The promoted cluster has given way, so it is the superseded one. The former cluster has continued from `revision`. */
+  readonly isGivenUp?: boolean | undefined;
+}
+
+export const isSplit = shape<Split>({
+  index: count,
+  term: count,
+  revision: count,
+  authRevision: count,
+  isAuthEnabled: flag,
+  raisedTo: count,
+  isGivenUp: optional(flag),
+});
+
+/** A key of the bucket `meta`, with a SupersededNote as JSON. Only snapshots have it, and a restore drops it. */
+export const SUPERSEDED_ROW = "quorateSuperseded";
+
+export interface SupersededNote {
+  /** A promotion keeps this id. */
+  readonly clusterId: string;
+  /** Both are undefined if the member does not know the split. */
+  readonly split?: Split | undefined;
+  readonly hasAuthChanges?: boolean | undefined;
+}
+
+export const isSupersededNote = shape<SupersededNote>({
+  clusterId: text,
+  split: optional(isSplit),
+  hasAuthChanges: optional(flag),
+});

@@ -1,0 +1,126 @@
+/**
+ * The file `member/history` says to which timeline the data of a member belongs. It is readable when the store or the log is
+ * damaged. It has two copies of one line, each with a checksum and in a block of its own.
+ */
+
+import { crc32c } from "../../../../storage/crc32c.ts";
+import type { Disk } from "../../../../storage/disk/disk.ts";
+import { closing } from "../../../../storage/disk/files.ts";
+import { count, list } from "../../../platform/json-shape.ts";
+import { isTimelineId } from "../../peer/timeline-claim.ts";
+import { replaceFile } from "../files/state-files.ts";
+import { parseDescent } from "./descent.ts";
+import { isSplit, type Split } from "./split.ts";
+
+export const TIMELINE_FILE = "history";
+const COPY_BYTES = 4096;
+/** `upgraded`: the cluster got its id while it ran. */
+const ORIGINS = ["founded", "restored", "forced", "upgraded"] as const;
+
+export interface Timeline {
+  readonly id: string;
+  readonly origin: (typeof ORIGINS)[number];
+  /** When the id was drawn, such as 2026-01-31T12:00:00Z. Only for operators. */
+  readonly since: string;
+  /** See descent.ts. */
+  readonly descent?: string | undefined;
+  /** The ids of the timelines whose replicas were promoted on the way to this one, the latest first. */
+  readonly supersedes?: readonly string[] | undefined;
+  /**
+   * The last known term of each timeline in `supersedes`. A cluster that has run since that term was never lost, and stays. A timeline
+   * without a term is superseded in any case.
+   */
+  readonly lostInTerms?: readonly number[] | undefined;
+  /** From the first of those timelines. Only a promotion that raises the revision records it. */
+  readonly split?: Split | undefined;
+}
+
+/** The file has room for this many ids beside the descents. */
+export const MAX_SUPERSEDED = 16;
+
+export interface TimelineRecord {
+  /** From a restore until the first start, which puts it into `candidate`. */
+  readonly descent?: string | undefined;
+  readonly history?: Timeline | undefined;
+  /** What this member proposes if it becomes the first leader. Set only while the member is new. */
+  readonly candidate?: Timeline | undefined;
+  /** Replaces `history` if the log has an entry of this term, which --force-new-cluster writes after this file. */
+  readonly forced?: { readonly history: Timeline; readonly term: number } | undefined;
+}
+
+/** Returns an empty record if the file is missing, or if both copies are damaged. `isDamaged` is true if one is. */
+export async function readTimelineFile(
+  disk: Disk,
+  memberDir: string,
+): Promise<TimelineRecord & { readonly isDamaged: boolean }> {
+  const path = `${memberDir}/${TIMELINE_FILE}`;
+  const first = await readCopy(disk, path, 0);
+  const second = await readCopy(disk, path, COPY_BYTES);
+  return { ...(first ?? second), isDamaged: first === undefined || second === undefined };
+}
+
+/** Replaces the file atomically. Resolves when that is durable. Calls must not overlap. */
+export async function writeTimelineFile(disk: Disk, memberDir: string, record: TimelineRecord): Promise<void> {
+  const { history, candidate, forced, descent } = record;
+  const copy = copyOf(JSON.stringify({ history, candidate, forced, descent }));
+  await replaceFile(disk, `${memberDir}/${TIMELINE_FILE}`, Buffer.concat([copy, copy]));
+}
+
+/** Returns undefined unless the value, which comes from a file or a peer, is a timeline. */
+export function asTimeline(value: unknown): Timeline | undefined {
+  const {
+    id,
+    origin: given,
+    since,
+    descent,
+    supersedes,
+    lostInTerms,
+    split,
+  } = (value ?? {}) as Record<string, unknown>;
+  const origin = ORIGINS.find((known) => known === given);
+  const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
+  if (!isTimelineId(id) || origin === undefined || !isTime) return undefined;
+  return {
+    id,
+    origin,
+    since,
+    ...ifDescent(descent),
+    ...ifSupersedes(supersedes),
+    ...ifTerms(lostInTerms),
+    ...ifSplit(split),
+  };
+}
+
+const ifSupersedes = (value: unknown) => list(isTimelineId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
+const ifSplit = (value: unknown) => isSplit(value) && { split: value };
+const ifTerms = (value: unknown) => list(count, MAX_SUPERSEDED)(value) && { lostInTerms: value as number[] };
+const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
+
+function copyOf(json: string): Buffer {
+  const checksum = crc32c(Buffer.from(json)).toString(16).padStart(8, "0");
+  return Buffer.from(`${`${checksum} ${json}`.padEnd(COPY_BYTES - 1)}\n`);
+}
+
+/** Returns undefined for a damaged copy. */
+async function readCopy(disk: Disk, path: string, position: number): Promise<TimelineRecord | undefined> {
+  try {
+    const file = await disk.open(path);
+    if (file === undefined) return {};
+    const bytes = Buffer.alloc(COPY_BYTES);
+    await closing(file, () => file.read(bytes, position));
+    const json = bytes.toString("utf8", 9).trimEnd();
+    if (!copyOf(json).equals(bytes)) return undefined;
+    const { history, candidate, forced, descent } = JSON.parse(json) ?? {};
+    const next = asTimeline(forced?.history);
+    return {
+      ...ifDescent(descent),
+      history: asTimeline(history),
+      candidate: asTimeline(candidate),
+      forced: next && { history: next, term: Number(forced.term) },
+    };
+  } catch (error) {
+    // File systems with checksums report damage as EIO.
+    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "EIO") return undefined;
+    throw error;
+  }
+}
