@@ -1,4 +1,4 @@
-/** Times a planned move to site B and back, and then the promotion of site B after the loss of site A, which has the initial members. */
+/** Times a planned move to site B and back, and then the failover of site B after the loss of site A, which has the initial members. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { loadsAt, progressOf, stopAll } from "../../test/support/sites/site-load.ts";
 import { SITE_A, SITE_B, type Sites, STANDBY, withSites } from "../../test/support/sites/sites.ts";

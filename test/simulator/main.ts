@@ -49,7 +49,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --lasting         in all seeds, a minority keeps its faults and the rest must serve
   --join            members with --join found, grow, shrink and heal a cluster
   --archive         like --join, but all seeds have an archive and its mistakes
-  --sites           like --join, with replicas, priorities, moves and promotions
+  --sites           like --join, with replicas, priorities, moves and failovers
   --mutants [NAME]  plant the known mistakes one by one and look for each with its scenario;
                     with --seeds, --from or --record, search seeds for all of them instead;
                     --seeds: as many for one at most;

@@ -14,7 +14,7 @@ export function conditionOf({ name, reason }: Condition["state"], server: Server
     memberId: hexId(server.memberId),
     errors: server.troubles(),
     archiveProblems: archiveProblemsOf(server.measure().archive),
-    hindrance: server.service.hindrance,
+    hindrance: server.service.notServingReason,
     stalledPeers: server.service.stalledPeers,
   };
 }

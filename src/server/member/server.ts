@@ -124,7 +124,10 @@ export interface Server {
 
   /** Whether this member can do the work of its clients. */
   readonly service: Readonly<
-    Pick<ServiceCheck, "hindrance" | "whyUnready" | "stalledPeers" | "refusal" | "onRefusal" | "servesOwnState"> &
+    Pick<
+      ServiceCheck,
+      "notServingReason" | "whyUnready" | "stalledPeers" | "refusal" | "onRefusal" | "servesOwnState"
+    > &
       Pick<ServiceCheck, "absence" | "onSendAway">
   >;
 

@@ -55,7 +55,7 @@ async function tryToCatchUp(
   signal: AbortSignal,
   deadline = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  if (isStarting?.() === true || server.status().leader === 0n || server.service.hindrance !== undefined) return;
+  if (isStarting?.() === true || server.status().leader === 0n || server.service.notServingReason !== undefined) return;
   const waitMs = Math.min(BARRIER_ELECTIONS * electionMs, (deadline - env.now()) / 2);
   try {
     await server.readBarrier(limitsOf(signal, env.now() + waitMs));

@@ -1,6 +1,6 @@
 /**
  * Follows docs/sites.md with two distant sites and the files of `quorate certs`, which never change after the first start.
- * Each test continues the previous one. bench/sites.ts measures the moves and the promotion.
+ * Each test continues the previous one. bench/sites.ts measures the moves and the failover.
  */
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -79,7 +79,7 @@ test("the preferred voter leads", async () => {
   await expect.poll(async () => (await cluster.leader()).name).toBe("a1");
 });
 
-test("a promotion is refused while the voters answer", async () => {
+test("a failover is refused while the voters answer", async () => {
   const refusal = { code: 1, stderr: expect.stringContaining("the majority is not lost") };
   expect(await sites.tryCommand("b1", PROMOTE)).toMatchObject(refusal);
   await expectRoles(SITE_A, SITE_B);
@@ -131,7 +131,7 @@ test("a drill has the keys, leases and users of a replica, which goes on followi
   await progressOf(atB);
 });
 
-test("a promotion is refused while a site that is partitioned writes to the archive", async () => {
+test("a failover is refused while a site that is partitioned writes to the archive", async () => {
   sites.cutLinks();
   for (const name of SITE_B) await expect.poll(async () => (await sites.client(name).status()).leader).toBe(0n);
   const refusal = { code: 1, stderr: expect.stringContaining("--even-if-alive") };
@@ -139,7 +139,7 @@ test("a promotion is refused while a site that is partitioned writes to the arch
 });
 
 test("a site that is partitioned goes on serving, and its replicas serve their last state", async () => {
-  // Site A loses the archive too. Otherwise the promotion might find the next write there.
+  // Site A loses the archive too. Otherwise the failover might find the next write there.
   await rename(archive, `${archive}-unreachable`);
   await writeFile(archive, "");
   const { header } = await reconnecting(() => sites.client("a1").put("stranded", "only at site A"));

@@ -114,7 +114,7 @@ export class FakeServer {
       },
       restartObstacles: () => [],
       service: {
-        hindrance: undefined,
+        notServingReason: undefined,
         servesOwnState: false,
         stalledPeers: undefined,
         refusal: undefined,

@@ -32,7 +32,7 @@ beforeEach(() => {
 function call(notServingReason?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
   const server = {
     state: {},
-    service: { hindrance: notServingReason },
+    service: { notServingReason },
     status: () => ({ leader }),
     readBarrier: (limits: CallLimits) => withLimits(env, caughtUp, limits),
     versions: () => ({ storage: "3.6.0" }),

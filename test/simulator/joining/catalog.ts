@@ -6,9 +6,9 @@ import { MISTAKES } from "./mistakes.ts";
 import { NIGHTLY_SNAPSHOTS, RETURNING_VOLUMES, STAGING_DURING_OUTAGE } from "./returning-disks.ts";
 import type { Setup } from "./scene.ts";
 import { DRILL } from "./sites/drill.ts";
-import { MISTAKEN_PROMOTION } from "./sites/mistaken-promotion.ts";
+import { FAILOVERS } from "./sites/failovers.ts";
+import { MISTAKEN_FAILOVER } from "./sites/mistaken-failover.ts";
 import { MOVES } from "./sites/moves.ts";
-import { PROMOTIONS } from "./sites/promotions.ts";
 import { REINSTALLED_SITES } from "./sites/reinstalled.ts";
 import { OF_REPLICAS } from "./sites/replicas.ts";
 
@@ -24,10 +24,10 @@ export const ARCHIVE_EPISODES: readonly Episode[] = [
 
 export const SITE_EPISODES: readonly Episode[] = [
   ...MOVES,
-  ...PROMOTIONS,
+  ...FAILOVERS,
   ...OF_REPLICAS,
   DRILL,
-  MISTAKEN_PROMOTION,
+  MISTAKEN_FAILOVER,
   REINSTALLED_SITES,
 ];
 

@@ -167,7 +167,7 @@ class LastingEpisode {
   /** What a balancer would learn from its probe. */
   #whyUnready({ life }: Machine): string | undefined {
     if (!life?.isServing || life.isStopping || life.heldUntil > this.#deps.world.now) return "does not answer";
-    const notServingReason = life.member?.server.service.hindrance;
+    const notServingReason = life.member?.server.service.notServingReason;
     return notServingReason && `says that it cannot serve: ${notServingReason.cause}`;
   }
 

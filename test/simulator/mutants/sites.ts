@@ -7,7 +7,7 @@ function withReplicas(episode: string): Partial<Setup> {
   return { only: episode, episodes: 1, flags: "sized", founders: 3, members: 3, replicas: 2 };
 }
 
-/** Replicas, moves and promotions. */
+/** Replicas, moves and failovers. */
 export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
     name: "a-replica-joins-as-a-learner",
@@ -44,7 +44,7 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
     file: "src/server/datadir/repair/damaged-data.ts",
     from: `of [newLog, incoming])`,
     to: `of [newLog, incoming, ...former.directories])`,
-    why: "A replica that has missed the promotion discards writes that the new cluster lacks.",
+    why: "A replica that has missed the failover discards writes that the new cluster lacks.",
     seenBy: ["durability"],
     scenario: [SCHEDULES, "a late replica keeps its newer writes"],
     aim: withReplicas("promotion during a partition"),

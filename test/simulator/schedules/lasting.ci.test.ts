@@ -49,7 +49,7 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
       for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
       await stage.sleep(1_000);
     }
-    for (const { server } of others) expect(server.service.hindrance).toBeUndefined();
+    for (const { server } of others) expect(server.service.notServingReason).toBeUndefined();
     expect(termOf(others)).toBe(term + 1);
   }),
 );
@@ -140,7 +140,7 @@ test("the last running member keeps its clients", () =>
     leader.kill();
     follower.kill();
     await stage.sleep(15_000);
-    expect(last.server.service.hindrance?.cause).toBe("no leader");
+    expect(last.server.service.notServingReason?.cause).toBe("no leader");
     expect(onRefusal).not.toHaveBeenCalled();
   }));
 

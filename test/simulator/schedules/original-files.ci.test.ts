@@ -1,9 +1,9 @@
-/** Moves, promotions and reinstalled sites, during which no setting of a member changes. */
+/** Moves, failovers and reinstalled sites, during which no setting of a member changes. */
 import { expect, test } from "vitest";
 import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { moveVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
-import { giveUp, promote } from "../joining/sites/promotions.ts";
+import { giveUp, promote } from "../joining/sites/failovers.ts";
 import { converge, type Stage } from "../joining/stage.ts";
 
 const LONG_MS = 40_000;

@@ -8,7 +8,7 @@ import { Pod } from "../joining/fleet.ts";
 import { snapshot } from "../joining/mistakes.ts";
 import { Process } from "../joining/process.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
-import { emptyAllVoters, giveUp, NOTICED_MS, promote } from "../joining/sites/promotions.ts";
+import { emptyAllVoters, giveUp, NOTICED_MS, promote } from "../joining/sites/failovers.ts";
 import { cloneOntoReplica, loseTimelineFiles, rollBackReplicas } from "../joining/sites/replicas.ts";
 import { converge, type Stage, until, writeAt } from "../joining/stage.ts";
 

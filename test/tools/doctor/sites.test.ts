@@ -49,7 +49,7 @@ test("dead replicas cost no majority", () => {
   expect(findings({ changed: { b: dead, c: dead }, history: [sample(0)] })).toEqual(["replica-down warning"]);
 });
 
-test("after the loss of the voters, the advice names the promotion and its danger", () => {
+test("after the loss of the voters, the advice names the failover and its danger", () => {
   const lost = { all: { hasLeader: false }, changed: { a: SILENT, b: REPLICA, c: REPLICA }, history: [sample(0)] };
   expect(findings(lost)).toEqual(["no-majority critical"]);
   expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster` .*stop it first/);

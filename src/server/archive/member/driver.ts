@@ -64,7 +64,7 @@ export class Driver {
   async runHeartbeat(): Promise<void> {
     const scope = this.#tools.replicator.scope.child();
     while (!scope.hasEnded) {
-      await attempt(this.#tools, "pulse", () => showLife(this.#tools));
+      await attempt(this.#tools, "heartbeat", () => showLife(this.#tools));
       await scope.sleep(this.#roundMs);
     }
   }

@@ -50,7 +50,7 @@ export interface State {
 export type Activity =
   | "peers"
   | "probe"
-  | "pulse"
+  | "heartbeat"
   | "listing"
   | "following"
   | "confirming"

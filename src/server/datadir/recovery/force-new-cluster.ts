@@ -213,7 +213,7 @@ export function tornEntry(config: Config, { memberId, machine, restored }: Membe
   return undefined;
 }
 
-/** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a promotion. */
+/** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a failover. */
 function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: ForceOrder | undefined) {
   const former = opened.timeline.history;
   // The first attempt has stored its timeline before the torn entries.

@@ -36,7 +36,7 @@ export const isSplit = shape<Split>({
 export const SUPERSEDED_ROW = "quorateSuperseded";
 
 export interface SupersededNote {
-  /** A promotion keeps this id. */
+  /** A failover keeps this id. */
   readonly clusterId: string;
   /** Both are undefined if the member does not know the split. */
   readonly split?: Split | undefined;

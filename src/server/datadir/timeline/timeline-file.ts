@@ -31,7 +31,7 @@ export interface Timeline {
    * without a term is superseded in any case.
    */
   readonly lostInTerms?: readonly number[] | undefined;
-  /** From the first of those timelines. Only a promotion that raises the revision records it. */
+  /** From the first of those timelines. Only a failover that raises the revision records it. */
   readonly split?: Split | undefined;
 }
 

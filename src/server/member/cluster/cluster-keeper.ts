@@ -73,7 +73,11 @@ export class ClusterKeeper implements Part {
     const { leadership } = this;
     const service = new ServiceCheck(replicator);
     this.service = service;
-    this.priorities = new Priorities(replicator, leadership, () => isCorrupt() || service.hindrance !== undefined);
+    this.priorities = new Priorities(
+      replicator,
+      leadership,
+      () => isCorrupt() || service.notServingReason !== undefined,
+    );
     this.resignation = new Resignation({
       env,
       log,

@@ -92,7 +92,7 @@ export class ServiceCheck implements Part {
   }
 
   /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
-  get hindrance(): NotServingReason | undefined {
+  get notServingReason(): NotServingReason | undefined {
     if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
     const cause = this.#causeAfter(NOT_SERVING_AFTER) ?? this.#cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
@@ -105,9 +105,9 @@ export class ServiceCheck implements Part {
 
   /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
   get whyUnready(): string | undefined {
-    const { hindrance } = this;
-    const isUnready = this.absence !== undefined || hindrance?.cause === "no leader" || this.#failsCalls;
-    return isUnready ? hindrance?.text : undefined;
+    const { notServingReason } = this;
+    const isUnready = this.absence !== undefined || notServingReason?.cause === "no leader" || this.#failsCalls;
+    return isUnready ? notServingReason?.text : undefined;
   }
 
   /** Whether the member is a replica that is not ready, but answers the calls that need only its state. */

@@ -1,4 +1,4 @@
-/** Compares --join, --standby and --replica with the roles, which a move or a promotion changes. */
+/** Compares --join, --standby and --replica with the roles, which a move or a failover changes. */
 import { namesOf, type Patient, type Rule } from "../evidence.ts";
 import { commonSetup, hasReplicaFlag, isListedIn, settingOf } from "../setup.ts";
 import { listed } from "../wording.ts";

@@ -150,7 +150,7 @@ export const unfinishedMove: Rule = (evidence) => {
     meaning: `Voters: ${listed(namesOf(voters))}. Replicas: ${listed(namesOf(replicas))}. ${sign}`,
     ifIgnored: "The cluster may survive fewer failures than you have planned, and writes may wait for a distant site.",
     nextStep:
-      "If a move or a promotion was interrupted, run `quorate set-voters --voters NAME,NAME,...` with the flags of a member. Otherwise keep an odd number of voters.",
+      "If a move or a failover was interrupted, run `quorate set-voters --voters NAME,NAME,...` with the flags of a member. Otherwise keep an odd number of voters.",
     manual: "sites.md#move-to-the-other-site",
   };
 };

@@ -56,7 +56,7 @@ function follower(peers: Peers) {
       if (hasLeader && world.answersReads) for (const resolve of reads.splice(0)) resolve();
       await env.settle();
     }
-    return [check.hindrance?.cause, check.absence === undefined ? "keeps" : "sends away"];
+    return [check.notServingReason?.cause, check.absence === undefined ? "keeps" : "sends away"];
   };
   return { world, machine, pace, check, after };
 }

@@ -7,7 +7,7 @@ import { forceNewCluster, namesOf, orderVoters } from "../commands.ts";
 import type { Pod } from "../fleet.ts";
 import { converge, type Stage, writeAt } from "../stage.ts";
 import { expectRetired } from "./checks.ts";
-import { giveUp } from "./promotions.ts";
+import { giveUp } from "./failovers.ts";
 
 const SETUP = { flags: "sized", founders: 3, members: 3, replicas: 3, archives: false } as const;
 const DELIVERED_MS = 200;

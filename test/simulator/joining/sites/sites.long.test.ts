@@ -17,7 +17,7 @@ test.for([
   { work: "forcing", changes: 50, stride: effort(9, 1) },
   { work: "following", changes: 80, stride: effort(9, 1) },
   { work: "retiring", changes: 2, stride: 1 },
-])("a promotion survives a crash while $work", PATIENT, async ({ work, changes, stride }) => {
+])("a failover survives a crash while $work", PATIENT, async ({ work, changes, stride }) => {
   const aim = { only: "lost site", episodes: 1, founders: 1, members: 1, replicas: 2, archives: false, faults: [] };
   for (let change = 1; change <= changes; change += stride) {
     const { checked } = passing(await simulator.runJoining("crashes", {}, { ...aim, crash: { work, change } }));

@@ -37,9 +37,9 @@ export function afterMeeting(own: Own, member: Presence, known: readonly View[] 
 }
 
 /** A promoted member gives way to the cluster that the operator has wrongly declared lost. */
-export function afterMistake(promotion: Timeline | undefined, { name, view }: Presence): Retire | undefined {
-  if (promotion === undefined || view?.leaderId === undefined || !hasOutlived(view, promotion)) return undefined;
-  const { supersedes, split } = promotion;
+export function afterMistake(failover: Timeline | undefined, { name, view }: Presence): Retire | undefined {
+  if (failover === undefined || view?.leaderId === undefined || !hasOutlived(view, failover)) return undefined;
+  const { supersedes, split } = failover;
   // After an election, the former cluster may have replaced the last entries that the promoted replica had.
   const isShared = split !== undefined && supersedes?.[0] === view.historyId && view.lastTerm === split.term;
   return {
@@ -49,26 +49,26 @@ export function afterMistake(promotion: Timeline | undefined, { name, view }: Pr
   };
 }
 
-/** Whether the cluster of this voter has run without a break since the promotion took it for lost. Terms need no clock. */
-function hasOutlived(view: View, promotion: Timeline): boolean {
+/** Whether the cluster of this voter has run without a break since the failover took it for lost. Terms need no clock. */
+function hasOutlived(view: View, failover: Timeline): boolean {
   const { historyId = "", ledSinceTerm } = view;
-  const { supersedes = [], lostInTerms } = promotion;
+  const { supersedes = [], lostInTerms } = failover;
   const earlier = asTimeline(view.promotion);
   if (ledSinceTerm === undefined || lostInTerms === undefined) return false;
   if (supersedes.includes(historyId)) {
     const place = supersedes.indexOf(historyId);
     const term = lostInTerms[place] ?? 0;
     // A site that was rolled back to older disks has early terms too, but its log ends before that of the promoted replica.
-    const index = (place === 0 ? promotion.split?.index : undefined) ?? 0;
+    const index = (place === 0 ? failover.split?.index : undefined) ?? 0;
     return ledSinceTerm <= term && (view.lastTerm > term || (view.lastTerm === term && view.lastIndex >= index));
   }
-  // The promotion knows no term of an earlier rival. So the rival must have run since its own first election.
+  // The failover knows no term of an earlier rival. So the rival must have run since its own first election.
   const termBefore = earlier?.lostInTerms?.[0] ?? earlier?.split?.term;
-  if (termBefore === undefined || !isSupersededBy({ historyId, promotion: earlier }, promotion)) return false;
+  if (termBefore === undefined || !isSupersededBy({ historyId, promotion: earlier }, failover)) return false;
   return ledSinceTerm <= termBefore + TERM_LEAP + 1;
 }
 
-/** Of two promotions from one timeline, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
+/** Of two failovers from one timeline, the later one counts. Both sides compare the same texts, so they agree even if a clock was wrong. */
 export function isSupersededBy({ historyId, promotion }: Identity, { id, since, supersedes = [] }: Timeline): boolean {
   if (historyId !== undefined && supersedes.includes(historyId)) return true;
   if (promotion?.supersedes === undefined || promotion.supersedes.includes(id)) return false;

@@ -38,7 +38,7 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
   const initialMembers = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
   const other = initialMembers.find(({ view }) => {
     if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
-    // The old site may still run after a promotion. It stops when it meets this member.
+    // The old site may still run after a failover. It stops when it meets this member.
     if (
       data.promotion !== undefined &&
       isSupersededBy({ ...view, promotion: asTimeline(view.promotion) }, data.promotion)

@@ -15,7 +15,7 @@ import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting, afterMistake } from "../decisions/follow-or-retire.ts";
 import { isNamedCorrupt } from "../inspect.ts";
-import { hasReplicas } from "../sites/promotion.ts";
+import { hasReplicas } from "../sites/failover.ts";
 import { UnbrokenService } from "../sites/unbroken-service.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
@@ -63,7 +63,7 @@ interface Events {
  *
  * - `#becomeVoter` promotes this member if it is a learner, and no replica.
  * - `#updateAddress` gets a new peer URL of this member into the member list.
- * - `#callMissing` tells members that have lost their data that the cluster exists, and notices a promotion of the replicas.
+ * - `#callMissing` tells members that have lost their data that the cluster exists, and notices a failover of the replicas.
  * - `#yieldToCopy` ends this process if a clone has taken its place.
  * - `Shrinking` removes the members beyond --cluster-size.
  * - `serve` admits other processes (join-handler.ts).

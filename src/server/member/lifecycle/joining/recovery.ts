@@ -17,7 +17,7 @@ import {
   silentReplicas,
   stalemateAdvice,
   WITHOUT_ARCHIVED,
-} from "../sites/promotion.ts";
+} from "../sites/failover.ts";
 import { commandFor, setVoters } from "../sites/set-voters.ts";
 import type { Channel } from "./channel.ts";
 import { type Answers, NoReply, type View } from "./messages.ts";
@@ -36,7 +36,7 @@ import {
 const POLL_MS = 500;
 /** An overloaded member takes many seconds to accept a connection and to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
-/** The first survey of a promotion. The chosen member asks the voters again. */
+/** The first survey of a failover. The chosen member asks the voters again. */
 const STANDBY_ANSWER_MS = 1_000;
 /** A member that heals also says that it is starting, and does so until there is a majority. */
 const OPENING_MS = 20_000;

@@ -19,7 +19,7 @@ import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { membersAfter } from "../../../datadir/start/members-ahead.ts";
 import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
 import type { LoopDeps } from "../host.ts";
-import { WITHOUT_ARCHIVED } from "./promotion.ts";
+import { WITHOUT_ARCHIVED } from "./failover.ts";
 
 /** `data` is outdated afterwards, also after a failure, and must be opened again. Throws ConfigError if the entries cannot be used. */
 export async function appendArchived(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {

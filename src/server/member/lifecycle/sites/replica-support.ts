@@ -5,7 +5,7 @@ import { KNOWS_NO_REPLICAS, knowsReplicas, labelOf } from "../joining/presences.
 
 /**
  * Returns why no member may become a replica now. A member that does not know the role would stop at that entry, and one without
- * --join would not notice a promotion. So all members must answer before the first replica. Later, those that are down are skipped.
+ * --join would not notice a failover. So all members must answer before the first replica. Later, those that are down are skipped.
  */
 export async function whoPreventsReplicas(context: {
   readonly replicator: Pick<Replicator, "transport">;

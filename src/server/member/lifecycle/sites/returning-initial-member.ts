@@ -1,5 +1,5 @@
 /**
- * The settings describe the sites as they were at the bootstrap: the members without --replica vote. After a promotion, the members with
+ * The settings describe the sites as they were at the bootstrap: the members without --replica vote. After a failover, the members with
  * --replica vote instead. An initial member that returns then belongs to the standby, although its settings have not changed.
  */
 import type { Channel } from "../joining/channel.ts";

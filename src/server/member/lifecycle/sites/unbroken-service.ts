@@ -3,7 +3,7 @@ import type { Replicator } from "../../../replication/replicator.ts";
 /** A cluster that has had no leader for this many election timeouts was down. A shorter time is an ordinary election. */
 const BREAK_ELECTIONS = 10;
 
-/** Tells a cluster that was only partitioned from one that has returned after a failure. Only the second gives way to a promotion. */
+/** Tells a cluster that was only partitioned from one that has returned after a failure. Only the second gives way to a failover. */
 export class UnbrokenService {
   readonly #replicator: Replicator;
   #service: { readonly sinceTerm: number; readonly seenInTerm: number; readonly seenAt: number } | undefined;
@@ -28,7 +28,7 @@ export class UnbrokenService {
     this.#service = { sinceTerm, seenInTerm: role.term, seenAt: env.now() };
   }
 
-  /** Whether this member leads in a term that has had a break. Only a new term shows a later promotion that the break is over. */
+  /** Whether this member leads in a term that has had a break. Only a new term shows a later failover that the break is over. */
   get needsNewTerm(): boolean {
     const { machine, memberId, role } = this.#replicator;
     if (role.leader !== memberId || (this.ledSinceTerm ?? 0) <= role.term) return false;

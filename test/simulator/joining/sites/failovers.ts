@@ -8,7 +8,7 @@ import { expectOneWriter, expectRetired, noteCopies } from "./checks.ts";
 
 const RETIRED = /old site +has retired/;
 
-export const PROMOTIONS: readonly Episode[] = [
+export const FAILOVERS: readonly Episode[] = [
   { name: "lost site", minMembers: 1, play: loseSite, sign: RETIRED },
   { name: "promotion during a partition", minMembers: 1, play: promoteDuringPartition, sign: RETIRED },
   { name: "two promotions at once", minMembers: 1, play: promoteTwiceAtOnce, sign: RETIRED },
@@ -160,7 +160,7 @@ async function promoteTwiceAtOnce(stage: Stage): Promise<void> {
   await goBack(stage, voters);
 }
 
-/** The second site is split too. The later of its two promotions supersedes the earlier one. */
+/** The second site is split too. The later of its two failovers supersedes the earlier one. */
 async function promoteBothSides(stage: Stage): Promise<void> {
   const { fleet, random, sleep } = stage;
   const [rival, ...replicas] = random.shuffled(fleet.standby) as [Pod, ...Pod[]];

@@ -1,4 +1,4 @@
-/** A promotion beside a site that may still run, and with an archive that is ahead of the replicas. */
+/** A failover beside a site that may still run, and with an archive that is ahead of the replicas. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { type Archive, WrongKeyError } from "../../../src/server/archive/archive.ts";
@@ -7,7 +7,7 @@ import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene
 import { forceNewCluster } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
-import { giveUp } from "../joining/sites/promotions.ts";
+import { giveUp } from "../joining/sites/failovers.ts";
 import { converge, type Stage, until, writeAt } from "../joining/stage.ts";
 import { MemoryArchive } from "../sim-archive.ts";
 
@@ -134,7 +134,7 @@ test.for([1, 3])("a power loss after %i archived objects were appended loses not
   }),
 );
 
-test("without an archive, production and its replica outlive a mistaken promotion, also after a rolling restart", () =>
+test("without an archive, production and its replica outlive a mistaken failover, also after a rolling restart", () =>
   withSites({ members: 3, replicas: 3, archives: false }, async (sites) => {
     const { fleet, voters, force, sleep } = sites;
     const promoted = fleet.standby.slice(0, 2);
@@ -169,7 +169,7 @@ test("a site that has lost its majority gives way, although one voter ran on and
     await writeAt(sites, [replica]);
   }));
 
-test("a promoted cluster outlives the later promotion of a replica that has missed it", () =>
+test("a promoted cluster outlives the later failover of a replica that has missed it", () =>
   withSites({ replicas: 2, archives: false }, async (sites) => {
     const { fleet, voters, replica, sleep } = sites;
     const edge = must(fleet.standby[1], "a second replica");
@@ -209,7 +209,7 @@ function pause({ world }: Sites, pods: readonly Pod[]): () => void {
   };
 }
 
-test.for([1, 3])("a site of %i that was paused during the promotion gives way", (members) =>
+test.for([1, 3])("a site of %i that was paused during the failover gives way", (members) =>
   withSites({ members, archives: false }, async (sites) => {
     const { voters, replica, sleep } = sites;
     const reconnect = giveUp(sites, voters, [replica]);

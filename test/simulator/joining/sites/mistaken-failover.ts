@@ -4,9 +4,9 @@ import type { Episode } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";
 import { type Stage, writeAt } from "../stage.ts";
 import { expectOneWriter, expectRetired, expectServing, noteCopies } from "./checks.ts";
-import { NOTICED_MS } from "./promotions.ts";
+import { NOTICED_MS } from "./failovers.ts";
 
-export const MISTAKEN_PROMOTION: Episode = { name: "mistaken promotion", minMembers: 1, play, sign: /Signs of life/ };
+export const MISTAKEN_FAILOVER: Episode = { name: "mistaken promotion", minMembers: 1, play, sign: /Signs of life/ };
 
 /** No random faults occur, because production rightly gives way after a break in its service. */
 async function play(stage: Stage): Promise<void> {

@@ -18,7 +18,7 @@ export const WITHOUT_ARCHIVED =
   "To keep the archived writes, remove that cause, or move the data of the remaining members away and restore the archive. To " +
   "continue without them, add --skip-archived-writes";
 
-/** Continues PARTITION_WARNING. A member of 0.5 reports no commit index, and its promotion always replaces the former cluster. */
+/** Continues PARTITION_WARNING. A member of 0.5 reports no commit index, and its failover always replaces the former cluster. */
 export function meetingText({ commitIndex }: View, overridesLife: boolean): string {
   return overridesLife || commitIndex === undefined
     ? "It stops by itself only when it reaches the new cluster, so you have to stop it"
@@ -87,7 +87,7 @@ export function newVoters(
   return `there are more replicas than the cluster had voters: choose among ${names.join(", ")} with --voters NAME,NAME,...`;
 }
 
-/** The replicas that a promotion has removed with the voters. The latest log made them voters, which they have not learned. */
+/** The replicas that a failover has removed with the voters. The latest log made them voters, which they have not learned. */
 export function removedReplicas({ promotion, records }: View, answers: Answers): string[] {
   if (promotion === undefined) return [];
   const replicas = runningMembers(answers).filter(isReplica);
