@@ -29,7 +29,7 @@ async function mayVote(answer: Answer, ofCandidate = answer): Promise<boolean> {
     raft: { log: { before: { term: 2, index: 5 }, entries: [] } },
     transport: { request: (id: bigint) => (id === 2n ? ofCandidate : answer)(env), activeSince: () => undefined },
   };
-  const data = { ahead: { cluster }, history: { history: timeline } };
+  const data = { ahead: { cluster }, timeline: { history: timeline } };
   const part = new NewestLogLeads(replicator as unknown as Replicator, data as unknown as MemberData);
   part.start();
   for (let round = 0; round < 3; round++) await env.advance(ELECTION_MS);
