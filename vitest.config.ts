@@ -27,6 +27,7 @@ export default defineConfig({
       { test: { ...common, name: "long", include: [LONG], testTimeout: 600_000, hookTimeout: 600_000 } },
       { test: { ...common, name: "shared", include: SHARING, isolate: false } },
     ],
+    globalSetup: ["scripts/test/fresh-build.ts"],
     reporters: ["default", failedTests],
     maxWorkers: Number(process.env.TEST_WORKERS ?? availableParallelism()),
   },

@@ -41,17 +41,17 @@ export function install() {
   run("npm", ["ci", ...options], { stdio: ["inherit", "ignore", "inherit"] });
 }
 
-/** Compiles the sources into dist/ if one of them, or the version of Node, changed since the last build. */
+/** Bundles the sources into dist/ if one of them, or the version of Node, changed since the last build. It writes no types. */
 export function build() {
-  const sources = ["proto", "raft", "storage", "src", "scripts", "tsconfig.json", "tsconfig.build.json"];
+  const sources = ["proto", "raft", "storage", "src", "scripts", "tsconfig.json"];
   // A build contains its commit. Git appends to this file whenever HEAD moves.
   sources.push(".git/logs/HEAD");
   const isOld = newest(sources.map((name) => join(root, name))) > timeOf(built);
   // A build has code caches, which another Node rejects.
   if (isOld || readFileSync(built, "utf8") !== process.version) {
     say("building");
-    // The compiler prints its errors on stdout, which `npm ci` above discards.
-    run("npm", ["run", "--silent", "build"], { stdio: ["inherit", 2, 2] });
+    for (const step of ["stamp", "bundle"])
+      run(process.execPath, [`scripts/build/${step}.mjs`], { stdio: ["inherit", 2, 2] });
   }
 }
 

@@ -4,9 +4,9 @@
  * usage: node scripts/pack-client.mjs [DIRECTORY]   where the packed file goes; the default is the current directory
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { library } from "./build/modules.mjs";
-import { typesOf } from "./build/types.mjs";
+import { writeTypes } from "./build/types.mjs";
 import { ensure, load, root, run } from "./ensure.mjs";
 
 ensure();
@@ -40,10 +40,7 @@ const description = {
 
 rmSync(folder, { recursive: true, force: true });
 const copies = await bundleAsCommonJs(join(folder, "library"), modules, description);
-for (const [path, text] of typesOf(join(root, "dist", "types"), Object.values(modules))) {
-  mkdirSync(dirname(join(folder, "types", path)), { recursive: true });
-  writeFileSync(join(folder, "types", path), text);
-}
+writeTypes(join(folder, "types"), Object.values(modules));
 writeFileSync(join(folder, "package.json"), `${JSON.stringify(description, undefined, 2)}\n`);
 writePackageSbom(folder, "quorate-client.cdx.json", { library: copies });
 copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));

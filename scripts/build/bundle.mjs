@@ -1,17 +1,19 @@
 /**
- * Bundles the modules in dist/ into a few files, because Node needs twice as long to load the four hundred modules one by one.
+ * Bundles the sources into a few files, because Node needs twice as long to load the four hundred modules one by one.
  * dist/program/ has the program that bin/quorate and the single executable run, and dist/library/ what other programs import.
+ * With --types, it also writes the library's declarations to dist/types/. No test reads them there.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
 import { require as loadTypeScript } from "tsx/cjs/api";
 import { built } from "../ensure.mjs";
-import { bundleAsCommonJs, markAsCommonJs } from "./bundler.mjs";
+import { bundleAsCommonJs, shared } from "./bundler.mjs";
 import { writeCodeCache } from "./code-cache.mjs";
 import { library } from "./modules.mjs";
 import { bundleProgram, bundleThreads } from "./program.mjs";
-import { keepTypes } from "./types.mjs";
+import { writePackageTypes } from "./types.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = join(root, "dist");
@@ -30,6 +32,15 @@ loadTypeScript("./package-sbom.ts", import.meta.url).writePackageSbom(root, "dis
   "dist/program": readJson(join(program, "bundled.json")),
   "dist/library": inLibrary,
 });
-keepTypes(join(dist, "types"), Object.values(library));
-markAsCommonJs(join(dist, "types"));
+// `npm start` and scripts/kill-leader.sh run these.
+await build({
+  ...shared,
+  absWorkingDir: root,
+  entryPoints: ["scripts/cluster/cluster.ts", "scripts/cluster/kill-leader.ts"],
+  outdir: join(dist, "scripts", "cluster"),
+  bundle: true,
+  format: "esm",
+  packages: "external",
+});
+if (process.argv.includes("--types")) writePackageTypes();
 writeFileSync(built, process.version);

@@ -1,6 +1,6 @@
-/** Bundles compiled modules into a few files, with esbuild. */
+/** Bundles the sources into a few files, with esbuild. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, transform } from "esbuild";
 import { LEFT_OUT } from "./modules.mjs";
@@ -9,6 +9,11 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const MODULE_URL = 'const moduleUrl = require("node:url").pathToFileURL(__filename).href;';
 export const shared = { platform: "node", target: "node20", logLevel: "warning" };
 
+/** Returns the `define` that puts the commit of stamp.mjs into src/platform/version.ts. */
+export function stamped() {
+  return { BUILT_FROM: JSON.stringify(readFileSync(join(root, "dist", "commit"), "utf8")) };
+}
+
 /**
  * Writes CommonJS modules to `folder`, with source maps. Both `import` and `require` load these files, so a program has one
  * copy of each class. esbuild shares code only between ES modules, so each file is converted afterwards.
@@ -16,7 +21,7 @@ export const shared = { platform: "node", target: "node20", logLevel: "warning" 
  */
 export async function bundleAsCommonJs(folder, modules, manifest, threads = { inputs: [], define: {} }) {
   const inject = [join(root, "scripts", "build", "real-timers.mjs")];
-  const options = { inject, sourcemap: "inline", write: false };
+  const options = { inject, define: stamped(), sourcemap: "inline", write: false };
   const { outputFiles, metafile } = await split(folder, modules, manifest, options);
   mkdirSync(folder, { recursive: true });
   const inputs = [...threads.inputs, ...Object.keys(metafile.inputs)];
@@ -57,7 +62,7 @@ export function markAsCommonJs(folder) {
 }
 
 async function split(folder, modules, manifest, options) {
-  const entries = Object.entries(modules).map(([name, module]) => [name, join("dist", `${module}.js`)]);
+  const entries = Object.entries(modules).map(([name, module]) => [name, `./${module}.ts`]);
   return await build({
     ...shared,
     ...options,
@@ -105,7 +110,8 @@ export function packages() {
 
 /** Returns the folder of the package that contains the file, unless it is a file of Quorate. */
 function packageOf(file) {
-  const path = file.startsWith(join(root, "dist")) ? "" : file.replaceAll("\\", "/");
+  // The clone itself may be below a folder node_modules.
+  const path = /^\.\.|node_modules/.test(relative(root, file)) ? file.replaceAll("\\", "/") : "";
   return /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0];
 }
 

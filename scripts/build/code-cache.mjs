@@ -61,10 +61,12 @@ function isReachable(server) {
 
 /** Answers every call with a header, and ranges also with a key. */
 async function standIn() {
-  const { encode } = await import("../../dist/proto/codec.js");
-  const { rpcs } = await import("../../dist/proto/generated/services.js");
-  const { ResponseHeader } = await import("../../dist/proto/generated/etcdserverpb.js");
-  const { KeyValue } = await import("../../dist/proto/generated/mvccpb.js");
+  const { require: loadTypeScript } = await import("tsx/cjs/api");
+  const load = (module) => loadTypeScript(`../../proto/${module}.ts`, import.meta.url);
+  const { encode } = load("codec");
+  const { rpcs } = load("generated/services");
+  const { ResponseHeader } = load("generated/etcdserverpb");
+  const { KeyValue } = load("generated/mvccpb");
   const fields = {
     header: ResponseHeader.create({ clusterId: 1n << 60n, memberId: 1n << 60n, revision: 1, raftTerm: 1 }),
     kvs: [encode(KeyValue, KeyValue.create({ key: "key", value: Buffer.from("value"), version: 1 }))],

@@ -5,6 +5,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { build, canBuild, install, load, root } from "../ensure.mjs";
+import { writePackageTypes } from "./types.mjs";
 
 // npm would notice this only after this script, and would then skip `postpack`.
 const destination = resolve(process.env.INIT_CWD ?? ".", process.env.npm_config_pack_destination ?? ".");
@@ -13,5 +14,6 @@ if (!existsSync(destination)) throw new Error(`create the directory ${destinatio
 rmSync(join(root, "dist"), { recursive: true, force: true });
 if (!canBuild()) install();
 build();
+writePackageTypes();
 const { replaceReadme } = await load("scripts/manual/npm-readme.ts");
 replaceReadme(root);

@@ -5,6 +5,9 @@
  * It is the script `postprepare`, because npm warns users of a packed file that has `prepare`, although it does not run it.
  */
 import { build, canBuild, say } from "../ensure.mjs";
+import { writePackageTypes } from "./types.mjs";
 
-if (canBuild()) build();
-else say("not built, because the devDependencies are not installed: to build, run `npm ci && npm run build`");
+if (canBuild()) {
+  build();
+  writePackageTypes();
+} else say("not built, because the devDependencies are not installed: to build, run `npm ci && npm run build`");

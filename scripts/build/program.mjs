@@ -7,7 +7,7 @@ import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { licensesOf, markAsCommonJs, packages, packagesOf, shared } from "./bundler.mjs";
+import { licensesOf, markAsCommonJs, packages, packagesOf, shared, stamped } from "./bundler.mjs";
 import { threads } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -26,7 +26,9 @@ export async function bundleThreads(folder) {
   const sources = {};
   const inputs = [];
   for (const [name, module] of Object.entries(threads)) {
-    const thread = await bundleOf(module, { minifyWhitespace: true, mainFields: ["module", "main"] });
+    // As an entry point, a module that exports types would assign to `module.exports`. A thread is no module.
+    const stdin = { contents: `import "./${module}.ts";`, resolveDir: root };
+    const thread = await bundleOf(undefined, { stdin, minifyWhitespace: true, mainFields: ["module", "main"] });
     writeFileSync(join(folder, `${name}.js`), thread.text);
     sources[name] = gzipSync(thread.text).toString("base64");
     inputs.push(...thread.inputs);
@@ -64,8 +66,8 @@ export async function bundleProgram(folder, { inputs, define }) {
   markAsCommonJs(folder);
 }
 
-/** `quorate console` with its page, and `quorate doctor`. It is made from the source, so that it can be made alone. */
-export async function bundleConsole() {
+/** `quorate console` with its page, and `quorate doctor`. */
+async function bundleConsole() {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: { page: "src/tools/console/page/main.tsx" },
@@ -82,8 +84,7 @@ export async function bundleConsole() {
     `/${basename(path)}`,
     gzipSync(contents, { level: 9 }).toString("base64"),
   ]);
-  const options = { ...asFunction, entryPoints: ["src/tools/console/program.ts"] };
-  const { text, inputs } = await bundleOf(undefined, options, {
+  const { text, inputs } = await bundleOf("src/tools/console/program", asFunction, {
     CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)),
   });
   return { text, inputs: [...inputs, ...Object.keys(metafile.inputs)] };
@@ -92,12 +93,12 @@ export async function bundleConsole() {
 async function bundleOf(module, options = {}, define = {}) {
   const { outputFiles, metafile } = await build({
     ...shared,
-    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
+    entryPoints: module === undefined ? [] : [`./${module}.ts`],
     ...options,
     absWorkingDir: root,
     bundle: true,
     format: "cjs",
-    define: { "import.meta.url": "moduleUrl", ...define },
+    define: { "import.meta.url": "moduleUrl", ...stamped(), ...define },
     // The program shares msgpackr with no other code, and esbuild can drop the unused parts of the main entry.
     alias: { "msgpackr/index-no-eval": "msgpackr" },
     supported: { "dynamic-import": false },
@@ -118,10 +119,10 @@ async function bundleOf(module, options = {}, define = {}) {
 function leaveOut(modules) {
   const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
   const tables = [
-    "dist/src/main.js",
-    "dist/src/tools/cli/subcommands.js",
-    "dist/src/tools/cli/etcdctl/commands.js",
-    "dist/src/tools/cli/etcdctl/local-commands.js",
+    "src/main.ts",
+    "src/tools/cli/subcommands.ts",
+    "src/tools/cli/etcdctl/commands.ts",
+    "src/tools/cli/etcdctl/local-commands.ts",
   ];
   return {
     name: "leave-out",
@@ -129,9 +130,9 @@ function leaveOut(modules) {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
         if (kind !== "dynamic-import" || !tables.includes(nameOf(importer))) return undefined;
         const module = nameOf(join(resolveDir, path));
-        if (module.startsWith("dist/src/tools/cli/etcdctl/")) return undefined;
-        if (module === "dist/src/server/serve.js") return { path: "./serve.js", external: true };
-        if (module === "dist/src/tools/console/program.js") return { path: "./console.js", external: true };
+        if (module.startsWith("src/tools/cli/etcdctl/")) return undefined;
+        if (module === "src/server/serve.ts") return { path: "./serve.js", external: true };
+        if (module === "src/tools/console/program.ts") return { path: "./console.js", external: true };
         modules.add(module);
         return { path: module, namespace: "local" };
       });
@@ -152,7 +153,7 @@ const levelBinding = {
   name: "level-binding",
   setup(bundler) {
     bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
-      contents: 'module.exports = require("./dist/storage/native-module.js").nativeModule("classic-level/binding.js");',
+      contents: 'module.exports = require("./storage/native-module.ts").nativeModule("classic-level/binding.js");',
       resolveDir: root,
     }));
   },
@@ -161,8 +162,9 @@ const levelBinding = {
 /** Fills in the table for src/platform/logging/bundled-modules.ts, from the comment that esbuild puts above each module. */
 function withModules(bundle) {
   const modules = bundle.split("\n").flatMap((text, index) => {
-    const file = /^\/\/ dist\/(.+\.js)$/.exec(text)?.[1];
-    return file === undefined ? [] : [{ file, line: index + 1 }];
+    const file = /^\/\/ ((?:proto|raft|storage|src)\/.+)\.ts$/.exec(text)?.[1];
+    // The lines are those of the JavaScript, which has no types and few comments.
+    return file === undefined ? [] : [{ file: `${file}.js`, line: index + 1 }];
   });
   return bundle
     .replace("typeof MODULES_OF_THIS_BUNDLE", '"object"')

@@ -9,4 +9,4 @@ export {
   setTimeout,
   steadyNow as "performance.now",
   wallNow as "Date.now",
-} from "../../dist/src/platform/timers.js";
+} from "../../src/platform/timers.ts";

@@ -1,9 +1,9 @@
 /**
- * Notes what a build is made from, between compiling and bundling: the commit in dist/src/platform/version.js, and the path
- * of this Node in dist/node-path, for bin/find-node.sh.
+ * Notes what a build is made from, before the bundling: the commit in dist/commit, for the bundles, and the path of this Node
+ * in dist/node-path, for bin/find-node.sh.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -11,7 +11,6 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 /** `git archive` replaces this text with the commit (.gitattributes). */
 const ARCHIVED = "$Format:%H$";
 const COMMIT = /^([0-9a-f]{7})[0-9a-f]*(-dirty)?$/;
-const DECLARATION = /^(export const QUORATE_COMMIT = )".*";$/m;
 
 /** Returns undefined without git, and for sources that only lie within the repository of another project. */
 function fromGit() {
@@ -30,8 +29,6 @@ const source = fromGit() ?? (process.env.QUORATE_COMMIT || (COMMIT.test(ARCHIVED
 if (source !== "none" && !COMMIT.test(source)) {
   fail(`QUORATE_COMMIT is "${source}". Set it to at least 7 hexadecimal digits of a commit, optionally with -dirty`);
 }
-const file = join(root, "dist", "src", "platform", "version.js");
-const code = readFileSync(file, "utf8");
-if (!DECLARATION.test(code)) fail(`${file} does not declare QUORATE_COMMIT`);
-writeFileSync(file, code.replace(DECLARATION, `$1"${source.replace(COMMIT, "$1$2")}";`));
+mkdirSync(join(root, "dist"), { recursive: true });
+writeFileSync(join(root, "dist", "commit"), source.replace(COMMIT, "$1$2"));
 writeFileSync(join(root, "dist", "node-path"), `${process.execPath}\n`);

@@ -1,8 +1,11 @@
 /** The version in package.json. A test compares them. */
 export const QUORATE_VERSION = "0.7.0";
 
-/** The commit of this build, such as "1a2b3c4" or "1a2b3c4-dirty". scripts/build/stamp.mjs writes it into the compiled file. */
-export const QUORATE_COMMIT: string = "none";
+/** The bundler defines this. scripts/build/stamp.mjs finds the commit. */
+declare const BUILT_FROM: string | undefined;
+
+/** The commit of this build, such as "1a2b3c4" or "1a2b3c4-dirty". */
+export const QUORATE_COMMIT: string = typeof BUILT_FROM === "undefined" ? "none" : BUILT_FROM;
 
 /** Both in one word. Semantic versioning ignores what follows the plus sign. */
 export const QUORATE_BUILD = QUORATE_COMMIT === "none" ? QUORATE_VERSION : `${QUORATE_VERSION}+${QUORATE_COMMIT}`;

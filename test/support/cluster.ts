@@ -92,7 +92,7 @@ export class MemberProcess {
 
   start(): void {
     if (this.running) throw new Error(`${this.name} runs already`);
-    if (!existsSync(join(root, "dist", "src", "main.js"))) throw new Error("not built: run npm run build");
+    if (!existsSync(join(root, "dist", "program", "main.js"))) throw new Error("not built: run npm run build");
     this.#log = "";
     this.#asked = false;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("ETCD"));

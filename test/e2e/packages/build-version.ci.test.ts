@@ -7,9 +7,7 @@ import { QUORATE_VERSION } from "../../../src/platform/version.ts";
 import { quorate, root } from "../../support/cluster.ts";
 import { directoryForTest, startForTest } from "../../support/fixtures.ts";
 
-const COMPILED = "dist/src/platform/version.js";
-const commitIn = (folder: string): string | undefined =>
-  /QUORATE_COMMIT = "(.*)"/.exec(readFileSync(join(folder, COMPILED), "utf8"))?.[1];
+const commitIn = (folder: string): string => readFileSync(join(folder, "dist/commit"), "utf8");
 
 describe("this build", () => {
   const commit = commitIn(root);
@@ -71,7 +69,6 @@ describe("the commit of a build", () => {
 
   /** Returns the commit, or the error message. */
   function stamp(sources: string, QUORATE_COMMIT = ""): string | undefined {
-    cpSync(join(root, COMPILED), join(sources, COMPILED));
     const options = { env: { ...process.env, QUORATE_COMMIT }, encoding: "utf8" } as const;
     const { status, stderr } = spawnSync(process.execPath, [join(sources, "scripts/build/stamp.mjs")], options);
     return status === 0 ? commitIn(sources) : stderr;
