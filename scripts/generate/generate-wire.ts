@@ -3,7 +3,7 @@
  * proto/generated/json-fields.ts (the messages of the RPCs as the JSON gateway sees them) from proto/*.proto.
  *
  *   npm run generate         write the files
- *   npm run generate:check   exit 1 if they differ from what is there
+ *   npm run generate -- --check   exit 1 if they differ from what is there
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Unpacks Patroni, PostgreSQL and the Python that they need from Debian's packages into DIR (default: .tools/patroni), for
-# `npm run test:patroni`. Installs nothing on the machine, and does not change its package sources. Prints DIR.
+# `node scripts/test/patroni.mjs`. Installs nothing on the machine, and does not change its package sources. Prints DIR.
 # usage: scripts/install/install-patroni.sh [DIR]
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)

@@ -1,4 +1,4 @@
-/** `npm run test:conformance`: builds the members for test/conformance/main.ts, and starts it. */
+/** Builds the members for test/conformance/main.ts, and starts it. */
 import { ensure, runToItsEnd } from "../ensure.mjs";
 
 ensure();

@@ -15,7 +15,7 @@ const hasLocalBase = (): boolean =>
   hasImage(LOCAL_BASE) && works("docker", "run", "--rm", LOCAL_BASE, "test", "-e", "/usr/local/LICENSE");
 
 export function whatDockerLacks(): string | undefined {
-  const bring = "On a Debian, as root: scripts/with-engine.sh npm run test:docker";
+  const bring = "On a Debian, as root: scripts/with-engine.sh node scripts/test/test-docker.mjs";
   if (!works("docker", "info")) return `no Docker engine answers. ${bring}`;
   if (!works("docker", "compose", "version")) return `docker compose (version 2) is missing. ${bring}`;
   if (process.env.BASE_IMAGE || hasImage(DEFAULT_BASE) || hasLocalBase()) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Lists the facts of docs/facts.md and the tests that name them: npm run facts -- [--json] [--contract FILE] With
+ * Lists the facts of docs/facts.md and the tests that name them: node --import tsx scripts/test/facts.ts [--json] [--contract FILE] With
  * --contract, also compares the list with the ids of a text in which a fact begins with "- ID " on a new line. Exits
  * with 1 if a fact has neither a test nor a reason, or if the ids differ.
  */

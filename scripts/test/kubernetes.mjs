@@ -1,4 +1,4 @@
-/** `npm run test:kubernetes`: installs the packages, which test/kubernetes/main.ts needs, and starts it. */
+/** Installs the packages, which test/kubernetes/main.ts needs, and starts it. */
 import { ensure, load } from "../ensure.mjs";
 
 ensure();

@@ -1,4 +1,4 @@
-/** `npm run replace`: installs what test/replace/main.ts needs (the build and etcd), and starts it. */
+/** Installs what test/replace/main.ts needs (the build and etcd), and starts it. */
 import { ensure, ensureTools, runToItsEnd } from "../ensure.mjs";
 
 ensure();

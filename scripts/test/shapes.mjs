@@ -1,4 +1,4 @@
-/** `npm run shapes`: builds the members for test/shapes/main.ts, and starts it. */
+/** Builds the members for test/shapes/main.ts, and starts it. */
 import { ensure, runToItsEnd } from "../ensure.mjs";
 
 ensure();

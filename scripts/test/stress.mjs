@@ -1,4 +1,4 @@
-/** `npm run stress`: builds the members for test/stress/main.ts, and starts it. */
+/** Builds the members for test/stress/main.ts, and starts it. */
 import { ensure, runToItsEnd } from "../ensure.mjs";
 
 ensure();

@@ -1,7 +1,8 @@
 /** The table of all tests: the tier, files, tools and cores of each suite. CONTRIBUTING.md says what each tier protects. */
 import type { Tool } from "../install/tools.ts";
 
-export type Tier = "quick" | "ci" | "all" | "release" | "soak" | "bench";
+/** The suites of the tiers "bench" and "extra" run only when they are named. */
+export type Tier = "quick" | "ci" | "all" | "release" | "soak" | "bench" | "extra";
 
 export interface Suite {
   readonly tier: Tier;
@@ -28,11 +29,10 @@ export const ALL_CORES = Number.POSITIVE_INFINITY;
 
 const CLUSTER: readonly Tool[] = ["etcd", "curl", "ip", "jq", "openssl", "pgrep"];
 const NETWORK: readonly Tool[] = ["ip", "nft", "namespaces"];
-const IN_DOCKER = "scripts/with-engine.sh npm run test:docker -- FILES";
+const IN_DOCKER = "scripts/with-engine.sh node scripts/test/test-docker.mjs FILES";
 
 export const SUITES: Readonly<Record<string, Suite>> = {
-  static: { tier: "quick", command: "npm run check:sources", cores: 1 },
-  generated: { tier: "quick", command: "npm run generate:check", cores: 1 },
+  static: { tier: "quick", command: "npm run check", cores: 1 },
   unit: { tier: "quick", rest: "*", cores: 1, isUnit: true },
 
   tools: {
@@ -57,7 +57,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
-  shapes: { tier: "ci", command: "npm run shapes -- --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
+  shapes: { tier: "ci", command: "node scripts/test/shapes.mjs --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
   containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
   "long-alone": {
@@ -88,7 +88,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   kubernetes: {
     tier: "release",
     files: ["kubernetes/*.release"],
-    command: "npm run test:kubernetes -- FILES",
+    command: "node scripts/test/kubernetes.mjs FILES",
     cores: ALL_CORES,
   },
   installs: { tier: "release", files: ["e2e/packages/install.release"], tools: CLUSTER, cores: 2 },
@@ -106,8 +106,8 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: [...CLUSTER, "old etcd", "newer etcd", "newest etcd"],
     cores: 1,
   },
-  patroni: { tier: "release", command: "npm run test:patroni -- --minutes 1", cores: 1 },
-  conformance: { tier: "release", command: "npm run test:conformance", cores: 2 },
+  patroni: { tier: "release", command: "node scripts/test/patroni.mjs --minutes 1", cores: 1 },
+  conformance: { tier: "release", command: "node scripts/test/conformance.mjs", cores: 2 },
   restarts: {
     tier: "release",
     files: ["e2e/programs/*.release"],
@@ -136,7 +136,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
     share: 0.1,
   },
-  "long-shapes": { tier: "soak", command: "npm run shapes -- --minutes MINUTES", cores: 2, share: 0.2 },
+  "long-shapes": { tier: "soak", command: "node scripts/test/shapes.mjs --minutes MINUTES", cores: 2, share: 0.2 },
   "fresh-situations": {
     tier: "soak",
     command: "node --import tsx bench/situations.ts --minutes MINUTES",
@@ -153,8 +153,13 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   },
   endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio", "seaweedfs"], cores: 2 },
 
-  floods: { tier: "bench", command: "npm run test:floods", cores: ALL_CORES },
+  floods: { tier: "bench", command: "npm run bench -- --limits floods", cores: ALL_CORES },
   limits: { tier: "bench", command: "npm run bench -- --limits shutdown defragment algorithms", cores: ALL_CORES },
+
+  oracle: { tier: "extra", command: "node scripts/test/oracle.mjs", cores: ALL_CORES },
+  permissions: { tier: "extra", command: "node --import tsx test/server/state/auth/main.ts", cores: ALL_CORES },
+  replace: { tier: "extra", command: "node scripts/test/replace.mjs", cores: ALL_CORES },
+  stress: { tier: "extra", command: "node scripts/test/stress.mjs", cores: ALL_CORES },
 };
 
 /**

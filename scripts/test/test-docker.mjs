@@ -1,9 +1,9 @@
 /**
- * `npm run test:docker`: tests the image, and the cluster of docker-compose.yml, whose members are killed, paused,
+ * Tests the image, and the cluster of docker-compose.yml, whose members are killed, paused,
  * disconnected, restarted and recreated.
  *
  * Needs a Docker engine with compose, which scripts/with-engine.sh can start on Debian. Pulls no images.
- * Words after `--` go to vitest: npm run test:docker -- test/docker/image.test.ts
+ * Its arguments go to vitest: node scripts/test/test-docker.mjs test/docker/image.test.ts
  */
 import { join } from "node:path";
 import { ensure, ensureTools, load, root, runToItsEnd, say } from "../ensure.mjs";

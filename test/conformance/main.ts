@@ -1,4 +1,4 @@
-/** npm run test:conformance -- [WORD...]: see USAGE. */
+/** node scripts/test/conformance.mjs [WORD...]: see USAGE. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ const MEMBER_FLAGS = ["--watch-progress-notify-interval=1s"];
 /** These tests name revisions by number. The others only need a cluster without keys. */
 const NEEDS_NEW_CLUSTER = /^(RunTestList|RunWatchSemantics)(\/|$)/;
 
-const USAGE = `usage: npm run test:conformance -- [--only-replica] [WORD...]
+const USAGE = `usage: node scripts/test/conformance.mjs [--only-replica] [WORD...]
 Runs Kubernetes' storage tests on three Quorate members, and on three members
 of etcd ${ETCD_VERSION}. Then runs them through a replica beside three voters.
 With words, runs only the cases that have one in their name.

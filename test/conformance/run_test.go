@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 func TestCase(t *testing.T) {
 	position := slices.IndexFunc(cases, func(c testCase) bool { return c.name() == *chosen })
 	if position < 0 || *endpoints == "" {
-		t.Fatal("this test needs -case and -endpoints: use npm run test:conformance")
+		t.Fatal("this test needs -case and -endpoints: use node scripts/test/conformance.mjs")
 	}
 	c := cases[position]
 	if c.disabled != "" {

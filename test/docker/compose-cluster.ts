@@ -19,7 +19,7 @@ const SERVICE_LABEL = "com.docker.compose.service";
 const KEEPALIVE_MS = 3_000;
 const DEADLINE_MS = 120_000;
 export const BUILD_MS = 600_000;
-/** Set by `npm run test:docker`. */
+/** Set by `node scripts/test/test-docker.mjs`. */
 export const BASE = process.env.BASE_IMAGE ?? "node:24-slim";
 
 type Container = ReturnType<ContainerRuntimeClient["container"]["getById"]>;

@@ -1,5 +1,5 @@
 /**
- * `npm run test:kubernetes`: builds the image, and tests the Helm chart with it. Words after `--` go to vitest.
+ * Builds the image, and tests the Helm chart with it. Its arguments go to vitest.
  *
  * QUORATE_KUBECONFIG names the kubeconfig of a cluster, and QUORATE_LOAD_IMAGES the command that loads an archive of images into
  * its nodes. Without them, scripts/with-kubernetes.sh starts a cluster.
@@ -20,7 +20,7 @@ try {
   else if (!QUORATE_LOAD_IMAGES) throw new Error('also set QUORATE_LOAD_IMAGES, such as "kind load image-archive"');
   provide(["etcd", "helm", "kubectl", "minio", "openssl"]);
 } catch (error) {
-  console.error(`test:kubernetes: ${(error as Error).message}`);
+  console.error(`kubernetes: ${(error as Error).message}`);
   process.exit(1);
 }
 

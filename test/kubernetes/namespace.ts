@@ -22,7 +22,7 @@ export class Namespace {
   constructor(level: "restricted" | "privileged") {
     beforeAll(async () => {
       const kubeconfig = process.env.QUORATE_KUBECONFIG;
-      if (!kubeconfig) throw new Error("QUORATE_KUBECONFIG is not set: use npm run test:kubernetes");
+      if (!kubeconfig) throw new Error("QUORATE_KUBECONFIG is not set: use node scripts/test/kubernetes.mjs");
       this.#folder = mkdtempSync(join(tmpdir(), "quorate-kubernetes-"));
       symlinkSync(join(root, "packaging"), join(this.#folder, "packaging"));
       await this.sh(`umask 077

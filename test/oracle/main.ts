@@ -23,7 +23,7 @@ import { HASTY, PATIENT, type Setup, withPair } from "./pair.ts";
 import type { Patience } from "./target.ts";
 import { tokensOf } from "./tokens.ts";
 
-const USAGE = `npm run oracle -- [OPTION]...
+const USAGE = `node scripts/test/oracle.mjs [OPTION]...
 
   --seeds N      sequences of requests (20)
   --from S       the first seed (random)

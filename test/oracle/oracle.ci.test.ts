@@ -6,7 +6,7 @@ import { KINDS } from "./draw.ts";
 import { withPair } from "./pair.ts";
 import { tokensOf } from "./tokens.ts";
 
-/** Fixed, so that a run of the tests says the same each time; `npm run oracle` draws fresh ones. */
+/** Fixed, so that a run of the tests says the same each time; `node scripts/test/oracle.mjs` draws fresh ones. */
 const RUNS = [
   { members: 1, seed: "1", operations: 250, hasUsers: false },
   { members: 1, seed: "2", operations: 250, hasUsers: false },

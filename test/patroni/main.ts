@@ -1,9 +1,9 @@
-/** npm run test:patroni -- [options]: see USAGE. */
+/** node scripts/test/patroni.mjs [options]: see USAGE. */
 import { parseArgs } from "node:util";
 import { describe } from "../stress/report.ts";
 import { runPatroni } from "./run.ts";
 
-const USAGE = `usage: npm run test:patroni -- [options]
+const USAGE = `usage: node scripts/test/patroni.mjs [options]
 Two PostgreSQL nodes, kept available by Patroni, which uses three Quorate
 members. Kills the leader of Quorate and then the primary, again and again.
   --minutes N               of writes (5)

@@ -1,4 +1,4 @@
-/** npm run replace -- [options]: see USAGE. */
+/** node scripts/test/replace.mjs [options]: see USAGE. */
 import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
 import { resolve } from "node:path";
@@ -7,7 +7,7 @@ import { quorate } from "../support/cluster.ts";
 import { etcdBinary, etcdVersion } from "../support/etcdctl.ts";
 import { type Change, type Outcome, playRounds } from "./rounds.ts";
 
-const USAGE = `usage: npm run replace -- [options]
+const USAGE = `usage: node scripts/test/replace.mjs [options]
 Replaces the members of a running etcd cluster by Quorate and back, one after
 the other, on their own data directories, while clients use the cluster.
   --rounds N            of replacing all members there and back (3)

@@ -1,4 +1,4 @@
-/** npm run stress -- [watch|leases|data] [options]: see USAGE. */
+/** node scripts/test/stress.mjs [watch|leases|data] [options]: see USAGE. */
 
 import { parseArgs } from "node:util";
 import { runProgram, UsageError, wholeNumber } from "../support/harness.ts";
@@ -8,7 +8,7 @@ import { runLeases } from "./lease-run.ts";
 import { describe, type Report } from "./report.ts";
 import { runWatch } from "./watch-run.ts";
 
-const USAGE = `usage: npm run stress -- [watch|leases|data] [options]
+const USAGE = `usage: node scripts/test/stress.mjs [watch|leases|data] [options]
   watch                 watchers under a steady load, a stream that stalls, a
                         compaction that overtakes it
   leases                very many leases, very many that end together, and a

@@ -1,4 +1,4 @@
-/** The code of `npm run stress` at a scale that fits between the other suites; the figures are its own business. */
+/** The code of `node scripts/test/stress.mjs` at a scale that fits between the other suites; the figures are its own business. */
 import { describe, expect, test } from "vitest";
 import { runLeases } from "./lease-run.ts";
 import { runWatch } from "./watch-run.ts";

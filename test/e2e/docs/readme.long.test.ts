@@ -165,14 +165,14 @@ Ctrl-C stops the cluster and keeps its data.
 
   test("the commands for contributors change nothing in the clone", async () => {
     // The last two touch source files, so a later command would build again.
-    for (const script of [
-      "simulate -- --seed 57",
-      "facts",
-      "oracle -- --from 1 --seeds 2 --ops 100",
-      "format",
-      "generate",
+    for (const command of [
+      "npm run simulate -- --seed 57",
+      "node --import tsx scripts/test/facts.ts",
+      "node scripts/test/oracle.mjs --from 1 --seeds 2 --ops 100",
+      "npm run format",
+      "npm run generate",
     ]) {
-      await type(`npm run ${script}`);
+      await type(command);
     }
     expect(
       execFileSync("git", ["status", "--porcelain", "--untracked-files=no"], { cwd: clone, encoding: "utf8" }),

@@ -4,7 +4,7 @@ import { Comparison, type Counts, Difference } from "./compare.ts";
 
 const DECISIONS_PER_SEED = 500;
 
-const USAGE = `usage: npm run permissions -- [options]
+const USAGE = `usage: node --import tsx test/server/state/auth/main.ts [options]
 Compares random decisions of the permission check with the rules in rules.ts.
   --decisions N   (100000)
   --seed S        the first seed (random)
