@@ -1,4 +1,4 @@
-# CONTRIBUTING.md, "Publish a release", lists the variables that switch the jobs on.
+# scripts/publish/README.md lists the variables that switch the jobs on.
 # A job that installs npm packages on its runner has no secret and no right to publish.
 name: release
 on:

@@ -9,7 +9,7 @@ fail() {
 }
 
 # need NAME WHAT: fails if the variable NAME is empty.
-need() { [ -n "${!1-}" ] || fail "$1 is not set. Set it to $2 (CONTRIBUTING.md, Publish a release)."; }
+need() { [ -n "${!1-}" ] || fail "$1 is not set. Set it to $2 (scripts/publish/README.md)."; }
 
 # expect_version FILE PATTERN: the group in PATTERN matches the version in FILE.
 expect_version() {

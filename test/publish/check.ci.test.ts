@@ -82,9 +82,9 @@ test("only the unchanged files of a release tag are published", async () => {
   expect(await check()).toMatchObject(failure("the current commit does not have the tag"));
 });
 
-test("CONTRIBUTING.md names each variable and secret of the workflow", () => {
+test("scripts/publish/README.md names each variable and secret of the workflow", () => {
   const workflow = readFileSync(join(clone, ".github/workflows/release.yml"), "utf8");
-  const page = readFileSync(join(clone, "CONTRIBUTING.md"), "utf8");
+  const page = readFileSync(join(clone, "scripts/publish/README.md"), "utf8");
   const names = workflow.match(/(?<=\b(vars|secrets)\.)\w+/g) ?? [];
   expect(names).toContain("NPM_TOKEN");
   expect(names.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
