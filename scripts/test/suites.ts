@@ -57,7 +57,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
-  shapes: { tier: "ci", command: "node scripts/test/shapes.mjs --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
+  shapes: { tier: "ci", command: "node scripts/test/scale.mjs --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
   containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
   "long-alone": {
@@ -136,7 +136,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
     share: 0.1,
   },
-  "long-shapes": { tier: "soak", command: "node scripts/test/shapes.mjs --minutes MINUTES", cores: 2, share: 0.2 },
+  "long-shapes": { tier: "soak", command: "node scripts/test/scale.mjs --minutes MINUTES", cores: 2, share: 0.2 },
   "fresh-situations": {
     tier: "soak",
     command: "node --import tsx bench/situations.ts --minutes MINUTES",
@@ -167,7 +167,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
  * they replace modules, timers or globals, measure the heap, or rely on a hook that only a module's first importer gets.
  */
 export const ISOLATED = [
-  "{chaos,client,conformance,docker,e2e,embed,explore,release,scripts,shapes,stress}/*",
+  "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
   "{server/archive,tools/doctor}/*",
   "tools/cli/{audit,help,etcdctl/channel,etcdctl/program}",
   "server/client-port/rpc/http2/unsent-queue",

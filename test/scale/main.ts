@@ -6,9 +6,9 @@ import { CONDITION_NAMES, drawPlan, type Plan, SHAPE_NAMES } from "./plan.ts";
 import { Round, type RoundOptions } from "./round.ts";
 import { Stage } from "./stage.ts";
 
-const USAGE = `usage: node scripts/test/shapes.mjs [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--patient] [--verbose]
+const USAGE = `usage: node scripts/test/scale.mjs [--minutes N | --rounds N] [--seed N] [--shape NAME,...] [--with NAME,...] [--percent N] [--patient] [--verbose]
 
-Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (test/shapes/README.md).
+Fills three members in control groups of 256 MiB or 2 GiB, and sends them every kind of request (test/scale/README.md).
 
   --minutes N   begins new rounds for this long
   --rounds N    runs this many rounds (default 1)
@@ -101,7 +101,7 @@ await runProgram(USAGE, async (interrupted) => {
     if (hasPassed) console.log(`  passed in ${Math.round((Date.now() - startedAt) / 1_000)} s`);
     else {
       const choices = `--shape ${plan.shapes} --with ${plan.conditions.join() || "none"}${values.patient ? " --patient" : ""}`;
-      repeats.push(`  node scripts/test/shapes.mjs --seed ${plan.seed} ${choices} --percent ${percent} --verbose`);
+      repeats.push(`  node scripts/test/scale.mjs --seed ${plan.seed} ${choices} --percent ${percent} --verbose`);
       console.log(`FAILED ${title}\n${repeats.at(-1)}`);
     }
   }
