@@ -63,7 +63,7 @@ describe("m1 with --join and without usable data", () => {
     ["with data: m3; without: m1, m2", [m2.empty, m3["has no leader"]]],
     ["m2:2380 has withdrawn: save", [{ presence: new NoReply("withdrawn", "has withdrawn") }, m3["has no leader"]]],
     ["different clusters", [m2.leads, m3["has another history"]]],
-    ["another timeline", [m2["has another history"], m3.down], {}, disks.removed],
+    ["has another history", [m2["has another history"], m3.down], {}, disks.removed],
     ["has no leader", [running(2, { leader: 0, members: [unstarted(1), record(2)] })]],
     [
       "m2:2380 has no leader",
