@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { rpcs } from "../proto/generated/services.ts";
-import { verified } from "../src/tools/cli/etcdctl/verified-snapshot.ts";
+import { verified } from "../src/tools/cli/backup/verified-snapshot.ts";
 import { type Cluster, createCluster, type MemberProcess } from "../test/support/cluster.ts";
 import { ControlGroup } from "../test/support/control-group.ts";
 import { exitCodeOf, runProgram, wholeNumber } from "../test/support/harness.ts";

@@ -112,25 +112,20 @@ async function bundleOf(module, options = {}, define = {}) {
 }
 
 /**
- * Keeps main.js small, because each command reads all of it. What main.ts and the tables of commands load on demand goes to
- * local.js, except for the commands for clusters and console.js. That is all that works with the data and settings of a member.
+ * Keeps main.js small, because each command reads all of it. What main.ts and the files declarations.ts load on demand goes to
+ * local.js, except for serve.js and console.js. So does the code of the server that any command loads on demand.
  * A module that is in both bundles exists twice, so they must share no state and no classes.
  */
 function leaveOut(modules) {
   const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
-  const tables = [
-    "src/main.ts",
-    "src/tools/cli/subcommands.ts",
-    "src/tools/cli/etcdctl/commands.ts",
-    "src/tools/cli/etcdctl/local-commands.ts",
-  ];
   return {
     name: "leave-out",
     setup(bundler) {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
-        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer))) return undefined;
+        if (kind !== "dynamic-import") return undefined;
         const module = nameOf(join(resolveDir, path));
-        if (module.startsWith("src/tools/cli/etcdctl/")) return undefined;
+        const isListed = /^src\/main\.ts$|\/declarations\.ts$/.test(nameOf(importer));
+        if (!isListed && !module.startsWith("src/server/")) return undefined;
         if (module === "src/server/serve.ts") return { path: "./serve.js", external: true };
         if (module === "src/tools/console/program.ts") return { path: "./console.js", external: true };
         modules.add(module);

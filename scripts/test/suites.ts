@@ -41,7 +41,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
       "{bench,chaos,embed,explore,oracle,patroni,scripts,stress}/*",
       "simulator/*/*",
       // These are too slow for `npm test`, which has the rest of their folders.
-      "tools/cli/{adopt,data-commands,etcdctl/channel,restore}",
+      "tools/cli/{adopt,data-commands,channel,restore}",
       "client/{balancer,fake-timers,opening-limit,recipes/recipes,request-queue}",
       "tools/console/command",
       "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/install,recovery/force-new-cluster,repair/rebuild}",
@@ -169,7 +169,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 export const ISOLATED = [
   "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
   "{server/archive,tools/doctor}/*",
-  "tools/cli/{audit,help,etcdctl/channel,etcdctl/program}",
+  "tools/cli/{audit,help,channel,program}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/datadir/salvage/salvage",
   "server/member/{leases/lease-memory,lifecycle/runner}",

@@ -15,7 +15,7 @@ import { connect } from "../../src/client/exports.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
 import { Login } from "../../src/client/login.ts";
 import { Refusals } from "../../src/client/refusals.ts";
-import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
 import { openPort } from "../server/client-port/rpc/harness.ts";
 import { quorate } from "../support/cluster.ts";
 import { patient, run } from "../support/etcdctl.ts";

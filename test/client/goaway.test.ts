@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../proto/generated/services.ts";
 import { Endpoint, encodeRequest } from "../../src/client/endpoint.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
-import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
 import { freePort } from "../support/ports.ts";
 
 const KEEPALIVE_MS = 50;

@@ -8,7 +8,7 @@ import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Endpoint } from "../../src/client/endpoint.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
-import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
 import { root } from "../support/cluster.ts";
 import { run } from "../support/etcdctl.ts";
 import { freePort } from "../support/ports.ts";

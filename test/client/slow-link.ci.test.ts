@@ -5,7 +5,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { Endpoint, encodeRequest } from "../../src/client/endpoint.ts";
 import { GrpcJsChannel } from "../../src/client/grpc-js-channel.ts";
 import { TlsContext } from "../../src/platform/tls/tls-context.ts";
-import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
 import { type Cluster, quorate, startAll } from "../support/cluster.ts";
 import { freePort } from "../support/ports.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";

@@ -13,8 +13,8 @@ import { KeyPrefix } from "../../src/client/key-prefix.ts";
 import { Login } from "../../src/client/login.ts";
 import { bytes } from "../../src/client/value-codec.ts";
 import { WaitQueue } from "../../src/client/wait-queue.ts";
-import { CommandChannel } from "../../src/tools/cli/etcdctl/channel/command-channel.ts";
-import { WatchStream } from "../../src/tools/cli/etcdctl/watch-stream.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
+import { WatchStream } from "../../src/tools/cli/keys/watch-stream.ts";
 import { openPort } from "../server/client-port/rpc/harness.ts";
 import { scriptedMember } from "./scripted-member.ts";
 

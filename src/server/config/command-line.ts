@@ -18,6 +18,7 @@ export function configOf(words: readonly string[], readFile: (path: string) => B
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     process.stderr.write(`${error.message}\n`);
+    if (error.exitCode === 2) process.stderr.write("Run 'quorate --help flags' for usage.\n");
     process.exitCode = error.exitCode;
   }
   return undefined;

@@ -3,7 +3,6 @@ import { isIP } from "node:net";
 import { parseAddress } from "../../platform/network/address.ts";
 import { isUrl } from "../../platform/network/is-url.ts";
 import { type Flag, flagOf } from "./flags.ts";
-import { usage } from "./usage.ts";
 
 export interface PeerSpec {
   readonly name: string;
@@ -31,16 +30,13 @@ export class ConfigError extends Error {
   }
 }
 
-/**
- * A value that its flag cannot have. If the value is from the command line, the usage is printed and the exit code is
- * 2.
- */
+/** A value that its flag cannot have. If the value is from the command line, the exit code is 2. */
 export class FlagValueError extends ConfigError {
   readonly flag: string;
   readonly value: string;
   readonly why: string;
   constructor(flag: string, value: string, why: string) {
-    super(`invalid value "${value}" for flag -${flag}: ${why}\n\n${usage()}`, 2);
+    super(`invalid value "${value}" for flag -${flag}: ${why}`, 2);
     this.flag = flag;
     this.value = value;
     this.why = why;

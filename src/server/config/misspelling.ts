@@ -4,9 +4,31 @@ const MAX_SLIPS = 2;
 
 /** Whether `written` is `name`, apart from case, separators and a few wrong, missing, extra or swapped letters. */
 export function isMisspelling(written: string, name: string): boolean {
-  const [a = "", b = ""] = [written, name].map((text) => text.toLowerCase().replace(/[^a-z0-9]/g, ""));
+  const [a, b] = [lettersOf(written), lettersOf(name)];
   return isWithin(a, b, Math.min(MAX_SLIPS, Math.floor(b.length / LETTERS_PER_SLIP)));
 }
+
+/**
+ * Returns the name that differs least from `written`, or else the first that begins with it. The result only serves as a
+ * hint after an error, so it tolerates more slips than `isMisspelling`.
+ */
+export function nearestName(written: string, names: readonly string[]): string | undefined {
+  const letters = lettersOf(written);
+  if (letters.length < 2) return undefined;
+  for (let slips = 0; slips <= Math.min(MAX_SLIPS, letters.length / 3); slips++) {
+    const near = names.find((name) => isWithin(letters, lettersOf(name), slips));
+    if (near !== undefined) return near;
+  }
+  return names.find((name) => lettersOf(name).startsWith(letters));
+}
+
+/** Returns a further line for the error about an unknown name, or "" if no name is near. */
+export function spellingHint(written: string, names: readonly string[]): string {
+  const near = nearestName(written, names);
+  return near === undefined ? "" : `\nDid you mean '${near}'?`;
+}
+
+const lettersOf = (text: string): string => text.toLowerCase().replace(/[^a-z0-9]/g, "");
 
 function isWithin(a: string, b: string, slips: number): boolean {
   if (a === b) return true;

@@ -1,8 +1,8 @@
 /** Collects the settings of the command line and the environment. */
 import { boolOf, ConfigError, splitOnce } from "./flag-values.ts";
 import { kindOf, knownNames } from "./known-flags.ts";
+import { spellingHint } from "./misspelling.ts";
 import type { Notes, Setting, Settings } from "./settings.ts";
-import { usage } from "./usage.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -20,9 +20,10 @@ export function variableOf(flag: string): string {
 
 /**
  * Parses by the rules of Go's flag package, which etcd uses. A boolean flag takes a value only after "=". The last value
- * of a flag counts. `-h` and `--help` end the parsing, and set "help". Throws ConfigError.
+ * of a flag counts. `-h` and `--help` end the parsing, and set "help". The error for an unknown flag suggests
+ * the nearest flag of a member, or the nearest of `otherNames`. Throws ConfigError.
  */
-export function readCommandLine(argv: readonly string[]): Settings {
+export function readCommandLine(argv: readonly string[], otherNames: readonly string[] = []): Settings {
   const given = new Map<string, Setting>();
   const words = [...argv];
   /** The previous word, if it is a boolean flag without a value. */
@@ -38,7 +39,10 @@ export function readCommandLine(argv: readonly string[]): Settings {
     const [name, attached] = splitOnce(text, "=");
     if (name === "h" || name === "help") return given.set("help", { name: "help", value: "true" });
     const kind = kindOf(name);
-    if (kind === undefined) throw syntaxError(`flag provided but not defined: -${name}`);
+    if (kind === undefined) {
+      const spellings = [...otherNames, ...knownNames, "help", "version"].map((known) => `--${known}`);
+      throw syntaxError(`flag provided but not defined: -${name}${spellingHint(name, spellings)}`);
+    }
     const isBool = kind === "bool" || kind === "anything";
     bareFlag = isBool && attached === undefined ? name : undefined;
     const value = attached ?? (isBool ? "true" : words.shift());
@@ -49,7 +53,7 @@ export function readCommandLine(argv: readonly string[]): Settings {
 }
 
 function syntaxError(message: string): ConfigError {
-  return new ConfigError(`${message}\n\n${usage()}`, 2);
+  return new ConfigError(message, 2);
 }
 
 function strayWord(word: string, bareFlag: string | undefined): ConfigError {

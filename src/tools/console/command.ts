@@ -1,11 +1,11 @@
 import { abortable } from "../../platform/abortable.ts";
-import { archiveFlags, doctorFlags } from "../cli/etcdctl/bundled-commands.ts";
-import type { Action, Call } from "../cli/etcdctl/command.ts";
-import { badArguments } from "../cli/etcdctl/failure.ts";
-import { parseFlags } from "../cli/etcdctl/flags.ts";
-import { globalFlags } from "../cli/etcdctl/global-flags.ts";
-import { quotedText } from "../cli/etcdctl/go-text.ts";
-import { Session } from "../cli/etcdctl/session.ts";
+import type { Action, Call } from "../cli/connection/on-cluster.ts";
+import { Session } from "../cli/connection/session.ts";
+import { badArguments } from "../cli/failure.ts";
+import { parseFlags } from "../cli/flags.ts";
+import { archiveFlags, doctorFlags } from "../cli/monitor/declarations.ts";
+import { globalFlags } from "../cli/shared-flags.ts";
+import { quotedText } from "../cli/terminal/go-text.ts";
 import { doctorOptions } from "../doctor/options.ts";
 import { openBrowser } from "./browser.ts";
 import { Members } from "./cluster/members.ts";

@@ -1,6 +1,6 @@
 import { EventEmitter, once } from "node:events";
 import { pause } from "../../platform/abortable.ts";
-import { messageOf } from "../cli/etcdctl/failure.ts";
+import { messageOf } from "../cli/failure.ts";
 import type { Diagnosis, Severity } from "../doctor/diagnosis.ts";
 import { Doctor } from "../doctor/doctor.ts";
 import type { OpenCluster } from "./open-cluster.ts";

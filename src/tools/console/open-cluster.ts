@@ -1,5 +1,5 @@
 import type { Connection } from "../../client/connection.ts";
-import type { Session } from "../cli/etcdctl/session.ts";
+import type { Session } from "../cli/connection/session.ts";
 import type { Past } from "../cli/key-space/past.ts";
 import type { DoctorOptions } from "../doctor/options.ts";
 

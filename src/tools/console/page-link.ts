@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import * as v from "valibot";
 import type { WebSocket } from "ws";
-import { isRequestError, messageOf } from "../cli/etcdctl/failure.ts";
+import { isRequestError, messageOf } from "../cli/failure.ts";
 import type { Downloads } from "./downloads.ts";
 import { type CommandMessage, type Failure, HEARTBEAT_MS, type PageMessage } from "./messages.ts";
 import type { OpenCluster } from "./open-cluster.ts";

@@ -1,20 +1,13 @@
-/** The start of dist/program/console.js. That bundle shares no classes with main.js, so it reads the command line itself. */
+/** The start of dist/program/console.js. That bundle shares no classes with main.js, so it opens its own connections. */
+import type { BundledName, Run } from "../cli/command.ts";
+import { type Action, onCluster } from "../cli/connection/on-cluster.ts";
 
-import {
-  applyDescription,
-  consoleDescription,
-  doctorDescription,
-  dumpDescription,
-  editDescription,
-} from "../cli/etcdctl/bundled-commands.ts";
-import { programOf } from "../cli/etcdctl/program.ts";
-import type { ClientDeps, Run } from "../cli/subcommand.ts";
+const ACTIONS: Readonly<Record<BundledName, () => Promise<Action>>> = {
+  console: async () => (await import("./command.ts")).serveConsole,
+  doctor: async () => (await import("../doctor/command.ts")).doctor,
+  edit: async () => (await import("../cli/keys/edit.ts")).edit,
+  dump: async () => (await import("../cli/keys/dump.ts")).dump,
+  apply: async () => (await import("../cli/keys/apply.ts")).apply,
+};
 
-export const consoleProgram = (program: string): Run<ClientDeps> =>
-  programOf(program, [
-    { ...consoleDescription, load: async () => (await import("./command.ts")).serveConsole },
-    { ...doctorDescription, load: async () => (await import("../doctor/command.ts")).doctor },
-    { ...editDescription, load: async () => (await import("../cli/etcdctl/edit.ts")).edit },
-    { ...dumpDescription, load: async () => (await import("../cli/key-files/dump.ts")).dump },
-    { ...applyDescription, load: async () => (await import("../cli/key-files/apply.ts")).apply },
-  ]);
+export const loadBundled = async (name: BundledName): Promise<Run> => onCluster(await ACTIONS[name]());

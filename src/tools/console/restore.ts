@@ -2,7 +2,7 @@ import type { ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { leadsInEarlierTerm } from "../../client/continuity/member-reads.ts";
 import { pause } from "../../platform/abortable.ts";
-import { isRequestError } from "../cli/etcdctl/failure.ts";
+import { isRequestError } from "../cli/failure.ts";
 import { readableRanges } from "../cli/key-space/readable.ts";
 import type { OpenCluster } from "./open-cluster.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { WebSocketServer } from "ws";
-import { CommandFailure, Exit, messageOf } from "../cli/etcdctl/failure.ts";
+import { CommandFailure, Exit, messageOf } from "../cli/failure.ts";
 import { Downloads } from "./downloads.ts";
 import { foreignReason, tokenReason } from "./guard.ts";
 import { LARGEST_MESSAGE } from "./messages.ts";

@@ -3,8 +3,8 @@ import { open, readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { hexId } from "../../api/ids.ts";
-import { clusterOfBackup } from "../cli/etcdctl/backup.ts";
-import { messageOf } from "../cli/etcdctl/failure.ts";
+import { clusterOfBackup } from "../cli/backup/backup.ts";
+import { messageOf } from "../cli/failure.ts";
 import { HOUR_MS } from "./wording.ts";
 
 export interface Backups {

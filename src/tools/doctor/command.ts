@@ -1,7 +1,7 @@
 import { styleText } from "node:util";
-import { DOCTOR_EXIT_CODES } from "../cli/etcdctl/bundled-commands.ts";
-import type { Action } from "../cli/etcdctl/command.ts";
-import { badArguments, CommandFailure, Exit } from "../cli/etcdctl/failure.ts";
+import type { Action } from "../cli/connection/on-cluster.ts";
+import { badArguments, CommandFailure, Exit } from "../cli/failure.ts";
+import { DOCTOR_EXIT_CODES } from "../cli/monitor/declarations.ts";
 import { type Diagnosis, type MemberHealth, type Problem, type Severity, shownLifecycle } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
 import { doctorOptions } from "./options.ts";

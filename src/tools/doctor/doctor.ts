@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { abortable, pause } from "../../platform/abortable.ts";
-import type { Session } from "../cli/etcdctl/session.ts";
+import type { Session } from "../cli/connection/session.ts";
 import { backupsAt, type Verdicts } from "./backups.ts";
 import { diagnosisOf, problemsOf } from "./diagnose.ts";
 import type { Diagnosis, Problem } from "./diagnosis.ts";

@@ -3,7 +3,7 @@ import type { Address } from "../../platform/network/address.ts";
 import { connectSecurely } from "../../platform/tls/secure-connection.ts";
 import type { TlsContext } from "../../platform/tls/tls-context.ts";
 import { chainForReport } from "../../platform/tls/verdict.ts";
-import { socketTo } from "../cli/etcdctl/metrics.ts";
+import { socketTo } from "../cli/connection/metrics.ts";
 
 export interface CertificateEnd {
   /** Such as "the certificate for clients". */

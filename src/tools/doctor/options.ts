@@ -1,8 +1,8 @@
 import { realpathSync } from "node:fs";
 import { basename, delimiter, join, resolve } from "node:path";
 import { parseAddress } from "../../platform/network/address.ts";
-import { badArguments } from "../cli/etcdctl/failure.ts";
-import type { Flags } from "../cli/etcdctl/flags.ts";
+import { badArguments } from "../cli/failure.ts";
+import type { Flags } from "../cli/flags.ts";
 import type { SurveyOptions } from "./survey.ts";
 
 export interface DoctorOptions extends SurveyOptions {

@@ -7,7 +7,7 @@ import { DATA_LOST, isWithdrawal } from "../../api/data-lost.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { type MemberState, type StateName, stateInText, stateText } from "../../platform/member-state.ts";
-import type { Metrics } from "../cli/etcdctl/metrics.ts";
+import type { Metrics } from "../cli/connection/metrics.ts";
 
 export interface Alarm {
   readonly type: string;

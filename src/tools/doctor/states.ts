@@ -1,7 +1,7 @@
 /** The named states of a member: how the doctor learns them, and what it says about them. */
 import { BRANCH_ADVICE } from "../../api/data-lost.ts";
 import { type MemberState, STATE_NAMES, type StateName } from "../../platform/member-state.ts";
-import type { Metrics } from "../cli/etcdctl/metrics.ts";
+import type { Metrics } from "../cli/connection/metrics.ts";
 
 /** etcd and earlier releases do not have the metric. */
 export function stateNameIn(metrics: Metrics | undefined): StateName | undefined {

@@ -9,7 +9,7 @@ import {
 import { hexId } from "../../api/ids.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import type { ArchiveStatus } from "../../server/archive/status.ts";
-import type { Metrics } from "../cli/etcdctl/metrics.ts";
+import type { Metrics } from "../cli/connection/metrics.ts";
 import {
   type Alarm,
   alarmsInHealth,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { DeleteRangeRequest, PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { StoredLine } from "../../../src/tools/cli/audit/search.ts";
+import type { StoredLine } from "../../../src/tools/cli/access/audit/search.ts";
 import type { UsageSummary } from "../../../src/tools/cli/usage/summary.ts";
 import { ApiClient } from "../../support/client.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";

@@ -1,7 +1,7 @@
 /** Every command for keys works for a user who may read and write only one prefix, on a real member of each program. */
 import { dirname } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { TASKS } from "../../../src/tools/cli/etcdctl/catalog.ts";
+import { catalogOf } from "../../../src/tools/cli/catalog.ts";
 import { quorate } from "../../support/cluster.ts";
 import { CommandSession, run } from "../../support/etcdctl.ts";
 import { directoryForTest } from "../../support/fixtures.ts";
@@ -42,8 +42,9 @@ const SESSIONS: Readonly<Record<string, readonly [readonly string[], string]>> =
 };
 
 test("no command for keys is left out", () => {
-  const tasks = { ...TASKS["Read and write keys"], ...TASKS["Use leases, locks and elections"] };
-  expect(Object.keys({ ...SCRIPTS, ...SESSIONS })).toEqual(expect.arrayContaining(Object.keys(tasks)));
+  const tasks = ["Read and write keys", "Use leases, locks and elections"];
+  const names = catalogOf("quorate").flatMap(({ name, task }) => (tasks.includes(task) ? name : []));
+  expect(Object.keys({ ...SCRIPTS, ...SESSIONS })).toEqual(expect.arrayContaining(names));
 });
 
 describePrograms("a user of one prefix", (binary) => {

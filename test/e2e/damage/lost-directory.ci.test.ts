@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WatchCreateRequest, WatchRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST } from "../../../src/api/data-lost.ts";
-import { type Copy, lastCopies } from "../../../src/tools/cli/etcdctl/last-copy.ts";
+import { type Copy, lastCopies } from "../../../src/tools/cli/backup/last-copy.ts";
 import { type Cluster, createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { patient, run } from "../../support/etcdctl.ts";
 import { finds, setFlags, start } from "../../tools/doctor/visit.ts";
@@ -107,13 +107,13 @@ test("the last copy is saved although the other members have bootstrapped a new 
     command: expect.stringContaining(" backup "),
   });
   const saved = join(cluster.directory, "saved");
-  expect(await command(cluster, "backup", saved)).toMatch(/: 1 key\n.*another history/);
+  expect(await command(cluster, "backup", saved)).toMatch(/: 1 key\n.*another timeline/);
 
   await remove(cluster.member(0).dataDir);
   await context.expect.poll(() => statusOf(cluster.member(0), "/readyz"), { timeout: 30_000 }).toBe(503);
   expect(await run(quorate, ["backup", saved, `--endpoints=${cluster.endpoints}`])).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("different histories"),
+    stderr: expect.stringContaining("different timelines"),
   });
 });
 

@@ -1,10 +1,11 @@
 /** Compares the command lines of Quorate with those of each etcdctl and etcdutl. No command reaches a cluster. */
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { commands, offlineCommands } from "../../../src/tools/cli/etcdctl/commands.ts";
-import { findCommand } from "../../../src/tools/cli/etcdctl/find-command.ts";
-import { type Flag, fallbackOf, parseFlags } from "../../../src/tools/cli/etcdctl/flags.ts";
-import { flagsOf } from "../../../src/tools/cli/etcdctl/global-flags.ts";
+import { catalogOf } from "../../../src/tools/cli/catalog.ts";
+import { loadCommand } from "../../../src/tools/cli/command.ts";
+import { findCommand } from "../../../src/tools/cli/find-command.ts";
+import { type Flag, fallbackOf, parseFlags } from "../../../src/tools/cli/flags.ts";
+import { flagsOf } from "../../../src/tools/cli/shared-flags.ts";
 import { newerEtcdBinary, newestEtcdBinary, pathOf } from "../../support/etcdctl.ts";
 import { failed, typed } from "../../tools/cli/terminal.ts";
 import { commandsOf, type TheirCommand, type TheirFlag } from "./help-pages.ts";
@@ -12,6 +13,7 @@ import { commandsOf, type TheirCommand, type TheirFlag } from "./help-pages.ts";
 // docs/command-line.md has the reasons for these differences.
 const MISSING = ["etcdutl backup", "etcdutl check v2store", "etcdutl migrate"];
 const OTHER_DEFAULTS = ["initial-memory-map-size", "timeout"];
+const FOR_FILES = ["snapshot status", "snapshot restore", "hashkv", "defrag"];
 const OTHER_ABBREVIATIONS = /^(etcdctl do |etcdctl snapshot s$)/;
 
 const VALUES: Readonly<Record<Flag["kind"], readonly string[]>> = {
@@ -39,11 +41,11 @@ function* spellingsOf(
 
 const programs = Object.entries({ "3.5": pathOf("etcdctl"), "3.6": newerEtcdBinary, "3.7": newestEtcdBinary }).flatMap(
   ([version, neighbor]) =>
-    ["etcdctl", "etcdutl"].map((program) => [program, version, join(dirname(neighbor), program)] as const),
+    (["etcdctl", "etcdutl"] as const).map((program) => [program, version, join(dirname(neighbor), program)] as const),
 );
 
 describe.each(programs)("%s %s", (program, _, binary) => {
-  const ours = program === "etcdctl" ? commands : offlineCommands;
+  const find = (words: readonly string[]) => findCommand(program, catalogOf(program), words);
   let all: readonly TheirCommand[];
   let offered: readonly TheirCommand[];
   beforeAll(() => {
@@ -54,18 +56,19 @@ describe.each(programs)("%s %s", (program, _, binary) => {
   });
 
   /** Returns the command, its arguments, and the value of one flag. */
-  function meaningOf(words: readonly string[], flag: string): string {
-    const { command, rest } = findCommand(ours, words);
-    if (command === undefined) return "no command";
+  async function meaningOf(words: readonly string[], flag: string): Promise<string> {
+    const { entry, rest } = await find(words);
+    if (entry === undefined) return "no command";
+    const command = await loadCommand(entry);
     try {
-      const parsed = parseFlags(flagsOf(command), rest);
+      const parsed = parseFlags(flagsOf(program, command), rest);
       return `${command.name}(${parsed?.args}) ${parsed?.flags.text(flag)}`;
     } catch (error) {
       return String(error);
     }
   }
 
-  test("each flag has its value in each position and spelling", () => {
+  test("each flag has its value in each position and spelling", async () => {
     const wrong: string[] = [];
     const seen = new Set<string>();
     for (const { path, flags } of offered) {
@@ -78,7 +81,7 @@ describe.each(programs)("%s %s", (program, _, binary) => {
         for (const [spelled, value] of spellingsOf(flag, values)) {
           for (let at = 0; at <= plain.length; at++) {
             const words = plain.toSpliced(at, 0, ...spelled);
-            const meaning = meaningOf(words, flag.name);
+            const meaning = await meaningOf(words, flag.name);
             if (meaning !== `${path.join(" ")}(ARG) ${value}`) wrong.push(`${words.join(" ")}: ${meaning}`);
           }
         }
@@ -87,16 +90,16 @@ describe.each(programs)("%s %s", (program, _, binary) => {
     expect(wrong).toEqual([]);
   });
 
-  test("each flag that is left out has the same default", () => {
+  test("each flag that is left out has the same default", async () => {
     for (const { path, flags } of offered) {
       for (const { name, kind, fallback } of flags.filter(({ name }) => !OTHER_DEFAULTS.includes(name))) {
         const value = fallback ?? fallbackOf({ name, kind, help: "" });
-        expect.soft(meaningOf(path, name), name).toBe(`${path.join(" ")}() ${value}`);
+        expect.soft(await meaningOf(path, name), name).toBe(`${path.join(" ")}() ${value}`);
       }
     }
   });
 
-  test("each abbreviation names the same command", () => {
+  test("each abbreviation names the same command", async () => {
     for (const { path } of offered) {
       for (const [at, word] of path.entries()) {
         const siblings = all.filter((other) => at === 0 || other.path[0] === path[0]).map((other) => other.path[at]);
@@ -105,7 +108,7 @@ describe.each(programs)("%s %s", (program, _, binary) => {
           const short = word.slice(0, length);
           const line = [program, ...path.with(at, short)].join(" ");
           if (rivals.some((other) => other?.startsWith(short)) || OTHER_ABBREVIATIONS.test(line)) continue;
-          expect.soft(findCommand(ours, path.with(at, short)).command?.name, line).toBe(path.join(" "));
+          expect.soft((await find(path.with(at, short))).entry?.name, line).toBe(path.join(" "));
         }
       }
     }
@@ -116,7 +119,8 @@ describe.each(programs)("%s %s", (program, _, binary) => {
       throw new Error("begun");
     };
     for (const { path, flags } of offered) {
-      if (!("loadLocal" in (findCommand(ours, path).command ?? {}))) continue;
+      // The defrag of etcdctl is for running members.
+      if (!FOR_FILES.includes(path.join(" ")) || `${program} ${path}` === "etcdctl defrag") continue;
       const source = path[0] === "defrag" ? "--data-dir=none" : "none";
       const words = flags.map(
         ({ name, kind, fallback }) => `--${name}=${fallback ?? fallbackOf({ name, kind, help: "" })}`,

@@ -1,6 +1,6 @@
 /** Reads the commands and flags of a real etcdctl or etcdutl from its help. */
 import { execFileSync } from "node:child_process";
-import type { Flag } from "../../../src/tools/cli/etcdctl/flags.ts";
+import type { Flag } from "../../../src/tools/cli/flags.ts";
 
 export interface TheirFlag {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** `quorate adopt --check` on a stopped etcd whose cluster runs. */
 import { readFile, writeFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
-import { differingMembers } from "../../../src/tools/cli/cluster-hashes.ts";
+import { differingMembers } from "../../../src/tools/cli/migration/cluster-hashes.ts";
 import { quorate } from "../../support/cluster.ts";
 import { etcdBinary, etcdctl, run } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";

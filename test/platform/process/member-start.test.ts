@@ -14,7 +14,7 @@ async function probed(probe: string) {
 }
 
 test.runIf(isTested(process))("the code of a member comes from the code cache", async () => {
-  const { caches } = await probed("../../tools/cli/etcdctl/start-probe.cjs");
+  const { caches } = await probed("../../tools/cli/start-probe.cjs");
   expect(caches).toMatchObject([{ isRejected: false }, { isRejected: false }]);
 });
 

@@ -14,7 +14,7 @@ import { chooseTimeline } from "../../../src/server/archive/which-timeline-to-re
 import { parseArchiveUrl } from "../../../src/server/config/archive.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import type { Applied } from "../../../src/server/state/machine.ts";
-import { momentOf } from "../../../src/tools/cli/archive/moment.ts";
+import { pointInTimeOf } from "../../../src/tools/cli/backup/point-in-time.ts";
 import { MemoryArchive } from "../../simulator/sim-archive.ts";
 
 const [A, B, C] = ["a".repeat(16), "b".repeat(16), "c".repeat(16)];
@@ -289,7 +289,7 @@ test.each(["0 entries", "1 entry", "2 entries"])("a replay reports %s", async (t
 });
 
 const NOW = Date.parse("2026-06-01T12:00:00Z");
-const timeOf = (text: string) => momentOf((name) => (name === "to-time" ? text : ""), NOW).moment;
+const timeOf = (text: string) => pointInTimeOf((name) => (name === "to-time" ? text : ""), NOW).pointInTime;
 
 test.each([
   ["10m ago", "2026-06-01T11:50:00Z"],

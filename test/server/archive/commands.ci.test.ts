@@ -64,7 +64,7 @@ export ETCDCTL_USER=root:secret`);
   const choose = block("bin/quorate archive choose");
   const [timeline = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
   const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, timeline)));
-  expect(chosen).toContain(`Restores now take history ${timeline}`);
+  expect(chosen).toContain(`Restores now take timeline ${timeline}`);
   expect(await type(block("bin/quorate restore s3:"))).toMatch(
     /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );

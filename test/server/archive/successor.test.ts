@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { hexId, memberIdOf } from "../../../src/api/ids.ts";
 import type { LineageRecord } from "../../../src/server/archive/lineage.ts";
 import { currentSuccessor, isSuccessor } from "../../../src/server/archive/successor.ts";
-import { configOf } from "../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../src/tools/cli/data/member-config.ts";
 
 const config = configOf({});
 const HERE = `${hexId(memberIdOf(config.advertisePeerUrls, config.initialClusterToken))}-1`;

@@ -10,7 +10,7 @@ import {
 import type { Ownership } from "../../../src/server/archive/member/own-log.ts";
 import { openTimelines, type Tip } from "../../../src/server/archive/overview.ts";
 import { currentSuccessor } from "../../../src/server/archive/successor.ts";
-import { configOf } from "../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../src/tools/cli/data/member-config.ts";
 
 const config = configOf({});
 const MEMBER = hexId(memberIdOf(config.advertisePeerUrls, config.initialClusterToken));

@@ -61,9 +61,12 @@ describe("the command line", () => {
     expect(config(["--pre-vote", "--name", "x"])).toMatchObject({ preVote: true, name: "x" });
   });
 
-  test("an unknown flag or an invalid value prints the usage and exits with 2", () => {
+  test("an unknown flag or an invalid value exits with 2", () => {
     expect(refused(["--no-such-flag=1"])).toMatchObject({ exitCode: 2 });
-    expect(refused(["--no-such-flag=1"]).message).toMatch(/^flag provided but not defined: -no-such-flag\n\nUsage:/);
+    expect(refused(["--no-such-flag=1"]).message).toBe("flag provided but not defined: -no-such-flag");
+    expect(refused(["--data-dri=x"]).message).toBe(
+      "flag provided but not defined: -data-dri\nDid you mean '--data-dir'?",
+    );
     expect(refused(["--heartbeat-interval=soon"]).message).toMatch(
       /^invalid value "soon" for flag -heartbeat-interval/,
     );

@@ -10,7 +10,7 @@ import { makeMember } from "../../../src/server/datadir/recovery/new-member.ts";
 import type { Membership } from "../../../src/server/member/cluster/membership.ts";
 import { SpareFollowers } from "../../../src/server/replication/spare-followers.ts";
 import { alarmProposal } from "../../../src/server/state/alarms.ts";
-import { fillFrom } from "../../../src/tools/cli/restore.ts";
+import { fillFrom } from "../../../src/tools/cli/backup/restore.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { type Stage, until } from "../../simulator/joining/stage.ts";

@@ -18,12 +18,11 @@ import type { AuditLine } from "../../../src/platform/logging/audit-line.ts";
 import { AuditLog } from "../../../src/platform/logging/audit-log.ts";
 import type { LogRotation } from "../../../src/platform/logging/log-rotation.ts";
 import { ChangedKeys } from "../../../src/server/member/audit/fields.ts";
-import { audit } from "../../../src/tools/cli/audit/audit.ts";
-import { configOf } from "../../../src/tools/cli/command-line.ts";
-import type { Terminal } from "../../../src/tools/cli/subcommand.ts";
+import { configOf } from "../../../src/tools/cli/data/member-config.ts";
 import type { KeyEvent } from "../../../storage/mvcc/mvcc.ts";
 import { silent } from "../../support/silent-logger.ts";
 import { until } from "../../support/until.ts";
+import { typed } from "./terminal.ts";
 
 let folder: string;
 let path: string;
@@ -37,11 +36,7 @@ const ROTATION = { maxBytes: 100 << 20, maxAgeMs: 0, maxBackups: 10, isLocalTime
 const open = (changes: Partial<LogRotation> = {}) =>
   AuditLog.open({ path, rotation: { ...ROTATION, ...changes } }, "m1", silent);
 
-async function run(...words: string[]) {
-  const result = { out: "", err: "" };
-  const terminal = { out: (text: string) => (result.out += text), err: (text: string) => (result.err += text) };
-  return { code: await audit(words, terminal as unknown as Terminal), ...result };
-}
+const run = (...words: string[]) => typed(["audit", ...words]);
 
 const written = (): AuditLine[] =>
   readFileSync(path, "utf8")

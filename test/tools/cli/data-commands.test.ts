@@ -9,7 +9,7 @@ import { revisionKey } from "../../../storage/schema.ts";
 import { openLevelBackend } from "../../../storage/store/level-backend.ts";
 import { temporaryDirectory } from "../../embed/fixtures.ts";
 import { fillWithHistory, flipped, snapshotOf } from "./saved-state.ts";
-import { failed, typed } from "./terminal.ts";
+import { failed, misused, typed } from "./terminal.ts";
 
 const HASH = { hash: 1281210377, hashRevision: 41, compactRevision: 20 };
 const STATUS = { hash: 1221816389, revision: 41, totalKey: 11, totalSize: 24576, version: "3.6.0" };
@@ -135,8 +135,6 @@ describe("quorate hashkv and quorate status", () => {
 
   test("name the mistake in the arguments", async () => {
     const cases: readonly (readonly [readonly string[], string])[] = [
-      [["hashkv"], "accepts 1 path, received 0 (see --help)"],
-      [["status", file, file], "accepts 1 path, received 2 (see --help)"],
       [["hashkv", file, "--rev=-1"], 'invalid argument "-1" for "--rev" flag: not a whole number from 0 to 2^53 - 1'],
       [["status", join(root, "none")], `open ${join(root, "none")}: no such file or directory`],
       [["status", root], `there is no data of a member in ${root}: use the --data-dir of a member, or a snapshot file`],
@@ -144,7 +142,8 @@ describe("quorate hashkv and quorate status", () => {
     for (const [words, message] of cases) {
       expect(await typed(words)).toEqual(failed(message));
     }
-    expect((await typed(["status", "--help"])).out).toMatch(/^Usage: quorate status \[flags\] PATH\n/);
+    expect(await typed(["hashkv"])).toEqual(misused("hashkv", "accepts 1 path, received 0"));
+    expect(await typed(["status", file, file])).toEqual(misused("status", "accepts 1 path, received 2"));
   });
 });
 

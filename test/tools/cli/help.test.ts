@@ -1,38 +1,20 @@
-import { describe, expect, test, vi } from "vitest";
-import { splitOptions } from "../../../src/server/config/peer-options.ts";
+import { describe, expect, test } from "vitest";
 import { readCommandLine } from "../../../src/server/config/sources.ts";
-import { ownCommandsOf, TASKS } from "../../../src/tools/cli/etcdctl/catalog.ts";
-import { commands } from "../../../src/tools/cli/etcdctl/commands.ts";
-import { parseFlags } from "../../../src/tools/cli/etcdctl/flags.ts";
-import { globalFlags, groupFlagsOf } from "../../../src/tools/cli/etcdctl/global-flags.ts";
-import { subcommandOf, subcommands } from "../../../src/tools/cli/subcommands.ts";
-import { failed, typed } from "./terminal.ts";
+import { catalogOf } from "../../../src/tools/cli/catalog.ts";
+import { loadCommand } from "../../../src/tools/cli/command.ts";
+import { type ParsedWords, parseFlags } from "../../../src/tools/cli/flags.ts";
+import { subcommandOf } from "../../../src/tools/cli/program.ts";
+import { flagsOf } from "../../../src/tools/cli/shared-flags.ts";
+import { typed } from "./terminal.ts";
 
-// The examples must not run. Each command ends after its parser: either here, or at its call of `interruption`.
-vi.mock(import("../../../src/tools/cli/command-line.ts"), async (load) => {
-  const real = await load();
-  const ownCommand: typeof real.ownCommand = (usage, parse) =>
-    real.ownCommand(usage, parse, async (_, { err }) => {
-      err("Error: parsed\n");
-      return 1;
-    });
-  return { ...real, ownCommand };
-});
-const interruption = (): never => {
-  throw new Error("parsed");
-};
-
-const OF_MEMBERS = ["heal", "force-new-cluster", "set-voters"];
-const names = [...commands, ...ownCommandsOf("quorate")].map(({ name }) => name);
+const catalog = catalogOf("quorate");
+const names = catalog.map(({ name }) => name);
 const listedIn = (text: string) => [...text.matchAll(/^ {2}(\S+(?: \S+)?) {2}/gm)].map(([, name = ""]) => name).sort();
 
 test("one list has each command once", async () => {
   const help = await typed(["help"]);
   expect(listedIn(help.out)).toEqual(names.toSorted());
-  expect(Object.values(TASKS).flatMap(Object.keys).sort()).toEqual(names.toSorted());
-  expect(names.map((name) => name.split(" ")[0])).toEqual(
-    expect.arrayContaining([...subcommands.keys(), ...OF_MEMBERS]),
-  );
+  expect(new Set(names).size).toBe(names.length);
   expect(help.out.split("\n").filter(({ length }) => length > 80)).toEqual([]);
   for (const words of [
     ["help", "help"],
@@ -47,22 +29,27 @@ test("in a pipe, --help also has the flags of a member, which scripts search for
 });
 
 test("etcdctl lists only its own commands", async () => {
-  expect(listedIn((await typed(["--help"], {}, "etcdctl")).out)).toEqual(commands.map(({ name }) => name).sort());
+  expect(listedIn((await typed(["--help"], {}, "etcdctl")).out)).toEqual(
+    catalogOf("etcdctl")
+      .map(({ name }) => name)
+      .sort(),
+  );
 });
 
 test("the flags of a member have their own help", async () => {
   const { out } = await typed(["help", "flags"]);
   expect(out).toContain("\n  --initial-cluster-token ");
   expect(out.split("\n").filter(({ length }) => length > 80)).toEqual([]);
-  expect(await subcommandOf("etcd", ["--help"])).toBeUndefined();
-  expect(await subcommandOf("quorate", ["--help", "--name", "x"])).toBeUndefined();
+  expect(subcommandOf("etcd", ["--help"])).toBeUndefined();
+  expect(subcommandOf("quorate", ["--help", "--name", "x"])).toBeUndefined();
 });
 
 test("help never runs the command", async () => {
   expect(await typed(["help", "version", "--"])).toEqual(await typed(["version", "--help"]));
 });
 
-describe.each(names)("%s", (name) => {
+describe.each(catalog)("$name", (entry) => {
+  const { name } = entry;
   const path = name.split(" ");
 
   test("has one help text", async () => {
@@ -80,20 +67,19 @@ describe.each(names)("%s", (name) => {
     const { out } = await typed(["help", ...path]);
     const examples = out.split("\n").filter((line) => `${line} `.startsWith(`    quorate ${name} `));
     expect(examples).not.toEqual([]);
-    const command = commands.find((each) => each.name === name);
+    const command = await loadCommand(entry);
+    const usage = (command.args ?? "").replace(/--\S+ [A-Z]\S*/g, "");
+    const count = (text: string): number => text.match(/\S+/g)?.length ?? 0;
     for (const example of examples) {
-      const words = [...example.matchAll(/(["'])(.*?)\1|\S+/g)].map(([word, , quoted]) => quoted ?? word).slice(1);
-      const rest = words.slice(path.length);
-      if (OF_MEMBERS.includes(name)) expect(readCommandLine(splitOptions(name, rest).flags).size).toBeGreaterThan(0);
-      else if (command === undefined || "loadLocal" in command) {
-        expect(await typed(words, { interruption }), example).toEqual(failed("parsed"));
-      } else {
-        const parsed = parseFlags([...(command.flags ?? []), ...groupFlagsOf(name), ...globalFlags], rest);
-        const given = parsed?.beforeDashes ?? parsed?.args.length;
-        const count = (text: string): number => text.match(/\S+/g)?.length ?? 0;
-        expect(given, example).toBeGreaterThanOrEqual(count(command.args.replace(/\[.*?\]/g, "")));
-        expect(given, example).toBeLessThanOrEqual(count(command.args));
+      const words = [...example.matchAll(/(["'])(.*?)\1|\S+/g)].map(([word, , quoted]) => quoted ?? word);
+      const parsed = parseFlags(flagsOf("quorate", command), words.slice(1 + path.length), command.takesMemberFlags);
+      const { args, beforeDashes: given = args.length } = parsed as ParsedWords;
+      if (command.takesMemberFlags) {
+        expect(readCommandLine(args).size).toBeGreaterThan(0);
+        continue;
       }
+      expect(given, example).toBeGreaterThanOrEqual(count(usage.replace(/(?<!\S)\[.*/, "")));
+      if (!usage.includes("...")) expect(given, example).toBeLessThanOrEqual(count(usage));
     }
   });
 });

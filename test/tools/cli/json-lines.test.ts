@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { jsonMistake } from "../../../src/tools/cli/json-lines.ts";
+import { jsonMistake } from "../../../src/tools/cli/keys/json-lines.ts";
 
 test.each([
   ['{\n"on": flase\n}', "line 2 has `flase` in place of a value"],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseTime } from "../../../src/tools/cli/parse-time.ts";
+import { parseTime } from "../../../src/tools/cli/terminal/parse-time.ts";
 
 const NOON = Date.UTC(2026, 0, 31, 12);
 const both = (text: string) =>

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { recoverAdvice } from "../../../src/tools/cli/audit/recover-advice.ts";
-import type { Question, StoredLine } from "../../../src/tools/cli/audit/search.ts";
+import { recoverAdvice } from "../../../src/tools/cli/access/audit/recover-advice.ts";
+import type { Question, StoredLine } from "../../../src/tools/cli/access/audit/search.ts";
 
 const LINE = { time: "", member: "m", operation: "Txn", revision: 8 };
 const commandOf = (key: string, ...lines: Partial<StoredLine>[]) =>

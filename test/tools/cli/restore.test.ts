@@ -14,7 +14,7 @@ import { openLevelBackend } from "../../../storage/store/level-backend.ts";
 import { memberJson } from "../../../storage/stored-json.ts";
 import { temporaryDirectory } from "../../embed/fixtures.ts";
 import { flipped, openMember, snapshotOf } from "./saved-state.ts";
-import { failed, typed as typedWith } from "./terminal.ts";
+import { failed, misused, typed as typedWith } from "./terminal.ts";
 
 const ROWS = 500;
 const PEERS = "a=http://127.0.0.1:1,b=http://127.0.0.1:2";
@@ -332,9 +332,9 @@ describe("the command line", () => {
     const [ofRestore, ofImport] = [await typed(["restore", "--help"]), await typed(["import", "-h"])];
     expect([ofRestore.code, ofImport.code]).toEqual([0, 0]);
     expect(ofRestore.out).toMatch(
-      /^Usage: quorate restore FILE\|URL\|DATA-DIR --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check\n/,
+      /^Usage: quorate restore FILE\|URL\|DATA-DIR --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check /,
     );
-    expect(ofImport.out).toMatch(/^Usage: quorate import ETCD-DATA-DIR[\s\S]*--etcd-wal-dir\n/);
+    expect(ofImport.out).toMatch(/^Usage: quorate import ETCD-DATA-DIR[\s\S]*--etcd-wal-dir /);
     expect(ofImport.out).not.toContain("--skip-hash-check");
   });
 
@@ -346,9 +346,6 @@ describe("the command line", () => {
       [["restore", file, "more", `--data-dir=${dir}`], 128, "snapshot restore requires exactly one argument"],
       [restore(dir, file, "--skip-hash-check", "false"), 128, "snapshot restore requires exactly one argument"],
       [["import", `--data-dir=${dir}`], 128, "import requires exactly one argument, the data directory of an etcd"],
-      [["restore", file, "--nonsense"], 1, "unknown flag: --nonsense (see --help)"],
-      [["import", file, "--skip-hash-check"], 1, "unknown flag: --skip-hash-check (see --help)"],
-      [["restore", file, "--data-dir"], 1, "flag needs an argument: --data-dir"],
       [restore(dir, file, "--bump-revision=5"), 128, "--mark-compacted required if --bump-revision > 0"],
       [restore(dir, file, "--mark-compacted"), 128, "--mark-compacted has a meaning only with --bump-revision > 0"],
       [
@@ -374,6 +371,13 @@ describe("the command line", () => {
     ];
     for (const [words, code, message] of cases)
       expect(await typed(words), words.join(" ")).toEqual(failed(message, code));
+    expect(await typed(["restore", file, "--nonsense"])).toEqual(misused("restore", "unknown flag: --nonsense"));
+    expect(await typed(["import", file, "--skip-hash-check"])).toEqual(
+      misused("import", "unknown flag: --skip-hash-check"),
+    );
+    expect(await typed(["restore", file, "--data-dir"])).toEqual(
+      misused("restore", "flag needs an argument: --data-dir"),
+    );
     expect(await left()).toEqual([]);
   });
 });

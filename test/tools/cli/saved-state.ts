@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { PeerCallError } from "../../../src/server/peer/transport.ts";
-import { configOf } from "../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../src/tools/cli/data/member-config.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { planBolt, writeBolt } from "../../../storage/bbolt/writer.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";

@@ -1,5 +1,5 @@
-import type { SubcommandDeps } from "../../../src/tools/cli/subcommand.ts";
-import { subcommandOf } from "../../../src/tools/cli/subcommands.ts";
+import type { SubcommandDeps } from "../../../src/tools/cli/deps.ts";
+import { subcommandOf } from "../../../src/tools/cli/program.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../../storage/disk/node-disk.ts";
 import { openLevelBackend } from "../../../storage/store/level-backend.ts";
 
@@ -14,18 +14,23 @@ export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk">>;
 /** The result of a subcommand that prints only this error. */
 export const failed = (message: string, code = 1): Typed => ({ code, out: "", err: `Error: ${message}\n` });
 
+/** The result of a command that refuses its command line. */
+export const misused = (name: string, message: string, code = 1): Typed =>
+  failed(`${message}\nRun 'quorate ${name} --help' for usage.`, code);
+
 /** Runs a subcommand in this process, and returns what it printed. */
 export async function typed(words: readonly string[], changed: Changed = {}, program = "quorate"): Promise<Typed> {
-  const run = await subcommandOf(program, words);
+  const run = subcommandOf(program, words);
   if (run === undefined) throw new Error(`no subcommand in ${words.join(" ")}`);
   const { disk = nodeDisk, openBackend = (path) => openLevelBackend(path), ...terminal } = changed;
   let out = "";
   let err = "";
   const code = await run({
-    loadBundled: async (program) => (await import("../../../src/tools/console/program.ts")).consoleProgram(program),
+    loadBundled: async (name) => (await import("../../../src/tools/console/program.ts")).loadBundled(name),
+    loadMember: () => Promise.reject(new Error("the code of a member needs a process of its own")),
     loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend }),
     openPast: async (request, deps, signal) =>
-      (await import("../../../src/tools/cli/archive/open-past.ts")).openPast(
+      (await import("../../../src/tools/cli/backup/open-past.ts")).openPast(
         request,
         { ...deps, ...(await deps.loadStores()) },
         signal,

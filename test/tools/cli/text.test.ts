@@ -1,6 +1,14 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { arrayOf, bytesOf, csvCell, piecesOf, shellWord, textOf, visible } from "../../../src/tools/cli/text.ts";
+import {
+  arrayOf,
+  bytesOf,
+  csvCell,
+  piecesOf,
+  shellWord,
+  textOf,
+  visible,
+} from "../../../src/tools/cli/terminal/text.ts";
 
 test.each([
   ["<b>é 漢 שלום</b>", "<b>é 漢 שלום</b>"],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { Rates } from "../../../src/tools/console/cluster/rates.ts";
 
 /** A member that has done `count` of everything. Each sync took between 2 and 4 ms. */

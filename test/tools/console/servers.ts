@@ -6,7 +6,7 @@ import { Endpoint } from "../../../src/client/endpoint.ts";
 import { Endpoints } from "../../../src/client/endpoints.ts";
 import { KeyPrefix } from "../../../src/client/key-prefix.ts";
 import { Login } from "../../../src/client/login.ts";
-import { CommandChannel } from "../../../src/tools/cli/etcdctl/channel/command-channel.ts";
+import { CommandChannel } from "../../../src/tools/cli/connection/channel/command-channel.ts";
 import { type MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
 import { etcdBinary } from "../../support/etcdctl.ts";
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { STATE_WORDS } from "../../../src/tools/doctor/states.ts";
 import { projectFiles } from "../../support/project-files.ts";
 import { diagnose, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";

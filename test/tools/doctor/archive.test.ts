@@ -4,7 +4,7 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { type ArchiveStatus, PROBLEM_KINDS } from "../../../src/server/archive/status.ts";
 import { addArchiveMetrics, archiveNotes } from "../../../src/server/client-port/metrics/archive-metrics.ts";
 import { MetricPage } from "../../../src/server/client-port/metrics/metric-page.ts";
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { vitalsOf as readVitals } from "../../../src/tools/doctor/vitals.ts";
 import { HOUR_MS } from "../../../src/tools/doctor/wording.ts";
 import { diagnose, IDS, NOW, QUORATE, SILENT, vitalsOf } from "./made-up-cluster.ts";

@@ -6,7 +6,7 @@ import { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { CONDITION_PATH, type Condition } from "../../../src/api/condition.ts";
 import { errors as apiErrors } from "../../../src/api/errors.ts";
-import type { Session } from "../../../src/tools/cli/etcdctl/session.ts";
+import type { Session } from "../../../src/tools/cli/connection/session.ts";
 import { lookAt, type Target } from "../../../src/tools/doctor/look.ts";
 import { vitalsOf } from "../../../src/tools/doctor/vitals.ts";
 import { freePort } from "../../support/ports.ts";

@@ -1,6 +1,6 @@
 /** Diagnoses three members whose answers a test makes up. */
 
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { diagnosisOf, problemsOf } from "../../../src/tools/doctor/diagnose.ts";
 import type { Diagnosis } from "../../../src/tools/doctor/diagnosis.ts";
 import { evidenceOf, type Findings, type Sample } from "../../../src/tools/doctor/evidence.ts";

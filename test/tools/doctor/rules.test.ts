@@ -9,7 +9,7 @@ import { UsageRow } from "../../../proto/generated/quoratepb.ts";
 import { OTHER_BRANCH } from "../../../src/api/data-lost.ts";
 import { requestErrorOf } from "../../../src/client/request-error.ts";
 import { type MemberState, STATE_NAMES, stateInText, stateText } from "../../../src/platform/member-state.ts";
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { NOT_COUNTED, ONLY_ROOT } from "../../../src/tools/cli/usage/reader.ts";
 import type { Diagnosis } from "../../../src/tools/doctor/diagnosis.ts";
 import { shownLifecycle } from "../../../src/tools/doctor/diagnosis.ts";

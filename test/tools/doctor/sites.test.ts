@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Metrics } from "../../../src/tools/cli/etcdctl/metrics.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { mentioned } from "../../../src/tools/doctor/survey.ts";
 import { type Case, diagnose, IDS, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual } from "./visit.ts";

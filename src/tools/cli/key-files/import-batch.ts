@@ -7,9 +7,9 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { keyBytes } from "../../../client/key-range.ts";
 import { RequestError } from "../../../client/request-error.ts";
-import { quoted } from "../etcdctl/go-text.ts";
-import { isStillAt } from "../etcdctl/revisions.ts";
 import { commitUnchanged, isTooLarge, operationOf, type Write } from "../key-space/commit.ts";
+import { isStillAt } from "../keys/revisions.ts";
+import { quoted } from "../terminal/go-text.ts";
 import { ABSENT, type Present } from "./import-plan.ts";
 
 export interface Put {

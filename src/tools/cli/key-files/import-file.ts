@@ -1,6 +1,6 @@
 /** Reads an export, or the output of `etcdctl get -w json`. The console's page runs this file too. */
-import { jsonMistake } from "../json-lines.ts";
-import { bytesOf, visible } from "../text.ts";
+import { jsonMistake } from "../keys/json-lines.ts";
+import { bytesOf, visible } from "../terminal/text.ts";
 
 /** The key has one character for each byte. The value is in base64. */
 export interface ImportedPair {

@@ -1,6 +1,6 @@
 /** Decides what an import writes, for `quorate apply` and for the console's page. */
-import { keysText } from "../count-text.ts";
-import { textOf, visible } from "../text.ts";
+import { keysText } from "../terminal/count-text.ts";
+import { textOf, visible } from "../terminal/text.ts";
 import type { Entry, ImportedPair, ImportFile } from "./import-file.ts";
 
 /** What the cluster has for a key. */

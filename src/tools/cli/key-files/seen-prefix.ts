@@ -2,11 +2,11 @@
 import { Compare, CompareCompareResult } from "../../../../proto/generated/etcdserverpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
-import { progressLine } from "../etcdctl/progress-line.ts";
-import { isStillAt } from "../etcdctl/revisions.ts";
 import { commit, isTooLarge, type Outcome, type Write } from "../key-space/commit.ts";
 import { pagesOf } from "../key-space/range-reader.ts";
 import { countKeys, latestRevision } from "../key-space/readable.ts";
+import { isStillAt } from "../keys/revisions.ts";
+import { progressLine } from "../terminal/progress-line.ts";
 import { presentOf } from "./import-batch.ts";
 import type { ImportFile } from "./import-file.ts";
 import type { Present } from "./import-plan.ts";

@@ -11,7 +11,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { isAboveMessageLimit, RequestError } from "../../../client/request-error.ts";
 import { pause } from "../../../platform/abortable.ts";
-import { isStillAt, readPair } from "../etcdctl/revisions.ts";
+import { isStillAt, readPair } from "../keys/revisions.ts";
 import { latestRevision } from "./readable.ts";
 import { firstOf, isCompacted, replay } from "./replay.ts";
 

@@ -6,7 +6,7 @@ import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { CompactedError } from "../../../client/request-error.ts";
 import type { Split } from "../../../server/datadir/timeline/split.ts";
-import { hasSameValue, type KeyTwice } from "../etcdctl/revisions.ts";
+import { hasSameValue, type KeyTwice } from "../keys/revisions.ts";
 import type { OldSite } from "./past.ts";
 import { replay } from "./replay.ts";
 

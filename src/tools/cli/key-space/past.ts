@@ -5,7 +5,7 @@ import type { SupersededNote } from "../../../server/datadir/timeline/split.ts";
 export interface PastRequest {
   /** The URL of an archive, or the path of a snapshot file. */
   readonly source: string;
-  /** Returns the value of one of MOMENT_FLAGS, or "". */
+  /** Returns the value of one of pointInTimeFlags, or "". */
   readonly flag: (name: string) => string;
 }
 
@@ -17,7 +17,7 @@ export interface OldSite extends SupersededNote {
   pairAt(key: string, revision: number): KeyValue | undefined | "compacted";
 }
 
-/** The keys of one moment, in temporary files. */
+/** The keys of one point in time, in temporary files. */
 export interface Past {
   readonly revision: number;
   /** Says where and when the keys are from. */
@@ -35,6 +35,6 @@ export function doubtAbout(past: Past, revision: number): string | undefined {
   if (!past.endsEarly || revision <= past.revision) return undefined;
   return (
     `the archive ends before that time, at revision ${past.revision}, and the cluster is at ${revision}. Try again after ` +
-    "the next upload. If the archive lags, choose a moment that `quorate archive list` shows"
+    "the next upload. If the archive lags, choose a point in time that `quorate archive list` shows"
   );
 }

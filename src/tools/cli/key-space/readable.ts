@@ -3,7 +3,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { CallOptions, Connection } from "../../../client/connection.ts";
 import { afterPrefix, OPEN, type WireRange } from "../../../client/key-range.ts";
 import { RequestError } from "../../../client/request-error.ts";
-import type { Session } from "../etcdctl/session.ts";
+import type { Session } from "../connection/session.ts";
 import { earlierEnd, isBefore } from "./range-reader.ts";
 
 export interface Reader {

@@ -5,7 +5,7 @@ import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { Pages } from "../../../client/pages.ts";
-import { hasSameValue, type KeyTwice, paired, sideBySide, withValues } from "../etcdctl/revisions.ts";
+import { hasSameValue, type KeyTwice, paired, sideBySide, withValues } from "../keys/revisions.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
 import { hasLeaseEnded } from "./lease-time.ts";
 import type { Merge } from "./merge.ts";
@@ -145,7 +145,7 @@ export async function* stepsOf(
     : sideBySide(connection, keys, revisions, { signal, pageSize: KEYS_PER_PAGE });
   for await (const found of all) {
     compared++;
-    // Another history may have another value at the same revision.
+    // Another timeline may have another value at the same revision.
     const mayDiffer = past !== undefined || found.before?.modRevision !== found.after?.modRevision;
     const stays = (keepsNewKeys && found.before === undefined) || (onlyDeleted && found.after !== undefined);
     if (mayDiffer && !stays && (merge?.mayHaveChanged(found) ?? true)) changed.push(found);

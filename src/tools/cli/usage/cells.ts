@@ -1,5 +1,5 @@
 /** The texts that `top --clients`, the console and the doctor share. */
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../terminal/size-text.ts";
 import type { ClientLine, UsageLine } from "./summary.ts";
 
 const countText = (count: number): string => count.toLocaleString("en", { maximumFractionDigits: count < 10 ? 1 : 0 });

@@ -3,8 +3,8 @@ import type { UsageResponse } from "../../../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { hexId } from "../../../api/ids.ts";
 import { isSamePlace, isSecureUrl } from "../../../platform/network/address.ts";
-import { isRequestError, requestMessage } from "../etcdctl/failure.ts";
-import type { Session } from "../etcdctl/session.ts";
+import type { Session } from "../connection/session.ts";
+import { isRequestError, requestMessage } from "../failure.ts";
 import type { MemberUsage } from "./summary.ts";
 
 export const ONLY_ROOT = "only a user with the role root may see the clients: use --user";

@@ -1,5 +1,5 @@
 import type { Reason, RequestError } from "../../../client/request-error.ts";
-import { isRequestError, messageOf } from "../../cli/etcdctl/failure.ts";
+import { isRequestError, messageOf } from "../../cli/failure.ts";
 
 export interface Failure {
   readonly text: string;

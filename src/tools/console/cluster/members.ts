@@ -1,8 +1,8 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { pause } from "../../../platform/abortable.ts";
 import { isSecureUrl } from "../../../platform/network/address.ts";
-import { isRequestError, messageOf } from "../../cli/etcdctl/failure.ts";
-import type { Session } from "../../cli/etcdctl/session.ts";
+import type { Session } from "../../cli/connection/session.ts";
+import { isRequestError, messageOf } from "../../cli/failure.ts";
 import { needsLogin } from "../../doctor/look.ts";
 import { commonSetup } from "../../doctor/setup.ts";
 import { type Survey, type SurveyedMember, Surveyor } from "../../doctor/survey.ts";

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
 import { isUrl } from "../../../platform/network/is-url.ts";
-import { bytesOf, shellWord } from "../../cli/text.ts";
+import { bytesOf, shellWord } from "../../cli/terminal/text.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import type { ClusterState, MemberState } from "./state.ts";
 

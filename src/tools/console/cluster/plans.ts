@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { majority } from "../../../../raft/quorum.ts";
-import { temporaryLeadText } from "../../cli/etcdctl/leader-priority.ts";
-import { sizeText } from "../../cli/size-text.ts";
+import { temporaryLeadText } from "../../cli/members/leader-priority.ts";
+import { sizeText } from "../../cli/terminal/size-text.ts";
 import { isUpToDate, lagText, outranks } from "../../doctor/roles.ts";
 import { counted } from "../../doctor/wording.ts";
 import { hexId, integer, Refusal } from "../route.ts";

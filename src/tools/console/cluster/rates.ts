@@ -1,4 +1,4 @@
-import type { Metrics } from "../../cli/etcdctl/metrics.ts";
+import type { Metrics } from "../../cli/connection/metrics.ts";
 import type { SurveyedMember } from "../../doctor/survey.ts";
 
 export const SAMPLE_EVERY_MS = 5_000;

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { verifiedSnapshot } from "../../cli/etcdctl/verified-snapshot.ts";
+import { verifiedSnapshot } from "../../cli/backup/verified-snapshot.ts";
 import { download, hexId, Refusal, route, stream } from "../route.ts";
 import { failureOf } from "./failures.ts";
 import { Members } from "./members.ts";

@@ -2,7 +2,7 @@
 
 import { keyBytes } from "../../../client/key-range.ts";
 import type { PairPages } from "../../cli/key-files/export-file.ts";
-import { csvCell, textOf } from "../../cli/text.ts";
+import { csvCell, textOf } from "../../cli/terminal/text.ts";
 
 export async function* csvExport(pages: PairPages): AsyncGenerator<string> {
   // Without the mark, Excel reads another encoding.

@@ -4,8 +4,7 @@ import { checkedResponse } from "../../../client/change.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { CompactedError } from "../../../client/request-error.ts";
 import { abortable, pause, settledWithin } from "../../../platform/abortable.ts";
-import { messageOf } from "../../cli/etcdctl/failure.ts";
-import { WatchStream } from "../../cli/etcdctl/watch-stream.ts";
+import { messageOf } from "../../cli/failure.ts";
 import { folderOf } from "../../cli/key-space/prefix-sizes.ts";
 import { RangeReader } from "../../cli/key-space/range-reader.ts";
 import {
@@ -16,6 +15,7 @@ import {
   readableRanges,
   within,
 } from "../../cli/key-space/readable.ts";
+import { WatchStream } from "../../cli/keys/watch-stream.ts";
 import { KeyNames } from "./key-names.ts";
 import { children, type Listing, matches, PAGE_ENTRIES } from "./listing.ts";
 

@@ -1,8 +1,8 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { RequestError } from "../../../client/request-error.ts";
-import { readPair } from "../../cli/etcdctl/revisions.ts";
 import { prefixRange } from "../../cli/key-space/readable.ts";
+import { readPair } from "../../cli/keys/revisions.ts";
 import { type Excerpt, keyExcerpt, valueExcerpt } from "./excerpt.ts";
 import type { LeasedKey, LeasedKeys } from "./leased-keys.ts";
 

@@ -1,7 +1,7 @@
 /** Keys, ranges and the beginnings of values. */
 
 import { afterPrefix, OPEN, type WireRange } from "../../../client/key-range.ts";
-import { sizeText } from "../../cli/size-text.ts";
+import { sizeText } from "../../cli/terminal/size-text.ts";
 import type { Excerpt } from "../live/excerpt.ts";
 import { href } from "./router.ts";
 import { UserText } from "./user-text.tsx";

@@ -1,7 +1,7 @@
 /** Long lists: their filter, their pages, and their end. */
 import type { ComponentChildren, HTMLAttributes } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { numberText } from "../../cli/count-text.ts";
+import { numberText } from "../../cli/terminal/count-text.ts";
 import { Button, TextField } from "./controls.tsx";
 import { useDebounce } from "./hooks.ts";
 import { setParams, usePlace } from "./router.ts";

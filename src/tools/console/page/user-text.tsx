@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { sizeText } from "../../cli/size-text.ts";
-import { bytesOf, piecesOf } from "../../cli/text.ts";
+import { sizeText } from "../../cli/terminal/size-text.ts";
+import { bytesOf, piecesOf } from "../../cli/terminal/text.ts";
 import { Button } from "./controls.tsx";
 
 /** Each escape is an element, and a browser needs seconds for a million of them. Further ones are plain text. */

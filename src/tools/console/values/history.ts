@@ -2,10 +2,10 @@
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { keyText, type WireRange } from "../../../client/key-range.ts";
-import { readPair } from "../../cli/etcdctl/revisions.ts";
 import { hasLeaseEnded } from "../../cli/key-space/lease-time.ts";
 import { latestRevision } from "../../cli/key-space/readable.ts";
 import { compactedRevision, isCompacted, type PastChange, type Reach, searchBack } from "../../cli/key-space/replay.ts";
+import { readPair } from "../../cli/keys/revisions.ts";
 
 export type ChangeKind = "created" | "changed" | "deleted";
 

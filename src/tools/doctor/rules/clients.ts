@@ -1,6 +1,6 @@
 /** Problems that clients cause. */
 import { keyText } from "../../../api/key-text.ts";
-import { sizeText } from "../../cli/size-text.ts";
+import { sizeText } from "../../cli/terminal/size-text.ts";
 import { clientLabel, OTHERS } from "../../cli/usage/cells.ts";
 import { type ClientLine, summaryOf } from "../../cli/usage/summary.ts";
 import { commandOf, type Rule } from "../evidence.ts";

@@ -2,7 +2,7 @@
 
 import { isLocal, isSamePlace } from "../../../platform/network/address.ts";
 import { mayExchange } from "../../../server/peer/timeline-claim.ts";
-import { historyIn } from "../../cli/etcdctl/metrics.ts";
+import { timelineIn } from "../../cli/connection/metrics.ts";
 import { healingRestart, WITHOUT_REPLICA } from "../advice.ts";
 import {
   type Answering,
@@ -25,11 +25,11 @@ export const lostData: Rule = (evidence) => {
   if (lost.length === 0) return [];
   const names = listed(namesOf(lost));
   const foreign = answering.filter(({ metrics }) =>
-    lost.some((each) => !mayExchange(historyIn(metrics), historyIn(each.metrics))),
+    lost.some((each) => !mayExchange(timelineIn(metrics), timelineIn(each.metrics))),
   );
   // Beside a second timeline, a member whose timeline is unknown may belong to either.
   const sharesTimeline = ({ id, metrics }: Patient): boolean =>
-    foreign.length === 0 || (historyIn(metrics) !== undefined && !foreign.some((each) => each.id === id));
+    foreign.length === 0 || (timelineIn(metrics) !== undefined && !foreign.some((each) => each.id === id));
   const left = voters.filter((voter) => voter.isAlive && !voter.vitals?.hasLostData && sharesTimeline(voter)).length;
   const others =
     foreign.length === 0

@@ -1,6 +1,6 @@
 /** Alarms, and the limits that lead to them. */
 
-import { sizeText } from "../../cli/size-text.ts";
+import { sizeText } from "../../cli/terminal/size-text.ts";
 import { corruptionAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";

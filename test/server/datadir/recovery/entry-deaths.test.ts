@@ -7,7 +7,7 @@ import { EntryDeaths } from "../../../../src/server/datadir/recovery/entry-death
 import type { MemberData } from "../../../../src/server/datadir/start/member-data.ts";
 import { scratchCluster } from "../../../../src/server/datadir/start/members-ahead.ts";
 import { UnknownCommandError } from "../../../../src/server/state/unknown-command.ts";
-import { configOf } from "../../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
 import { BackendError } from "../../../../storage/store/errors.ts";
 import { silent } from "../../../support/silent-logger.ts";
 

@@ -6,7 +6,7 @@ import { finishCompaction } from "../../../../src/server/datadir/recovery/apply-
 import { type MemberData, release } from "../../../../src/server/datadir/start/member-data.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
 import type { StateMachine } from "../../../../src/server/state/machine.ts";
-import { configOf } from "../../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { nodeDisk } from "../../../../storage/disk/node-disk.ts";
 import { withoutSync } from "../../../../storage/disk/unsynced-disk.ts";

@@ -7,7 +7,7 @@ import { raiseRevision } from "../../../../src/server/datadir/recovery/forced-ra
 import { LostDataError } from "../../../../src/server/datadir/repair/damaged-data.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
-import { configOf } from "../../../../src/tools/cli/command-line.ts";
+import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
 import { filesIn } from "../../../storage/store-fixtures.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { directoryForTest } from "../../../support/fixtures.ts";

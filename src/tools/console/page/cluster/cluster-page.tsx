@@ -1,6 +1,6 @@
 import "./cluster.css";
 import { useState } from "preact/hooks";
-import { sizeText } from "../../../cli/size-text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
 import { hasPriorities, isUpToDate, lagText } from "../../../doctor/roles.ts";
 import {
   alarmText,

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { sizeText } from "../../../cli/size-text.ts";
-import { bytesOf, visible } from "../../../cli/text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
+import { bytesOf, visible } from "../../../cli/terminal/text.ts";
 import type { Progress as Report } from "../../cluster/operations.ts";
 import type { Operation } from "../../cluster/plans.ts";
 import type { Preview } from "../../cluster/routes.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { bytesOf, visible } from "../../../cli/text.ts";
+import { bytesOf, visible } from "../../../cli/terminal/text.ts";
 import type { NewMember } from "../../cluster/new-member.ts";
 import type { Operation } from "../../cluster/plans.ts";
 import { type ClusterState, type MemberState, nameOf } from "../../cluster/state.ts";

@@ -1,6 +1,5 @@
 /** An import first checks the whole file against the cluster. It then writes only what it has announced. */
 import { useMemo, useState } from "preact/hooks";
-import { keysText, numberText } from "../../../cli/count-text.ts";
 import {
   type ImportedPair,
   type ImportFile,
@@ -8,7 +7,8 @@ import {
   readImportFile,
 } from "../../../cli/key-files/import-file.ts";
 import { batchesOf, type Plan, type Present, planImport } from "../../../cli/key-files/import-plan.ts";
-import { sizeText } from "../../../cli/size-text.ts";
+import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
 import { call } from "../api.ts";
 import { Button } from "../controls.tsx";
 import { Dialog } from "../dialog.tsx";

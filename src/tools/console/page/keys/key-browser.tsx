@@ -1,8 +1,8 @@
 /** The tree and the results of a search. The command pages both, and sends them again when they change. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { keysText, numberText } from "../../../cli/count-text.ts";
-import { bytesOf } from "../../../cli/text.ts";
+import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import type { Overview } from "../../keys/key-index.ts";
 import type { Listing } from "../../keys/listing.ts";
 import { ErrorNote } from "../feedback.tsx";

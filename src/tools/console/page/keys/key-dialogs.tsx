@@ -1,8 +1,8 @@
 /** Creating a key, deleting a prefix, and the export. */
 import { useState } from "preact/hooks";
-import { keysText } from "../../../cli/count-text.ts";
-import { sizeText } from "../../../cli/size-text.ts";
-import { bytesOf, piecesOf, textOf } from "../../../cli/text.ts";
+import { keysText } from "../../../cli/terminal/count-text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
+import { bytesOf, piecesOf, textOf } from "../../../cli/terminal/text.ts";
 import { announce } from "../announce.tsx";
 import { call, save } from "../api.ts";
 import { TextField, VERBATIM } from "../controls.tsx";

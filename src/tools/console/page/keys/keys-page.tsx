@@ -1,6 +1,6 @@
 import "./keys.css";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { bytesOf } from "../../../cli/text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import type { Overview } from "../../keys/key-index.ts";
 import { Button, TextField } from "../controls.tsx";
 import { href, setParams, usePlace } from "../router.ts";

@@ -1,10 +1,10 @@
 import "./keys.css";
 import { useEffect, useState } from "preact/hooks";
-import { numberText } from "../../../cli/count-text.ts";
 import type { PrefixSize } from "../../../cli/key-space/prefix-sizes.ts";
 import type { SpaceReport } from "../../../cli/key-space/space.ts";
-import { sizeText } from "../../../cli/size-text.ts";
-import { bytesOf } from "../../../cli/text.ts";
+import { numberText } from "../../../cli/terminal/count-text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import { announce } from "../announce.tsx";
 import { call, items } from "../api.ts";
 import { Button } from "../controls.tsx";

@@ -1,5 +1,5 @@
-import { numberText } from "../../../cli/count-text.ts";
-import { bytesOf } from "../../../cli/text.ts";
+import { numberText } from "../../../cli/terminal/count-text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import { counted } from "../../../doctor/wording.ts";
 import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
 import { announce } from "../announce.tsx";

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import { numberText } from "../../../cli/count-text.ts";
-import { bytesOf } from "../../../cli/text.ts";
+import { numberText } from "../../../cli/terminal/count-text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import type { LeaseRow, LeaseTime, LineRow } from "../../live/holders.ts";
 import type { Held } from "../../live/routes.ts";
 import { Await, Progress } from "../feedback.tsx";

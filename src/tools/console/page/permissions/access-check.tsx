@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { WireRange } from "../../../../client/key-range.ts";
-import { bytesOf, visible } from "../../../cli/text.ts";
+import { bytesOf, visible } from "../../../cli/terminal/text.ts";
 import type { Answer, Overview } from "../../permissions/directory.ts";
 import type { Grant, Verdict } from "../../permissions/verdict.ts";
 import type { RequestOf } from "../api.ts";

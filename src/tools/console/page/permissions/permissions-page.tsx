@@ -1,7 +1,7 @@
 import "./permissions.css";
 import type { Permission } from "../../../../../proto/generated/authpb.ts";
-import { numberText } from "../../../cli/count-text.ts";
-import { bytesOf } from "../../../cli/text.ts";
+import { numberText } from "../../../cli/terminal/count-text.ts";
+import { bytesOf } from "../../../cli/terminal/text.ts";
 import type { Overview } from "../../permissions/directory.ts";
 import { Button } from "../controls.tsx";
 import { Await } from "../feedback.tsx";

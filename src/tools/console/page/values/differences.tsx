@@ -1,5 +1,5 @@
 import { useMemo, useState } from "preact/hooks";
-import { numberText } from "../../../cli/count-text.ts";
+import { numberText } from "../../../cli/terminal/count-text.ts";
 import type { Format } from "../../values/formats.ts";
 import { Button } from "../controls.tsx";
 import { UserText } from "../user-text.tsx";

@@ -1,7 +1,7 @@
 /** Values that are being edited. A draft and its unfinished save are kept when the user leaves the key or reloads the page. */
 
 import type { Outcome } from "../../../cli/key-space/commit.ts";
-import { visible } from "../../../cli/text.ts";
+import { visible } from "../../../cli/terminal/text.ts";
 import { announce } from "../announce.tsx";
 import { call } from "../api.ts";
 import { CallError } from "../link.ts";

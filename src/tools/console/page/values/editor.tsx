@@ -6,7 +6,7 @@ import { EditorState, type Extension, Transaction } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { bytesOf, visible } from "../../../cli/text.ts";
+import { bytesOf, visible } from "../../../cli/terminal/text.ts";
 import type { Format } from "../../values/formats.ts";
 import { NONCE } from "../api.ts";
 

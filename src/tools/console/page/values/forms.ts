@@ -1,5 +1,5 @@
 /** Converts between the bytes of a value and the text in the editor. Both directions are exact. */
-import { arrayOf, bytesOf, textOf } from "../../../cli/text.ts";
+import { arrayOf, bytesOf, textOf } from "../../../cli/terminal/text.ts";
 
 export type EditedFormat = "text" | "json" | "yaml" | "hex";
 

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { sizeText } from "../../../cli/size-text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
 import type { Format } from "../../values/formats.ts";
 import type { KeyChange } from "../../values/history.ts";
 import type { KeyState, Version } from "../../values/routes.ts";

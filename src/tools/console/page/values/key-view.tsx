@@ -1,7 +1,7 @@
 import "./values.css";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { sizeText } from "../../../cli/size-text.ts";
-import { textOf } from "../../../cli/text.ts";
+import { sizeText } from "../../../cli/terminal/size-text.ts";
+import { textOf } from "../../../cli/terminal/text.ts";
 import type { Format } from "../../values/formats.ts";
 import type { KeyState, Version } from "../../values/routes.ts";
 import { call } from "../api.ts";

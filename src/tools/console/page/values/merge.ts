@@ -1,6 +1,6 @@
 /** Differences between two texts, and the merge of two changes of one text. */
 import { diff } from "@codemirror/merge";
-import { textOf } from "../../../cli/text.ts";
+import { textOf } from "../../../cli/terminal/text.ts";
 import { type EditedFormat, type Form, formOf, valueFrom } from "./forms.ts";
 
 /** The pieces `from` to `to` of the old text were replaced by `added`. */

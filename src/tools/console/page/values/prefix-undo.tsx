@@ -1,8 +1,8 @@
 import "./values.css";
 import { useEffect, useState } from "preact/hooks";
-import { keysText, numberText } from "../../../cli/count-text.ts";
 import type { UndoProgress } from "../../../cli/key-space/undo.ts";
-import { visible } from "../../../cli/text.ts";
+import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
+import { visible } from "../../../cli/terminal/text.ts";
 import { counted } from "../../../doctor/wording.ts";
 import type { DeletedKey, PrefixChange } from "../../values/history.ts";
 import { Button, TextField } from "../controls.tsx";

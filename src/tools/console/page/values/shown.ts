@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import { piecesOf } from "../../../cli/text.ts";
+import { piecesOf } from "../../../cli/terminal/text.ts";
 import type { Format } from "../../values/formats.ts";
 import { useCall } from "../hooks.ts";
 import { type EditedFormat, formOf, hexDump, type Layout } from "./forms.ts";

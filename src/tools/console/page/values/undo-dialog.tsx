@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { keysText, numberText } from "../../../cli/count-text.ts";
 import type { Preview, StepKind, UndoProgress } from "../../../cli/key-space/undo.ts";
+import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
 import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";

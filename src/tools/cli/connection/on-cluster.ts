@@ -1,0 +1,41 @@
+/** Gives a command its connection to a running cluster. */
+import { createProgress } from "../../../platform/logging/progress.ts";
+import type { Invocation, Run } from "../command.ts";
+import { type Flag, type Flags, readEnvironment, variableOf } from "../flags.ts";
+import { globalFlags } from "../shared-flags.ts";
+import { Input } from "../terminal/input.ts";
+import { Printer } from "../terminal/printer.ts";
+import { Session, type SessionDeps } from "./session.ts";
+
+export interface Call extends Invocation, SessionDeps {
+  readonly session: Session;
+  readonly printer: Printer;
+}
+
+/** Rejects with a CommandFailure if the exit code is not 0. */
+export type Action = (call: Call) => Promise<void>;
+
+export const onCluster =
+  (action: Action): Run =>
+  async (invocation) => {
+    const { command, flags, deps } = invocation;
+    const withVariables = [...(command.flags ?? []).filter(({ hasVariable }) => hasVariable), ...globalFlags];
+    readEnvironment(flags, withVariables);
+    if (flags.bool("debug")) deps.err(withVariables.map((flag) => settingLine(flag, flags)).join(""));
+    const printer = new Printer(flags.text("write-out"), flags.bool("hex"), deps.out);
+    const input = new Input(() => process.stdin, deps.out);
+    const { log } = createProgress(deps.err, deps.now);
+    const session = new Session(flags, { input, log });
+    try {
+      await action({ ...invocation, session, printer, input, log });
+      return 0;
+    } finally {
+      session.close();
+    }
+  };
+
+/** Returns the line of --debug for a flag. */
+function settingLine(flag: Flag, flags: Flags): string {
+  const isSecret = ["user", "password", "auth-jwt-token"].includes(flag.name) && flags.isGiven(flag.name);
+  return `${variableOf(flag)}=${isSecret ? "(hidden)" : flags.text(flag.name)}\n`;
+}

@@ -1,0 +1,33 @@
+/** `quorate dump`: the console's export, on the standard output. */
+import { wireRange } from "../../../client/key-range.ts";
+import type { Action } from "../connection/on-cluster.ts";
+import { CommandFailure, Exit, onlyArgument } from "../failure.ts";
+import { ExportedKeys, jsonExport } from "../key-files/export-file.ts";
+import { pagesOf } from "../key-space/range-reader.ts";
+import { countKeys, latestRevision } from "../key-space/readable.ts";
+import { isCompacted } from "../key-space/replay.ts";
+import { keysText } from "../terminal/count-text.ts";
+import { progressLine } from "../terminal/progress-line.ts";
+
+export const dump: Action = async ({ args, flags, session, deps }) => {
+  const ranges = [wireRange({ prefix: onlyArgument(args, 'dump needs one prefix; "" is all keys') })];
+  const connection = await session.connection;
+  const options = { revision: await latestRevision(connection, ranges, {}), signal: connection.closed };
+  const keys = new ExportedKeys(flags.bool("with-leased"));
+  const progress = progressLine();
+  try {
+    // This fails before any output if the user may read only a part of the prefix.
+    const total = await countKeys(connection, ranges, options);
+    for await (const text of jsonExport(keys.of(pagesOf(connection, ranges, options)), options.revision)) {
+      deps.out(text);
+      if (!process.stdout.isTTY) progress.show(keys.exported + keys.skipped, total, "keys");
+    }
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+    throw new CommandFailure(Exit.failed, "the cluster was compacted meanwhile", "Run the command again.");
+  } finally {
+    progress.end();
+  }
+  deps.err(`Dumped ${keysText(keys.exported)} of revision ${options.revision}.\n`);
+  if (keys.skipped > 0) deps.err(`Skipped ${keysText(keys.skipped)} with a lease. --with-leased includes such keys.\n`);
+};

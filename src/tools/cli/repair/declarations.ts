@@ -1,0 +1,128 @@
+/** The commands that examine and repair data. Their code is in local.js, or in that of a member. */
+import { type Command, withStores } from "../command.ts";
+import { flag } from "../flags.ts";
+import { ACCESS_NOTE, accessFlags, dataFlags, jsonFlags } from "../shared-flags.ts";
+
+export const inspect: Command = {
+  args: "DATA-DIR[,WAL-DIR]...",
+  about: "check data directories for damage, and find the newest",
+  notes: [
+    "It shows what the data directories of stopped members contain, and changes nothing.",
+    "The exit code is 1 if no member can be started with the data.",
+  ],
+  flags: jsonFlags,
+  examples: ["data/m1 data/m2 data/m3"],
+  usageExitCode: 2,
+  run: withStores(async () => (await import("./inspect.ts")).inspect),
+};
+
+export const status: Command = {
+  args: "PATH",
+  about: "print the size and revision of a data directory or backup",
+  notes: [
+    "It prints the hash of all rows, the last revision, the number of keys, the size",
+    "and the version of the storage format, like `etcdutl snapshot status`. PATH is",
+    "a snapshot file, or the data directory of a stopped member or etcd. It changes",
+    "nothing.",
+  ],
+  flags: dataFlags,
+  examples: ["/var/lib/quorate"],
+  run: withStores(async () => (await import("./status.ts")).status),
+};
+
+export const hashKv: Command = {
+  args: "PATH",
+  about: "print the hash of the keys in a data directory or backup",
+  notes: [
+    "It prints the hash of all keys and their history, the revision of the hash, and",
+    "the compact revision. A running member returns the same for this revision. PATH",
+    "is the data directory of a stopped member or etcd, or a snapshot file. It",
+    "changes nothing.",
+  ],
+  flags: [flag("rev", "hash the history up to this revision (default: the latest)", "number"), ...dataFlags],
+  examples: ["backup.db --rev 120"],
+  run: withStores(async () => (await import("./hashkv.ts")).hashKv),
+};
+
+export const heal: Command = {
+  about: "repair a stopped member with data from the other members",
+  notes: [
+    "It waits until the other members can give copies. Only a lost log needs a",
+    "quorum. Data without visible damage, such as an older copy, is replaced as a",
+    "whole. A replaced store or log moves to DATA-DIR/damaged-N.",
+  ],
+  examples: ["--config-file /etc/quorate.yaml"],
+  takesMemberFlags: true,
+  usageExitCode: 2,
+  run: async (invocation) => (await import("./member-commands.ts")).heal(invocation),
+};
+
+export const rebuild: Command = {
+  args: "--data-dir DIR --endpoints URL[,URL]",
+  about: "repair a stopped member from a member that you choose",
+  notes: [
+    "Unlike `quorate heal`, it takes the whole state of one running member, through",
+    "its client URL. It needs a leader only if the log cannot be kept. The damaged",
+    "store is renamed, not deleted. A store that has more data than the other member",
+    "is not replaced.",
+    ACCESS_NOTE,
+  ],
+  flags: [
+    flag("data-dir", "the member's data directory", "text"),
+    flag("wal-dir", "its log, if that is elsewhere", "text"),
+    flag("wal-segment-bytes", "the value with which the member is started", "text"),
+    flag("endpoints", "client URLs of other members, which are tried in turn", "text"),
+    ...accessFlags,
+    flag("discard-own-data", "replace the store even if it has data that the other lacks"),
+  ],
+  examples: ["--data-dir /var/lib/quorate --endpoints http://10.0.0.2:2379"],
+  usageExitCode: 2,
+  run: withStores(async () => (await import("./rebuild.ts")).rebuild),
+};
+
+export const forceNewCluster: Command = {
+  about: "continue after most members have lost their data",
+  notes: [
+    "It is for a cluster with --join, and takes the settings of any member. The",
+    "running member with the latest log becomes the only one, and empty members",
+    "join it. Writes that only the lost members had are gone. The revision is",
+    "raised above theirs and marked as compacted, so that fencing tokens still",
+    "grow, and watchers read their keys again.",
+    "",
+    "Replicas stay members, and fetch the new state. If only replicas are left,",
+    "they become the voters. A site that is only partitioned goes on serving, so",
+    "stop it first. If it runs on, the new cluster stops when the two meet.",
+    "",
+    "The command first shows its plan: the source, its age, later writes in the",
+    "archive, which it applies, and signs that the other members are alive.",
+  ],
+  flags: [
+    flag("voters", "the replicas that become voters (default: all that answer)", "list"),
+    flag("confirm-lost", "voters that do not answer will never start with their data"),
+    flag("even-if-alive", "replace the former cluster even if it still runs"),
+    flag("skip-archived-writes", "give up the writes that only the archive has"),
+    flag(
+      "keep-revision",
+      "keep the revision and the history, as etcd does; fencing tokens can repeat, and watches can miss writes",
+    ),
+  ],
+  examples: ["--config-file /etc/quorate.yaml"],
+  takesMemberFlags: true,
+  usageExitCode: 2,
+  run: async (invocation) => (await import("./member-commands.ts")).forceNewCluster(invocation),
+};
+
+export const setVoters: Command = {
+  args: "--voters NAME,NAME,...",
+  about: "make replicas the voters, as in a move to another site",
+  notes: [
+    "It is for a cluster with --join, and takes the settings of any member. All",
+    "other voters become replicas. The cluster serves meanwhile, and loses no write",
+    "and no lease. If the command is interrupted, run it again.",
+  ],
+  flags: [flag("voters", "the members that are the voters afterwards", "list")],
+  examples: ["--voters b1,b2,b3 --config-file /etc/quorate.yaml"],
+  takesMemberFlags: true,
+  usageExitCode: 2,
+  run: async (invocation) => (await import("./member-commands.ts")).setVoters(invocation),
+};
