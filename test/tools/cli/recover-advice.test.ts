@@ -1,13 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { recoverAdvice } from "../../../src/tools/cli/access/audit/recover-advice.ts";
-import type { Question, StoredLine } from "../../../src/tools/cli/access/audit/search.ts";
+import type { AuditQuery, StoredLine } from "../../../src/tools/cli/access/audit/search.ts";
 
 const LINE = { time: "", member: "m", operation: "Txn", revision: 8 };
 const commandOf = (key: string, ...lines: Partial<StoredLine>[]) =>
   recoverAdvice(
     lines.map((line) => ({ ...LINE, ...line })),
-    { key, isPrefix: true } as Question,
+    { key, isPrefix: true } as AuditQuery,
   )[1];
 
 test.each([
@@ -34,7 +34,7 @@ test("the command is for the latest deletion of the keys in question", () => {
 
 test("a search for one key gives the command for its whole deletion, and says how far that reaches", () => {
   const adviceFor = (...deleted: string[]) =>
-    recoverAdvice([{ ...LINE, deleted }], { key: "/config/db", isPrefix: false } as Question).join("\n");
+    recoverAdvice([{ ...LINE, deleted }], { key: "/config/db", isPrefix: false } as AuditQuery).join("\n");
   expect(adviceFor("/config/db", "/config/theme", "/config/zone")).toMatch(/--prefix=\/config\/ .*deleted 3 keys/s);
   expect(adviceFor("/config/db", "other")).toMatch(/--prefix='' .*every later deletion/s);
 });

@@ -38,7 +38,7 @@ describeConsole("a console with --archive", (stage) => {
     await page.getByLabel("Time to go back to").fill(time.toISOString());
     await picture(page, "archive");
     await click(page, "Undo since then…");
-    await shows(dialog, "1 to restore, 1 to set back, 1 to delete");
+    await shows(dialog, "1 to restore, 1 to roll back, 1 to delete");
     await axe(page);
     await picture(page, "archive-undo");
     await click(dialog, "Undo for 3 keys");

@@ -259,7 +259,7 @@ describeConsole("one key", (stage) => {
 
     await click(changes, `Undo revision ${revision}`);
     await dialog.getByLabel("This and all later changes").check();
-    await shows(dialog, "1 to set back, 1 to delete, 1 lease ended");
+    await shows(dialog, "1 to roll back, 1 to delete, 1 lease ended");
     await dialog.getByLabel("Also restore 1 key whose lease has ended").check();
     await click(dialog, "Undo for 3 keys");
     await shows(changes, "The undo has written 3 keys in 1 transaction.");

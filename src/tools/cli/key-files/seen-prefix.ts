@@ -21,7 +21,7 @@ export type GuardedOutcome =
   /** Nothing is written, because another client has added, changed or deleted these keys. */
   | { readonly kind: "changed"; readonly keys: readonly string[] };
 
-interface Question {
+interface ImportQuery {
   readonly connection: Connection;
   readonly range: WireRange;
   readonly file: ImportFile;
@@ -30,18 +30,18 @@ interface Question {
 }
 
 export class SeenPrefix {
-  readonly #question: Question;
+  readonly #question: ImportQuery;
   readonly revision: number;
   readonly keys: ReadonlyMap<string, Present>;
 
-  private constructor(question: Question, revision: number, keys: ReadonlyMap<string, Present>) {
+  private constructor(question: ImportQuery, revision: number, keys: ReadonlyMap<string, Present>) {
     this.#question = question;
     this.revision = revision;
     this.keys = keys;
   }
 
   /** Reads all keys at the latest revision. With `keysOnly`, the result says nothing about their values. */
-  static async read(question: Question, keysOnly = false): Promise<SeenPrefix> {
+  static async read(question: ImportQuery, keysOnly = false): Promise<SeenPrefix> {
     const { connection, range, file, signal } = question;
     const wanted = new Map(keysOnly ? [] : file.entries.map(({ key, value }) => [key, value]));
     const revision = await latestRevision(connection, [range], { signal });

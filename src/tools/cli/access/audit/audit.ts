@@ -6,11 +6,11 @@ import { wantsJson } from "../../shared-flags.ts";
 import { columnLines } from "../../terminal/columns.ts";
 import { parseTime } from "../../terminal/parse-time.ts";
 import { recoverAdvice } from "./recover-advice.ts";
-import { type Findings, isAskedKey, type Question, type StoredLine, search } from "./search.ts";
+import { type AuditQuery, type Findings, isAskedKey, type StoredLine, search } from "./search.ts";
 
 const SHOWN_KEYS = 3;
 
-function questionOf(flags: Flags): Question {
+function questionOf(flags: Flags): AuditQuery {
   const { key, prefix, client, since } = Object.fromEntries(flags.given);
   const [onlyDeleted, onlyDenied] = [flags.bool("deleted"), flags.bool("denied")];
   const limit = wholeNumber("limit", flags.text("limit"));
@@ -60,7 +60,7 @@ const textOf = (lines: readonly string[]): string =>
 
 const HEAD = ["TIME", "USER", "ADDRESS", "MEMBER", "OPERATION", "OUTCOME", "REVISION", "WHAT"];
 
-function cellsOf(line: StoredLine, question: Question): string[] {
+function cellsOf(line: StoredLine, question: AuditQuery): string[] {
   const { time, user, address, via, member, operation, outcome = "", revision = "-", lease, error } = line;
   const listed = (verb: string, keys: readonly string[] = [], more?: StoredLine["morePut"]): string => {
     const asked = keys.filter((key) => isAskedKey(key, question));

@@ -1,11 +1,11 @@
 import { keyOfText, keyText } from "../../../../api/key-text.ts";
-import { isAskedKey, mayHaveAskedKey, type Question, type StoredLine } from "./search.ts";
+import { type AuditQuery, isAskedKey, mayHaveAskedKey, type StoredLine } from "./search.ts";
 
 /**
  * Returns lines with the command that undoes the latest deletion of the keys in question, if there is one. The command covers all
  * keys of that deletion, also those that the user has not asked for.
  */
-export function recoverAdvice(lines: readonly StoredLine[], question: Question): string[] {
+export function recoverAdvice(lines: readonly StoredLine[], question: AuditQuery): string[] {
   for (const { deleted = [], moreDeleted, revision = 0, operation } of lines.toReversed()) {
     const isAsked = deleted.some((key) => isAskedKey(key, question)) || mayHaveAskedKey(moreDeleted, question);
     if (!isAsked || revision < 2) continue;

@@ -28,7 +28,7 @@ const storedLine = v.object({
 });
 export type StoredLine = v.InferOutput<typeof storedLine>;
 
-export interface Question {
+export interface AuditQuery {
   /** With one character per byte. The empty prefix also matches lines without keys. */
   readonly key: string;
   readonly isPrefix: boolean;
@@ -51,7 +51,7 @@ export interface Findings {
 }
 
 /** Also reads the rotated files of each path. Rejects if a file cannot be read. */
-export async function search(paths: readonly string[], question: Question): Promise<Findings> {
+export async function search(paths: readonly string[], question: AuditQuery): Promise<Findings> {
   /** The lines of several members about one deletion or membership change have the same key. */
   let found = new Map<unknown, StoredLine>();
   let [hasEarlier, dropped, unreadable] = [false, 0, 0];
@@ -117,7 +117,7 @@ async function eachLine(path: string, visit: (line: string) => void): Promise<vo
 }
 
 /** Most lines of a gigabyte need not be parsed. */
-function quickFilter({ key, onlyDeleted, onlyDenied }: Question): (json: string) => boolean {
+function quickFilter({ key, onlyDeleted, onlyDenied }: AuditQuery): (json: string) => boolean {
   const [start = ""] = /^[ !#-[\]-~]*/.exec(keyText(key)) ?? [];
   const needed = onlyDeleted ? '"deleted"' : onlyDenied ? '"denied"' : "";
   return (json) =>
@@ -135,16 +135,16 @@ function parsed(json: string): StoredLine | undefined {
   }
 }
 
-export const isAskedKey = (text: string, { key, isPrefix }: Question): boolean =>
+export const isAskedKey = (text: string, { key, isPrefix }: AuditQuery): boolean =>
   isPrefix ? keyOfText(text).startsWith(key) : keyOfText(text) === key;
 
-const beginsInTime = (first: string, question: Question): boolean =>
+const beginsInTime = (first: string, question: AuditQuery): boolean =>
   keyOfText(first) <= question.key || isAskedKey(first, question);
 
-export const mayHaveAskedKey = (keys: StoredLine["morePut"], question: Question): boolean =>
+export const mayHaveAskedKey = (keys: StoredLine["morePut"], question: AuditQuery): boolean =>
   keys !== undefined && beginsInTime(keys.first, question) && question.key <= keyOfText(keys.last);
 
-function matches(line: StoredLine, question: Question): boolean {
+function matches(line: StoredLine, question: AuditQuery): boolean {
   const { key, onlyDeleted, onlyDenied, client } = question;
   const { user, address = "" } = line;
   if ((onlyDenied && line.outcome !== "denied") || (onlyDeleted && line.deleted === undefined)) return false;

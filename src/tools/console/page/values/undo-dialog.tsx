@@ -10,7 +10,7 @@ import { UserText } from "../user-text.tsx";
 
 const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
   restore: ["to restore", "ok"],
-  revert: ["to set back", "notice"],
+  revert: ["to roll back", "notice"],
   remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
   held: ["held by another lease", "warning"],
