@@ -12,14 +12,7 @@ export function configOf(options: MemberFlags): Config {
   const words = Object.entries(options).flatMap(([option, value]: [string, unknown]) =>
     value === undefined ? [] : [`--${flagOfOption(option)}=${textOf(flagOfOption(option), value)}`],
   );
-  let parsed: ReturnType<typeof parseConfig>;
-  try {
-    parsed = parseConfig(words, {}, refuseFile, undefined, availableBytes(options));
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    // On a command line, the usage follows after an empty line.
-    throw new ConfigError(error.message.split("\n\n", 1)[0] ?? "", error.exitCode);
-  }
+  const parsed = parseConfig(words, {}, refuseFile, undefined, availableBytes(options));
   if (parsed.kind !== "run") throw new ConfigError(`a member within a program has no --${parsed.kind}`);
   return parsed.config;
 }

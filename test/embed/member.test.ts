@@ -53,7 +53,7 @@ describe("the options of a member", () => {
       [{ initialCluster: "a" }, ["--initial-cluster=a"]],
       [{ dataDirectory: "x" }, ["--data-directory=x"]],
     ] as const) {
-      const [expected] = messageOf(() => parseConfig(flags, {}, noFile)).split("\n\n");
+      const expected = messageOf(() => parseConfig(flags, {}, noFile));
       expect(messageOf(() => configOf(options as MemberOptions))).toBe(expected);
     }
     expect(messageOf(() => configOf({ logFormat: "json" } as MemberOptions))).toContain("a logger");

@@ -220,7 +220,7 @@ describe("Go's rules for flags", () => {
     expect(refused(["--", "--name=n"]).message).toBe("'--name=n' is not a valid flag");
     expect(config(["--name", "--data-dir=/x", "--"])).toMatchObject({ name: "--data-dir=/x" });
     for (const word of ["---x", "--=x", "-=x"]) {
-      expect(refused([word]).message).toMatch(new RegExp(`^bad flag syntax: ${word}\n`));
+      expect(refused([word]).message).toBe(`bad flag syntax: ${word}`);
       expect(refused([word]).exitCode).toBe(2);
     }
   });

@@ -46,6 +46,6 @@ test("adopt --back refuses an invalid --max-learners without a change", async ()
   const before = await readdir(join(dataDir, "member"));
   const { code, err } = await typed(["adopt", "--back", dataDir, "--max-learners=many"]);
   expect(code).toBe(2);
-  expect(err).toContain("--max-learners");
+  expect(err).toContain('invalid value "many" for flag -max-learners');
   expect(await readdir(join(dataDir, "member"))).toEqual(before);
 });
