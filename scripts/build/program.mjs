@@ -7,7 +7,7 @@ import { basename, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { licensesOf, markAsCommonJs, packages, packagesOf, shared } from "./bundler.mjs";
+import { licensesOf, markAsCommonJs, packages, packagesOf, shared, stamped } from "./bundler.mjs";
 import { threads } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -26,7 +26,9 @@ export async function bundleThreads(folder) {
   const sources = {};
   const inputs = [];
   for (const [name, module] of Object.entries(threads)) {
-    const thread = await bundleOf(module, { minifyWhitespace: true, mainFields: ["module", "main"] });
+    // As an entry point, a module that exports types would assign to `module.exports`. A thread is no module.
+    const stdin = { contents: `import "./${module}.ts";`, resolveDir: root };
+    const thread = await bundleOf(undefined, { stdin, minifyWhitespace: true, mainFields: ["module", "main"] });
     writeFileSync(join(folder, `${name}.js`), thread.text);
     sources[name] = gzipSync(thread.text).toString("base64");
     inputs.push(...thread.inputs);
@@ -35,11 +37,14 @@ export async function bundleThreads(folder) {
 }
 
 export async function bundleProgram(folder, { inputs, define }) {
-  const serve = await bundleOf("src/serve", asFunction, { ...define, BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE" });
+  const serve = await bundleOf("src/server/serve", asFunction, {
+    ...define,
+    BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE",
+  });
   const local = new Set();
   const main = await bundleOf("src/main", {
     ...asFunction,
-    external: ["./serve.js", "./local.js"],
+    external: ["./local.js"],
     plugins: [leaveOut(local)],
   });
   const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
@@ -51,7 +56,7 @@ export async function bundleProgram(folder, { inputs, define }) {
     "local.js": await bundleOf(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
     "console.js": await bundleConsole(),
-    "engine-flags.js": await bundleOf("src/config/print-engine-flags"),
+    "engine-flags.js": await bundleOf("src/server/config/print-engine-flags"),
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, { text }] of Object.entries(files)) writeFileSync(join(folder, name), text);
@@ -61,11 +66,11 @@ export async function bundleProgram(folder, { inputs, define }) {
   markAsCommonJs(folder);
 }
 
-/** `quorate console` with its page, and `quorate doctor`. It is made from the source, so that it can be made alone. */
-export async function bundleConsole() {
+/** `quorate console` with its page, and `quorate doctor`. */
+async function bundleConsole() {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: { page: "src/console/page/main.tsx" },
+    entryPoints: { page: "src/tools/console/page/main.tsx" },
     outdir: "page",
     bundle: true,
     minify: true,
@@ -79,8 +84,7 @@ export async function bundleConsole() {
     `/${basename(path)}`,
     gzipSync(contents, { level: 9 }).toString("base64"),
   ]);
-  const options = { ...asFunction, entryPoints: ["src/console/program.ts"] };
-  const { text, inputs } = await bundleOf(undefined, options, {
+  const { text, inputs } = await bundleOf("src/tools/console/program", asFunction, {
     CONSOLE_PAGE: JSON.stringify(Object.fromEntries(page)),
   });
   return { text, inputs: [...inputs, ...Object.keys(metafile.inputs)] };
@@ -89,12 +93,12 @@ export async function bundleConsole() {
 async function bundleOf(module, options = {}, define = {}) {
   const { outputFiles, metafile } = await build({
     ...shared,
-    entryPoints: module === undefined ? [] : [join("dist", `${module}.js`)],
+    entryPoints: module === undefined ? [] : [`./${module}.ts`],
     ...options,
     absWorkingDir: root,
     bundle: true,
     format: "cjs",
-    define: { "import.meta.url": "moduleUrl", ...define },
+    define: { "import.meta.url": "moduleUrl", ...stamped(), ...define },
     // The program shares msgpackr with no other code, and esbuild can drop the unused parts of the main entry.
     alias: { "msgpackr/index-no-eval": "msgpackr" },
     supported: { "dynamic-import": false },
@@ -108,26 +112,22 @@ async function bundleOf(module, options = {}, define = {}) {
 }
 
 /**
- * Keeps main.js small, because each command reads all of it. What main.ts and the tables of commands load on demand goes to
- * local.js, except for the commands for clusters and console.js. That is all that works with the data and settings of a member.
+ * Keeps main.js small, because each command reads all of it. What main.ts and the files declarations.ts load on demand goes to
+ * local.js, except for serve.js and console.js. So does the code of the server that any command loads on demand.
  * A module that is in both bundles exists twice, so they must share no state and no classes.
  */
 function leaveOut(modules) {
   const nameOf = (path) => relative(root, path).replaceAll(sep, "/");
-  const tables = [
-    "dist/src/main.js",
-    "dist/src/cli/subcommands.js",
-    "dist/src/cli/etcdctl/commands.js",
-    "dist/src/cli/etcdctl/local-commands.js",
-  ];
   return {
     name: "leave-out",
     setup(bundler) {
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, kind, resolveDir }) => {
-        if (kind !== "dynamic-import" || !tables.includes(nameOf(importer)) || path === "./serve.js") return undefined;
+        if (kind !== "dynamic-import") return undefined;
         const module = nameOf(join(resolveDir, path));
-        if (module.startsWith("dist/src/cli/etcdctl/")) return undefined;
-        if (module === "dist/src/console/program.js") return { path: "./console.js", external: true };
+        const isListed = /^src\/main\.ts$|\/declarations\.ts$/.test(nameOf(importer));
+        if (!isListed && !module.startsWith("src/server/")) return undefined;
+        if (module === "src/server/serve.ts") return { path: "./serve.js", external: true };
+        if (module === "src/tools/console/program.ts") return { path: "./console.js", external: true };
         modules.add(module);
         return { path: module, namespace: "local" };
       });
@@ -148,7 +148,7 @@ const levelBinding = {
   name: "level-binding",
   setup(bundler) {
     bundler.onLoad({ filter: /classic-level[\\/]binding\.js$/ }, () => ({
-      contents: 'module.exports = require("./dist/storage/native-module.js").nativeModule("classic-level/binding.js");',
+      contents: 'module.exports = require("./storage/native-module.ts").nativeModule("classic-level/binding.js");',
       resolveDir: root,
     }));
   },
@@ -157,8 +157,9 @@ const levelBinding = {
 /** Fills in the table for src/platform/logging/bundled-modules.ts, from the comment that esbuild puts above each module. */
 function withModules(bundle) {
   const modules = bundle.split("\n").flatMap((text, index) => {
-    const file = /^\/\/ dist\/(.+\.js)$/.exec(text)?.[1];
-    return file === undefined ? [] : [{ file, line: index + 1 }];
+    const file = /^\/\/ ((?:proto|raft|storage|src)\/.+)\.ts$/.exec(text)?.[1];
+    // The lines are those of the JavaScript, which has no types and few comments.
+    return file === undefined ? [] : [{ file: `${file}.js`, line: index + 1 }];
   });
   return bundle
     .replace("typeof MODULES_OF_THIS_BUNDLE", '"object"')

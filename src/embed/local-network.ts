@@ -1,8 +1,10 @@
 import { encode } from "../../proto/codec.ts";
 import * as raftpb from "../../proto/generated/raftpb.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
-import { decodeMessage, isForwarded, toWire } from "../peer/message-codec.ts";
-import { releaseFile } from "../peer/snapshot-upload.ts";
+import type { Env } from "../platform/env.ts";
+import { microtask } from "../platform/microtask.ts";
+import { decodeMessage, isForwarded, toWire } from "../server/peer/message-codec.ts";
+import { releaseFile } from "../server/peer/snapshot-upload.ts";
 import {
   type OutgoingSnapshot,
   type PeerAddress,
@@ -12,13 +14,11 @@ import {
   type PeerRequest,
   type PeerResponse,
   type PeerTransport,
-} from "../peer/transport.ts";
-import type { Env } from "../platform/env.ts";
-import { microtask } from "../platform/microtask.ts";
+} from "../server/peer/transport.ts";
 
 const POLL_MS = 1;
 
-/** Connects the members of a test cluster, which are in one process. Needs no ports. A member can be cut off. */
+/** Connects the members of a test cluster, which are in one process. Needs no ports. A member can be partitioned. */
 export class LocalNetwork {
   readonly #env: Env;
   /** By the first URL of the member. */
@@ -45,7 +45,7 @@ export class LocalNetwork {
     return url !== undefined && !this.#awaited.has(url);
   }
 
-  /** Cuts the member at this URL off from the others. Messages in both directions are lost. */
+  /** Partitions the member at this URL from the others. Messages in both directions are lost. */
   isolate(url: string): void {
     this.#isolated.add(url);
   }

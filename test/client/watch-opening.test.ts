@@ -2,10 +2,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { RangeResponse, ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
-import { noRoom } from "../../src/api/response-room.ts";
+import { overBudget } from "../../src/api/response-budget.ts";
 import { stream, unary } from "../../src/api/rpc.ts";
-import { CommandChannel } from "../../src/cli/etcdctl/channel/command-channel.ts";
-import { WatchStream } from "../../src/cli/etcdctl/watch-stream.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { Endpoint } from "../../src/client/endpoint.ts";
 import { Endpoints } from "../../src/client/endpoints.ts";
@@ -15,7 +13,9 @@ import { KeyPrefix } from "../../src/client/key-prefix.ts";
 import { Login } from "../../src/client/login.ts";
 import { bytes } from "../../src/client/value-codec.ts";
 import { WaitQueue } from "../../src/client/wait-queue.ts";
-import { openPort } from "../client-port/rpc/harness.ts";
+import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
+import { WatchStream } from "../../src/tools/cli/keys/watch-stream.ts";
+import { openPort } from "../server/client-port/rpc/harness.ts";
 import { scriptedMember } from "./scripted-member.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -26,7 +26,7 @@ async function serve({ maxConcurrentStreams = 1_000, busyReads = 0 } = {}) {
   const member = { revision: 5, busyReads, afterRead: ignore };
   const header = () => ResponseHeader.create({ clusterId: 1n, revision: member.revision });
   const range = unary(rpcs.KVRange, async () => {
-    if (member.busyReads-- > 0) throw noRoom;
+    if (member.busyReads-- > 0) throw overBudget;
     const response = RangeResponse.create({ header: header() });
     member.afterRead();
     return response;

@@ -1,23 +1,23 @@
 import type { AnyHandler } from "../../src/api/rpc.ts";
-import type { Archive } from "../../src/archive/archive.ts";
-import { type Config, requestTimeoutMs } from "../../src/config/config.ts";
-import { sharedSettings } from "../../src/config/shared-settings.ts";
-import type { MemberData } from "../../src/datadir/start/member-data.ts";
-import { minLeaseTtlSeconds } from "../../src/datadir/start/restored-machine.ts";
-import type { Member } from "../../src/member/member.ts";
-import type { Server } from "../../src/member/server.ts";
 import type { Env } from "../../src/platform/env.ts";
 import type { Logger } from "../../src/platform/logging/log.ts";
 import { Observer as Measurements } from "../../src/platform/metrics/observer.ts";
 import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
+import type { Archive } from "../../src/server/archive/archive.ts";
+import { type Config, requestTimeoutMs } from "../../src/server/config/config.ts";
+import { sharedSettings } from "../../src/server/config/shared-settings.ts";
+import type { MemberData } from "../../src/server/datadir/start/member-data.ts";
+import { minLeaseTtlSeconds } from "../../src/server/datadir/start/restored-machine.ts";
+import type { Member } from "../../src/server/member/member.ts";
+import type { Server } from "../../src/server/member/server.ts";
 import type { WalBatch } from "../../storage/wal/wal.ts";
-import { fakePasswords } from "../member/auth/fake-passwords.ts";
+import { fakePasswords } from "../server/member/auth/fake-passwords.ts";
 import type { Counter } from "./collections.ts";
 import { DiskDelays } from "./disk-delays.ts";
 import type { Machine } from "./machine.ts";
 import { lookAt, type Observer, observeMachine, observeWal, tellMembers } from "./probes.ts";
 import type { MemberLife } from "./program.ts";
-import { drawReplayRoom } from "./sim-archive.ts";
+import { drawReplayBudget } from "./sim-archive.ts";
 import { driveDisk, tear } from "./sim-disk.ts";
 import { createSimEnv } from "./sim-env.ts";
 import { turnWorkOf } from "./sim-limits.ts";
@@ -217,7 +217,7 @@ export class Life implements Owner {
         // Released versions have no default.
         sharedSettings: () => sharedSettings(config),
         archive: this.#deps.archiveOf(this),
-        replayRoom: drawReplayRoom(machine.random.split(this.name)),
+        replayBudget: drawReplayBudget(machine.random.split(this.name)),
         observer: new Measurements(),
         openBackend: (path, onFailure, isForRepair) => this.#stores.open(path, onFailure, isForRepair),
         freeBytes: async () => (machine.diskState.full || machine.diskState.fullForStore ? 0 : 2 ** 30),

@@ -1,6 +1,6 @@
-import { ConfigError } from "../../src/config/flag-values.ts";
-import { isDamage } from "../../src/datadir/repair/damaged-data.ts";
-import type { MemberData } from "../../src/datadir/start/member-data.ts";
+import { ConfigError } from "../../src/server/config/flag-values.ts";
+import { isDamage } from "../../src/server/datadir/repair/damaged-data.ts";
+import type { MemberData } from "../../src/server/datadir/start/member-data.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Faults } from "./faults/faults.ts";
 import type { Machine } from "./machine.ts";
@@ -157,7 +157,7 @@ export class Supervisor {
       return;
     }
     // The members that it was told are outdated, or none responded. It gets a new list and tries again.
-    if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isFounder) {
+    if (error instanceof Error && error.name === ConfigError.name && !machine.hasJoined && !machine.isInitialMember) {
       counts.add("joined in vain");
       return;
     }
@@ -232,7 +232,8 @@ export class Supervisor {
         return;
       case "lost": {
         // It asked the first member that responded, which may not know it, or no member knows it any more.
-        if (!machine.isFounder || !cluster.roster.isMember(machine.number)) throw new Retired("a lost disk comes back");
+        if (!machine.isInitialMember || !cluster.roster.isMember(machine.number))
+          throw new Retired("a lost disk comes back");
         const { lives, faultChanges } = this.#witnesses.get(life) ?? { lives: [], faultChanges: 0 };
         // A fault in between may have delayed the response.
         const witnesses = faultChanges === this.#faults.changes ? lives : [];

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WatchCreateRequest, WatchRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { DATA_LOST } from "../../../src/api/data-lost.ts";
-import { type Copy, lastCopies } from "../../../src/cli/etcdctl/last-copy.ts";
-import { finds, setFlags, start } from "../../doctor/visit.ts";
+import { type Copy, lastCopies } from "../../../src/tools/cli/backup/last-copy.ts";
 import { type Cluster, createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { patient, run } from "../../support/etcdctl.ts";
+import { finds, setFlags, start } from "../../tools/doctor/visit.ts";
 
 const LOGGED = "the data directory was deleted, moved or replaced";
 const remove = (path: string) => rm(path, { recursive: true, maxRetries: 20 });
@@ -91,7 +91,7 @@ test("a cluster continues without such a leader, and does not count such a follo
   expect(await readdir(saved)).toHaveLength(2);
 });
 
-test("the last copy is saved although the other members have founded a new cluster", async (context) => {
+test("the last copy is saved although the other members have bootstrapped a new cluster", async (context) => {
   const cluster = await start(context, await createCluster(3));
   const last = cluster.member(2);
   const others = cluster.others(last);
@@ -100,24 +100,24 @@ test("the last copy is saved although the other members have founded a new clust
   await Promise.all(cluster.members.map(({ dataDir }) => remove(dataDir)));
   await last.logged(LOGGED);
   await cluster.start(others);
-  // The new history gets the higher revision and index.
+  // The new timeline gets the higher revision and index.
   for (let i = 0; i < 10; i++) await cluster.client(cluster.member(0)).put(`new${i}`, "1");
   expect(await finds("data-directory-lost", cluster.endpoints)).toMatchObject({
     severity: "critical",
     command: expect.stringContaining(" backup "),
   });
   const saved = join(cluster.directory, "saved");
-  expect(await command(cluster, "backup", saved)).toMatch(/: 1 key\n.*another history/);
+  expect(await command(cluster, "backup", saved)).toMatch(/: 1 key\n.*another timeline/);
 
   await remove(cluster.member(0).dataDir);
   await context.expect.poll(() => statusOf(cluster.member(0), "/readyz"), { timeout: 30_000 }).toBe(503);
   expect(await run(quorate, ["backup", saved, `--endpoints=${cluster.endpoints}`])).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("different histories"),
+    stderr: expect.stringContaining("different timelines"),
   });
 });
 
-test("all copies of the history are tried, and an older one names those that are ahead", () => {
+test("all copies of the timeline are tried, and an older one names those that are ahead", () => {
   const members = ["a", "b", "c", "d"].map((name, i) => ({ ID: BigInt(i), name }));
   const copies = members.map(({ ID, name }, i) => ({
     address: name,

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { readPulse } from "../../../src/archive/pulse.ts";
-import { ThreadedArchive } from "../../../src/archive/thread/threaded-archive.ts";
-import { parseArchiveUrl } from "../../../src/config/archive.ts";
+import { readHeartbeat } from "../../../src/server/archive/heartbeat.ts";
+import { ThreadedArchive } from "../../../src/server/archive/thread/threaded-archive.ts";
+import { parseArchiveUrl } from "../../../src/server/config/archive.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -14,7 +14,7 @@ import { hashKv, restoreMvcc } from "../../../storage/mvcc-walk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { digestOf } from "../../../storage/wal/wal-digest.ts";
 import { lookAtWal } from "../../../storage/wal/wal-look.ts";
-import { archived } from "../../archive/disaster.ts";
+import { archived } from "../../server/archive/disaster.ts";
 import { noise } from "../../storage/store-fixtures.ts";
 import { quorate, root } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
@@ -189,5 +189,5 @@ test("the archive's heartbeat of 34bf4af3 says how long a cluster may be quiet",
   const archive = new ThreadedArchive({ place, recipients: [], identities: [] });
   onTestFinished(() => archive.close());
   await released.writePulse(archive, { random: () => 1 }, 13_000);
-  expect(await readPulse(archive)).toMatchObject({ quietMs: 13_000 });
+  expect(await readHeartbeat(archive)).toMatchObject({ quietMs: 13_000 });
 });

@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STALLS } from "../../../src/member/cluster/resignation.ts";
-import { ECHO, LINKS } from "../../../src/member/service/service-questions.ts";
-import { FOUNDERS, type Host, type Hosts, play } from "../../member/lifecycle/history/branch-scene.ts";
+import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { ECHO, LINKS } from "../../../src/server/member/service/service-questions.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
 import type { LinkLimits } from "../narrow-link.ts";
@@ -15,7 +15,7 @@ const termOf = (hosts: readonly Host[]): number => Math.max(...hosts.map(({ serv
 
 /** The script gets the leader first. */
 function inCluster(script: (hosts: Hosts, stage: Stage) => Promise<void>, missingRoutes: readonly string[] = []) {
-  return play([FOUNDERS], async (all, stage) => {
+  return play([INITIAL_MEMBERS], async (all, stage) => {
     for (const route of missingRoutes) intercept(stage, route, () => ({ status: 404, body: "" }));
     const hosts = await startAll(all);
     await stage.sleep(3_000);
@@ -49,7 +49,7 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
       for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
       await stage.sleep(1_000);
     }
-    for (const { server } of others) expect(server.service.hindrance).toBeUndefined();
+    for (const { server } of others) expect(server.service.notServingReason).toBeUndefined();
     expect(termOf(others)).toBe(term + 1);
   }),
 );
@@ -140,7 +140,7 @@ test("the last running member keeps its clients", () =>
     leader.kill();
     follower.kill();
     await stage.sleep(15_000);
-    expect(last.server.service.hindrance?.cause).toBe("no leader");
+    expect(last.server.service.notServingReason?.cause).toBe("no leader");
     expect(onRefusal).not.toHaveBeenCalled();
   }));
 
