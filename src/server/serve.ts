@@ -13,6 +13,7 @@ import { readIdentities } from "./config/archive.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { flagOf } from "./config/flags.ts";
+import type { PeerOptions } from "./config/peer-options.ts";
 import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
 import { isRestorable } from "./datadir/repair/damaged-data.ts";
 import type { Host } from "./member/lifecycle/host.ts";
@@ -74,14 +75,6 @@ export async function healOnce(words: readonly string[]): Promise<void> {
   };
   const opening = openAsOwner(config, logFilesOf(config.log), () => openLog(config.log));
   await runWithLog(opening, run, "failed to heal the member");
-}
-
-interface PeerOptions {
-  readonly isLossConfirmed: boolean;
-  readonly keepsRevision: boolean;
-  readonly overridesLife?: boolean;
-  readonly skipsArchived?: boolean;
-  readonly voters: string[] | undefined;
 }
 
 /** Runs a command that talks to the peer ports. `flags` are those of any member, and `options` are those of the command itself. */

@@ -1,5 +1,6 @@
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
+import type { PeerOptions } from "../../server/config/peer-options.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
 export interface Terminal {
@@ -26,5 +27,12 @@ export interface Stores {
 
 export interface SubcommandDeps extends Terminal, Stores {}
 
-/** The commands that have the flags and the code of a member. */
-export type MemberCode = Pick<typeof import("../../server/serve.ts"), "healOnce" | "commandPeers">;
+/** The functions of serve.ts for the commands that have the flags and the code of a member. */
+export interface MemberCode {
+  readonly healOnce: (flags: readonly string[]) => Promise<void>;
+  readonly commandPeers: (
+    command: "force-new-cluster" | "set-voters",
+    flags: readonly string[],
+    options: PeerOptions,
+  ) => Promise<void>;
+}

@@ -1,0 +1,8 @@
+/** What `quorate force-new-cluster` and `quorate set-voters` take beside the flags of a member. */
+export interface PeerOptions {
+  readonly isLossConfirmed: boolean;
+  readonly keepsRevision: boolean;
+  readonly overridesLife?: boolean;
+  readonly skipsArchived?: boolean;
+  readonly voters: string[] | undefined;
+}
