@@ -3,7 +3,7 @@ import { open, readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { hexId } from "../../api/ids.ts";
-import { clusterOfBackup } from "../cli/backup/backup.ts";
+import { clusterOfBackup } from "../cli/backup/backup-name.ts";
 import { messageOf } from "../cli/failure.ts";
 import { HOUR_MS } from "./wording.ts";
 

@@ -11,15 +11,10 @@ import { isExplained } from "../connection/own-certificate.ts";
 import type { Session } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, messageOf, requestMessage } from "../failure.ts";
 import { flag } from "../flags.ts";
+import { BACKUP_NAME, clusterOfBackup } from "./backup-name.ts";
 import { checkedKeyCount } from "./declarations.ts";
 import { compareCopies, hasLostData, lastCopies } from "./last-copy.ts";
 import { saveSnapshot } from "./snapshots.ts";
-
-/** The names sort by time. */
-const NAME = /^backup-\d{8}T\d{6}Z-([0-9a-f]+)-rev(\d+)\.db$/;
-
-/** Returns the id of the cluster if this command has named the file. */
-export const clusterOfBackup = (name: string): string | undefined => NAME.exec(name)?.[1];
 
 const NOT_SAVED = "no backup was saved, and none deleted";
 const ADVICE =
@@ -165,7 +160,7 @@ async function prune(directory: string, saved: string, source: Source, keep: num
     .reverse();
   for (const name of others.slice(keep - 1)) {
     const path = join(directory, name);
-    if (Number(NAME.exec(name)?.[2]) > source.revision) {
+    if (Number(BACKUP_NAME.exec(name)?.[2]) > source.revision) {
       deps.err(`Kept ${path}: it has a higher revision than the cluster. Delete it if nobody needs it.\n`);
     } else {
       await rm(path, { force: true });
