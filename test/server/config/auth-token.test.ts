@@ -32,8 +32,8 @@ describe("--auth-token", () => {
     ["jwt,sign-method=RS256,priv-key", "'priv-key' is not NAME=VALUE"],
     ["jwt,sign-method=RS256,priv-key=a=b", "'priv-key=a=b' is not NAME=VALUE"],
     ["jwt,sign-method=RS256,sign-method=RS256", "sign-method is there twice"],
-    ["jwt,sign-method=RS256,ttl=5", "ttl"],
-    ["jwt,sign-method=RS256,ttl=-5m", "ttl"],
+    ["jwt,sign-method=RS256,ttl=5", "not a duration"],
+    ["jwt,sign-method=RS256,ttl=-5m", "not a duration"],
     ["jwt,sign-method=RS256,ttl=0s", "ttl must be at least 1s"],
   ])("refuses %j", (text, why) => {
     expect(() => parseAuthToken(text)).toThrow(why);
