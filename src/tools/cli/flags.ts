@@ -114,14 +114,18 @@ export interface ParsedWords {
 /** A member also takes `-help`. */
 export const isHelpFlag = (word: string): boolean => /^--?h(elp)?$/.test(word);
 
-/**
- * Returns undefined if the words ask for help. With `keepsOthers`, all words except the known flags become arguments, for
- * another parser. Throws UsageError.
- */
+interface Syntax {
+  /** All words except the known flags become arguments, for another parser. */
+  readonly keepsOthers?: boolean;
+  /** A value that begins with "-" needs "=". So `--dir $EMPTY --systemd` is an error, whereas etcdctl would run it. */
+  readonly isStrict?: boolean;
+}
+
+/** Returns undefined if the words ask for help. Throws UsageError. */
 export function parseFlags(
   known: readonly Flag[],
   words: readonly string[],
-  keepsOthers = false,
+  { keepsOthers = false, isStrict = false }: Syntax = {},
 ): ParsedWords | undefined {
   const flags = new Flags(known);
   const args: string[] = [];
@@ -142,10 +146,10 @@ export function parseFlags(
     for (const found of flagsIn(known, word)) {
       if (found.flag === "help") return undefined;
       const { flag, value } = found;
-      if (value === undefined && ++at >= words.length) {
+      const text = value ?? words[++at];
+      if (text === undefined || (isStrict && value === undefined && /^-./.test(text))) {
         throw new UsageError(`flag needs an argument: ${word.startsWith("--") ? word : `'${flag.short}' in ${word}`}`);
       }
-      const text = value ?? (words[at] as string);
       checkValue(flag, text);
       flags.set(flag.name, text);
     }
@@ -182,7 +186,8 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
 }
 
 function unknownFlag(message: string, written: string, known: readonly Flag[]): UsageError {
-  const spellings = [...known.map(({ name }) => `--${name}`), "--help"];
+  const names = known.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
+  const spellings = [...names, "help"].map((name) => `--${name}`);
   return new UsageError(message + spellingHint(written.split("=")[0] as string, spellings));
 }
 

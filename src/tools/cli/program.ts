@@ -6,7 +6,7 @@ import { type ClientDeps, type Entry, type LoadedCommand, loadCommand, type Prog
 import { adviceFor, CommandFailure, Exit, isRequestError, requestMessage, UsageError } from "./failure.ts";
 import { FLAGS_OF_GROUPS, type Found, findCommand, firstWordsOf } from "./find-command.ts";
 import { isHelpFlag, parseFlags } from "./flags.ts";
-import { flagsOf, isOnlyInQuorate } from "./shared-flags.ts";
+import { isOnlyInQuorate, parseFor } from "./shared-flags.ts";
 import { quotedText } from "./terminal/go-text.ts";
 
 /** Resolves with the exit code. */
@@ -22,6 +22,9 @@ const ONLY_IN_ETCDUTL: ReadonlyMap<string, string> = new Map([
   ["check", "Quorate has no v2 store. `quorate adopt --check DATA-DIR` finds v2 keys in the data of an etcd."],
   ["migrate", "Quorate's files are the same for all versions of etcd. To lower the version, use `etcdctl downgrade`."],
 ]);
+
+/** The nearest spelling would be a repair that replaces data. */
+const MISLEADING_NAMES: ReadonlyMap<string, string> = new Map([["health", "Did you mean 'endpoint health'?"]]);
 
 /** Returns undefined if the command line starts a member. `name` is the name under which this program was called. */
 export function subcommandOf(name: string, words: readonly string[]): Subcommand | undefined {
@@ -59,7 +62,7 @@ async function run(program: Program, words: readonly string[], deps: ClientDeps)
   try {
     if (command === undefined) return await listCommands(program, catalog, found, deps);
     if (!isOnlyInQuorate(command)) refuseOtherBytes(words);
-    const parsed = parseFlags(flagsOf(program, command), found.rest, command.takesMemberFlags);
+    const parsed = parseFor(program, command, found.rest);
     if (parsed !== undefined) return await command.run({ ...parsed, program, command, catalog, deps });
     deps.out((await import("./about/help.ts")).helpOf(program, command));
     return 0;
@@ -78,7 +81,7 @@ async function listCommands(program: Program, catalog: readonly Entry[], found: 
   const listed = catalog.filter(({ name }) => group === "" || name.startsWith(`${group} `));
   const names = group === "" ? firstWordsOf(listed) : listed.map(({ name }) => name);
   if (unknownName !== undefined) {
-    const replacement = program === "etcdutl" ? ONLY_IN_ETCDUTL.get(unknownName) : undefined;
+    const replacement = (program === "etcdutl" ? ONLY_IN_ETCDUTL : MISLEADING_NAMES).get(unknownName);
     const hint = replacement === undefined ? spellingHint(unknownName, names) : `\n${replacement}`;
     throw new UsageError(`unknown command "${unknownName}"${hint}`);
   }

@@ -1,7 +1,7 @@
 /** The flags that commands of several tasks share. */
 import type { Entry, LoadedCommand, Program } from "./command.ts";
 import { UsageError } from "./failure.ts";
-import { type Flag, type Flags, flag } from "./flags.ts";
+import { type Flag, type Flags, flag, type ParsedWords, parseFlags } from "./flags.ts";
 
 export const clusterFlag = flag("cluster", "all members of the cluster, instead of --endpoints");
 
@@ -86,3 +86,10 @@ export function flagsOf(program: Program, command: LoadedCommand): readonly Flag
   const inherited = program === "etcdutl" ? [...globalFlags, lockTimeoutFlag] : globalFlags;
   return [...own, ...inherited.filter(({ name }) => !own.some((flag) => flag.name === name))];
 }
+
+/** Returns undefined if the words ask for help. Throws UsageError. */
+export const parseFor = (program: Program, command: LoadedCommand, words: readonly string[]): ParsedWords | undefined =>
+  parseFlags(flagsOf(program, command), words, {
+    keepsOthers: command.takesMemberFlags === true,
+    isStrict: command.usageExitCode === 2,
+  });

@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { readCommandLine } from "../../../src/server/config/sources.ts";
 import { catalogOf } from "../../../src/tools/cli/catalog.ts";
 import { loadCommand } from "../../../src/tools/cli/command.ts";
-import { type ParsedWords, parseFlags } from "../../../src/tools/cli/flags.ts";
+import type { ParsedWords } from "../../../src/tools/cli/flags.ts";
 import { subcommandOf } from "../../../src/tools/cli/program.ts";
-import { flagsOf } from "../../../src/tools/cli/shared-flags.ts";
+import { parseFor } from "../../../src/tools/cli/shared-flags.ts";
 import { typed } from "./terminal.ts";
 
 const catalog = catalogOf("quorate");
@@ -72,7 +72,7 @@ describe.each(catalog)("$name", (entry) => {
     const count = (text: string): number => text.match(/\S+/g)?.length ?? 0;
     for (const example of examples) {
       const words = [...example.matchAll(/(["'])(.*?)\1|\S+/g)].map(([word, , quoted]) => quoted ?? word);
-      const parsed = parseFlags(flagsOf("quorate", command), words.slice(1 + path.length), command.takesMemberFlags);
+      const parsed = parseFor("quorate", command, words.slice(1 + path.length));
       const { args, beforeDashes: given = args.length } = parsed as ParsedWords;
       if (command.takesMemberFlags) {
         expect(readCommandLine(args).size).toBeGreaterThan(0);

@@ -29,6 +29,7 @@ describe("errors", () => {
     ["get a -prefix", "get", "unknown shorthand flag: 'p' in -prefix", "--prefix", 1],
     ["lease garnt 5", "lease", 'unknown command "lease garnt"', "lease grant", 1],
     ["inspect --jsno a", "inspect", "unknown flag: --jsno", "--json", 2],
+    ["archive verify a --histroy 1", "archive verify", "unknown flag: --histroy", "--history", 2],
     ["archive verfy a", "archive", 'unknown command "archive verfy"', "archive verify", 2],
     [
       "force-new-cluster --confirm-lsot",
@@ -44,6 +45,7 @@ describe("errors", () => {
 
   test("a misspelt command starts no member", async () => {
     expect(await typed(["stauts"])).toMatchObject({ code: 1, err: expect.stringContaining("Did you mean 'status'?") });
+    expect((await typed(["health"])).err).toContain("Did you mean 'endpoint health'?");
   });
 
   test("wrong flags and arguments have the exit codes of etcdctl", async () => {

@@ -6,9 +6,8 @@ import { catalogOf } from "../../../src/tools/cli/catalog.ts";
 import { loadCommand } from "../../../src/tools/cli/command.ts";
 import { Exit } from "../../../src/tools/cli/failure.ts";
 import { findCommand } from "../../../src/tools/cli/find-command.ts";
-import { parseFlags } from "../../../src/tools/cli/flags.ts";
 import { DOCTOR_EXIT_CODES } from "../../../src/tools/cli/monitor/declarations.ts";
-import { flagsOf } from "../../../src/tools/cli/shared-flags.ts";
+import { parseFor } from "../../../src/tools/cli/shared-flags.ts";
 import { typed } from "./terminal.ts";
 
 interface Released {
@@ -33,7 +32,7 @@ afterEach(() => vi.unstubAllEnvs());
 async function meaningOf(words: readonly string[]) {
   const { entry, rest } = await findCommand("quorate", catalogOf("quorate"), words);
   const command = entry && (await loadCommand(entry));
-  const parsed = command && parseFlags(flagsOf("quorate", command), rest, command.takesMemberFlags);
+  const parsed = command && parseFor("quorate", command, rest);
   return parsed && { name: command?.name, args: parsed.args, values: [...parsed.flags.given.values()] };
 }
 
@@ -87,7 +86,10 @@ test.each([
   ["archive verify file:///none --to-revision x", 2],
   ["audit none --limit 0", 2],
   ["audit none", 2],
+  ["audit none --key --deleted", 2],
   ["certs --days 0 a=b", 2],
+  ["certs --dir --systemd", 2],
+  ["adopt --check --back", 2],
   ["rebuild --data-dir none", 2],
   ["adopt --check none more", 2],
   ["lease", 0],
