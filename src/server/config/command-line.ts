@@ -4,7 +4,7 @@ import { decodeText } from "../../platform/text-encoding.ts";
 import { ETCD_API_VERSION, QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
 import { type Config, parseConfig } from "./config.ts";
 import { ConfigError } from "./flag-values.ts";
-import { configFileOf, readCommandLine } from "./sources.ts";
+import { CommandLineError, configFileOf, readCommandLine } from "./sources.ts";
 
 /**
  * Returns the configuration of this process's member. If the flags ask for help or the version, or are wrong, prints the
@@ -19,6 +19,7 @@ export function configOf(words: readonly string[], readFile: (path: string) => B
     if (!(error instanceof ConfigError)) throw error;
     process.stderr.write(`${error.message}\n`);
     if (error.exitCode === 2) process.stderr.write("Run 'quorate --help flags' for usage.\n");
+    else if (error instanceof CommandLineError) process.stderr.write("Run 'quorate --help' for usage.\n");
     process.exitCode = error.exitCode;
   }
   return undefined;

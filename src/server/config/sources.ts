@@ -52,8 +52,11 @@ export function readCommandLine(argv: readonly string[], otherNames: readonly st
   return given;
 }
 
+/** A line about --help follows this error. */
+export class CommandLineError extends ConfigError {}
+
 function syntaxError(message: string): ConfigError {
-  return new ConfigError(message, 2);
+  return new CommandLineError(message, 2);
 }
 
 function strayWord(word: string, bareFlag: string | undefined): ConfigError {
@@ -64,7 +67,7 @@ function strayWord(word: string, bareFlag: string | undefined): ConfigError {
   }
   const isValue = bareFlag !== undefined && (kindOf(bareFlag) !== "bool" || boolOf(word) !== undefined);
   const advice = isValue ? `: to set --${bareFlag}, write --${bareFlag}=${word}` : "";
-  return new ConfigError(`'${word}' is not a valid flag${advice}`);
+  return new CommandLineError(`'${word}' is not a valid flag${advice}`);
 }
 
 /** As in etcd, it is an error to also set a flag on the command line. */
