@@ -21,7 +21,7 @@ export function chooseTimeline(
   pointInTime: PointInTime,
   name?: string,
 ): Catalog {
-  if (catalogs.length === 0) throw new NoPointInTimeError(`${url} has no history: check the URL`);
+  if (catalogs.length === 0) throw new NoPointInTimeError(`${url} has no timeline: check the URL`);
   const named = (wanted: string | undefined) => catalogs.find(({ history }) => history === wanted);
   if (name !== undefined) {
     const found = named(name);

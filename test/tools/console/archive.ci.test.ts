@@ -14,7 +14,7 @@ describeConsole("a console with --archive", (stage) => {
         at: await stage.console([`--archive=${(await directoryPlace()).url}`]),
       });
       await click(page, "Undo since then…");
-      await shows(page.getByRole("dialog"), "has no history");
+      await shows(page.getByRole("dialog"), "has no timeline");
     });
   }
 
