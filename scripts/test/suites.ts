@@ -169,7 +169,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 export const ISOLATED = [
   "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
   "{server/archive,tools/doctor}/*",
-  "tools/cli/{audit,help,channel,program}",
+  "tools/cli/{audit,help,channel,program,released}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/datadir/salvage/salvage",
   "server/member/{leases/lease-memory,lifecycle/runner}",
