@@ -160,6 +160,15 @@ describe("watch", () => {
     expect(run(overtaken)).toContain("needs none below 5");
   });
 
+  test("W-19: accepts an unasked progress response only if the watch would resume at a compacted revision", () => {
+    const told: Act = (w) => {
+      w.cluster.execute({ kind: "compact", revision: 4, physical: false });
+      w.say({ revision: 4 });
+    };
+    expect(run(told, { key: "z", rangeEnd: "" })).toBe("");
+    expect(run((w, events, changes) => told(w.events(events), events, changes))).toContain("does not want");
+  });
+
   test("W-11: at the end, a stream whose watches have received everything gets a progress response", () => {
     const asked = (then: (w: Watching) => Watching): string =>
       run((w, events) => {

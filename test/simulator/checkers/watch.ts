@@ -10,6 +10,8 @@ interface Watch {
   readonly createdAt: number;
   /** All relevant events before this revision were received. */
   next: number;
+  /** The revision of its last event, or the one before its start. */
+  lastEvent: number;
   /** "overtaken" means that the watch was canceled because of a compaction. The client may still cancel it. */
   state: "live" | "overtaken" | "canceled";
   cancelAsked: boolean;
@@ -156,10 +158,12 @@ class StreamCheck {
     if (request.startRevision > 0 && request.startRevision <= response.revision) {
       this.#findings.count("catch-up watches");
     }
+    const next = request.startRevision > 0 ? request.startRevision : response.revision + 1;
     this.#watches.set(watchId, {
       id: watchId,
       request,
-      next: request.startRevision > 0 ? request.startRevision : response.revision + 1,
+      next,
+      lastEvent: next - 1,
       state: "live",
       cancelAsked: false,
       createdAt: this.#stamp.at,
@@ -229,7 +233,9 @@ class StreamCheck {
   #progressNotice(response: WatchResponse): void {
     const watch = this.#liveWatch(response);
     if (watch === undefined) return;
-    if (!watch.request.progressNotify) this.#report(`a notice of progress that watch ${watch.id} does not want`);
+    // W-19: a watch that would resume at a compacted revision gets a notice unasked.
+    const isWanted = watch.request.progressNotify || watch.lastEvent < compactRevisionAt(this.#truth, this.#stamp.seq);
+    if (!isWanted) this.#report(`a notice of progress that watch ${watch.id} does not want`);
     this.#progress(watch, response.revision);
   }
 
@@ -285,6 +291,7 @@ class StreamCheck {
    */
   #compare(watch: Watch, events: readonly WatchEvent[], response: WatchResponse): void {
     const last = (events.at(-1) as WatchEvent).kv.modRevision;
+    watch.lastEvent = last;
     if (response.revision < last) {
       this.#report(`watch ${watch.id}: header revision ${response.revision} with an event of revision ${last}`);
     }
