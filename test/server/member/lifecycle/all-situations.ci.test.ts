@@ -194,13 +194,13 @@ test("every decision with replicas keeps the invariants", { timeout: 300_000 }, 
   });
   expect(count).toBe(30_576);
   expect([...kinds].sort().join(" ")).toBe(
-    "adopt apply distrust enter fetch follow found refuse reopen retire run setAside wait",
+    "adopt apply bootstrap distrust enter fetch follow refuse reopen retire run setAside wait",
   );
 });
 
 test.for(INITIAL_MEMBERS)("every decision of initial member %i keeps the invariants", { timeout: 300_000 }, (own) => {
   const { count, kinds } = decideAll(own, { peersAt, settingsOf, disksOf });
   expect(count).toBe(245_872);
-  const expected = "adopt apply distrust enter fetch found readArchive refuse restore run setAside wait".split(" ");
+  const expected = "adopt apply bootstrap distrust enter fetch readArchive refuse restore run setAside wait".split(" ");
   expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));
 });
