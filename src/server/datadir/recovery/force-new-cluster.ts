@@ -47,7 +47,7 @@ import type { MemberData } from "../start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../start/members-ahead.ts";
 import { descentText, parseDescent, type TimelinePoint } from "../timeline/descent.ts";
 import { drawTimeline, writeOwnTimeline } from "../timeline/own-timeline.ts";
-import { MAX_SUPERSEDED, type Timeline, writeTimelineFile } from "../timeline/timeline-file.ts";
+import { MAX_SUPERSEDED, writeTimelineFile } from "../timeline/timeline-file.ts";
 import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "./forced-raise.ts";
 import { MAX_RAISABLE } from "./raised-revision.ts";
 
@@ -55,7 +55,7 @@ import { MAX_RAISABLE } from "./raised-revision.ts";
  * With pre-vote, terms only rise with elections. Without it, a member that is partitioned raises its term after each
  * election timeout.
  */
-export const TERM_LEAP = 1_000;
+const TERM_LEAP = 1_000;
 const ASK_MS = 2_000;
 
 /** What `quorate force-new-cluster` asks of the member that it has chosen. */
@@ -65,8 +65,6 @@ export interface ForceOrder {
   readonly knownRevision?: number | undefined;
   /** The former voters will join again, so a replica votes only until they have. */
   readonly keepsRoles?: boolean | undefined;
-  /** The former cluster must stop even if it has run all the time. */
-  readonly overridesLife?: boolean | undefined;
   /** The member first completes its log from the archive, up to this entry. */
   readonly archived?: TimelinePoint | undefined;
 }
@@ -146,7 +144,7 @@ async function removeOthers(
   const replaces = parseDescent(former?.descent)?.replaces ?? [];
   const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
   const drawn = drawTimeline(deps.env, "forced", descent);
-  const timeline = supersedes ? { ...drawn, supersedes, ...lossOf(former, end.term, order) } : drawn;
+  const timeline = supersedes ? { ...drawn, supersedes } : drawn;
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -223,13 +221,6 @@ function supersededIds(config: Config, opened: MemberData, cluster: Cluster, ord
   const usesReplicas = cluster.members().some(({ role, roleChanges }) => role === "replica" || roleChanges);
   if (former === undefined || !isInPlace || !(usesReplicas || former.supersedes)) return undefined;
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
-}
-
-/** See `Timeline.lostInTerms`. Without `order`, `former` is the timeline of the torn first attempt. */
-function lossOf(former: Timeline | undefined, lastTerm: number, order: ForceOrder | undefined) {
-  const earlier = former?.lostInTerms;
-  if (order === undefined) return earlier && { lostInTerms: earlier };
-  return order.overridesLife ? undefined : { lostInTerms: [lastTerm, ...(earlier ?? [])].slice(0, MAX_SUPERSEDED) };
 }
 
 function isAlone(memberId: bigint, cluster: Cluster): boolean {

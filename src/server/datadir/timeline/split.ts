@@ -18,7 +18,7 @@ export interface Split {
   readonly isAuthEnabled: boolean;
   /** The revision that the same keys have in the promoted cluster. */
   readonly raisedTo: number;
-  /** The promoted cluster has given way, so it is the superseded one. The former cluster has continued from `revision`. */
+  /** Only in markers and snapshots of 0.6.0: the promoted cluster has stopped, and the former one has continued from `revision`. */
   readonly isGivenUp?: boolean | undefined;
 }
 

@@ -6,7 +6,7 @@
 import { crc32c } from "../../../../storage/crc32c.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { closing } from "../../../../storage/disk/files.ts";
-import { count, list } from "../../../platform/json-shape.ts";
+import { list } from "../../../platform/json-shape.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
@@ -26,11 +26,6 @@ export interface Timeline {
   readonly descent?: string | undefined;
   /** The ids of the timelines whose replicas were promoted on the way to this one, the latest first. */
   readonly supersedes?: readonly string[] | undefined;
-  /**
-   * The last known term of each timeline in `supersedes`. A cluster that has run since that term was never lost, and stays. A timeline
-   * without a term is superseded in any case.
-   */
-  readonly lostInTerms?: readonly number[] | undefined;
   /** From the first of those timelines. Only a failover that raises the revision records it. */
   readonly split?: Split | undefined;
 }
@@ -68,32 +63,15 @@ export async function writeTimelineFile(disk: Disk, memberDir: string, record: T
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a timeline. */
 export function asTimeline(value: unknown): Timeline | undefined {
-  const {
-    id,
-    origin: given,
-    since,
-    descent,
-    supersedes,
-    lostInTerms,
-    split,
-  } = (value ?? {}) as Record<string, unknown>;
+  const { id, origin: given, since, descent, supersedes, split } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
   if (!isTimelineId(id) || origin === undefined || !isTime) return undefined;
-  return {
-    id,
-    origin,
-    since,
-    ...ifDescent(descent),
-    ...ifSupersedes(supersedes),
-    ...ifTerms(lostInTerms),
-    ...ifSplit(split),
-  };
+  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes), ...ifSplit(split) };
 }
 
 const ifSupersedes = (value: unknown) => list(isTimelineId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
 const ifSplit = (value: unknown) => isSplit(value) && { split: value };
-const ifTerms = (value: unknown) => list(count, MAX_SUPERSEDED)(value) && { lostInTerms: value as number[] };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {

@@ -91,7 +91,7 @@ export const forceNewCluster: Command = {
     "",
     "Replicas stay members, and fetch the new state. If only replicas are left,",
     "they become the voters. A site that is only partitioned goes on serving, so",
-    "stop it first. If it runs on, the new cluster stops when the two meet.",
+    "stop it first. It stops by itself only when it reaches the new cluster.",
     "",
     "The command first shows its plan: the source, its age, later writes in the",
     "archive, which it applies, and signs that the other members are alive.",
@@ -99,7 +99,7 @@ export const forceNewCluster: Command = {
   flags: [
     flag("voters", "the replicas that become voters (default: all that answer)", "list"),
     flag("confirm-lost", "voters that do not answer will never start with their data"),
-    flag("even-if-alive", "replace the former cluster even if it still runs"),
+    flag("even-if-alive", "continue although the archive shows signs of life"),
     flag("skip-archived-writes", "give up the writes that only the archive has"),
     flag(
       "keep-revision",

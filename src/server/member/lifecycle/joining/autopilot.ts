@@ -13,10 +13,8 @@ import type { Part } from "../../../replication/part.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
-import { afterMeeting, afterMistake } from "../decisions/follow-or-retire.ts";
+import { afterMeeting } from "../decisions/follow-or-retire.ts";
 import { isNamedCorrupt } from "../inspect.ts";
-import { hasReplicas } from "../sites/failover.ts";
-import { UnbrokenService } from "../sites/unbroken-service.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
@@ -29,7 +27,6 @@ import {
   type JoinRequest,
   NoReply,
   type Phase,
-  type Presence,
   type View,
 } from "./messages.ts";
 import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
@@ -39,8 +36,6 @@ import { Shrinking } from "./shrinking.ts";
 const STEADY_ELECTIONS = 3;
 /** The timeout of a call to a missing member, in election timeouts. */
 const CALL_ELECTIONS = 2;
-/** A leader without a majority has stepped down after this many election timeouts. */
-const QUORUM_CHECK_ELECTIONS = 2.5;
 /** A member that is not ready after this many election timeouts asks whether a copy of it has taken its place. */
 const SLOW_START_ELECTIONS = 3;
 /**
@@ -87,7 +82,6 @@ export class Autopilot implements Part {
   /** The names of the processes whose requests to join are in progress. */
   readonly #applicants = new Set<string>();
   readonly #quietLog: QuietLog;
-  readonly #life: UnbrokenService;
   #shrinking: Shrinking | undefined;
 
   constructor(replicator: Replicator, cluster: ClusterKeeper, channel: Channel, events: Events) {
@@ -97,7 +91,6 @@ export class Autopilot implements Part {
     this.voterChange = new VoterChange(this.#context, cluster.priorities);
     this.#join = must(replicator.config.join, "the flag --join");
     this.#events = events;
-    this.#life = new UnbrokenService(replicator);
     this.#quietLog = new QuietLog(replicator.env, replicator.log);
     this.application = { memberId: hexId(replicator.memberId), limit: 0, mayReplace: false };
     this.ready = cluster.ready.then(() => this.#becomeReady());
@@ -124,7 +117,6 @@ export class Autopilot implements Part {
       lastIndex: this.#replicator.status().lastIndex,
       revision: machine.mvcc.currentRevision,
       commitIndex: commitIndex(raft),
-      ledSinceTerm: this.#replicator.hasReplicaRole ? undefined : this.#life.ledSinceTerm,
       hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
       lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
@@ -142,13 +134,6 @@ export class Autopilot implements Part {
     );
   }
 
-  ticked(): void {
-    if (!this.#hasLeader) return;
-    if (this.#life.ledSinceTerm === undefined) this.#askSinceWhenLed().catch(this.#events.onFatal);
-    this.#life.sawLeader();
-    if (this.#life.needsNewTerm) this.#replicator.enqueue({ kind: "stepDown" });
-  }
-
   stop(): void {
     this.phase = "stopped";
   }
@@ -157,10 +142,6 @@ export class Autopilot implements Part {
   async serve({ from, applies }: JoinRequest) {
     if (from !== undefined) {
       this.#shrinking?.heard(from);
-      // A call may be a recording, so only the answer to a call back counts.
-      if (from !== undefined && afterMistake(this.#cluster.timeline.summary.history, from) !== undefined) {
-        for (const callerUrl of from.urls) this.#call(callerUrl).catch(this.#events.onFatal);
-      }
       this.#cluster.timeline.leftBehind.heard(from, this.view());
     }
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
@@ -282,43 +263,12 @@ export class Autopilot implements Part {
   async #call(url: string): Promise<void> {
     const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replicator.config.electionMs);
     if (reply instanceof NoReply || !this.#isMember) return;
-    const isMistake = afterMistake(this.view().promotion, reply.from) !== undefined;
-    const action = isMistake ? await this.#confirmMistake(url) : await this.#meet(url, reply.from);
-    if (action !== undefined && this.#isMember) this.#events.onSuperseded(action);
-  }
-
-  /** A leader that was paused together with its clock knows of no break. If its followers are gone, it soon has no majority. */
-  async #confirmMistake(url: string): Promise<Retire | undefined> {
-    const { config, scope } = this.#replicator;
-    await scope.sleep(QUORUM_CHECK_ELECTIONS * config.electionMs);
-    if (!this.#isMember) return undefined;
-    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * config.electionMs);
-    return reply instanceof NoReply ? undefined : afterMistake(this.view().promotion, reply.from);
-  }
-
-  async #meet(url: string, other: Presence): Promise<Follow | Retire | undefined> {
     const { historyId, promotion, memberId, records } = this.view();
-    if (!records.some(({ urls }) => urls.includes(url))) return undefined;
+    if (!records.some(({ urls }) => urls.includes(url))) return;
     const { hasReplicaRole, config } = this.#replicator;
     const replicaId = hasReplicaRole ? memberId : undefined;
-    const own = { historyId, promotion, replicaId, urls: config.advertisePeerUrls };
-    const action = afterMeeting(own, other, [this.view()]);
-    if (action === undefined || other.view?.promotion?.lostInTerms === undefined) return action;
-    // This member may have restarted while the other voters have kept the cluster running.
-    return afterMeeting(own, other, [...(await this.#viewsOfVoters()), this.view()]);
-  }
-
-  async #askSinceWhenLed(): Promise<void> {
-    if (!hasReplicas(this.view())) return;
-    const terms = (await this.#viewsOfVoters()).flatMap(({ ledSinceTerm }) => ledSinceTerm ?? []);
-    if (this.#hasLeader) this.#life.sawLeader(terms);
-  }
-
-  async #viewsOfVoters(): Promise<View[]> {
-    const own = this.view();
-    const urls = withoutReplicas(own.records).flatMap(({ id, urls }) => (id === own.memberId ? [] : urls));
-    const answers = await this.#context.channel.survey(urls, this.#replicator.config.electionMs);
-    return presencesIn(answers).flatMap(({ view }) => (view && isSameCluster(view, own) ? view : []));
+    const action = afterMeeting({ historyId, promotion, replicaId, urls: config.advertisePeerUrls }, reply.from);
+    if (action !== undefined) this.#events.onSuperseded(action);
   }
 
   /**

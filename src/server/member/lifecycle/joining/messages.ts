@@ -31,8 +31,6 @@ export interface View {
   readonly lastIndex: number;
   /** Missing in the releases that cannot complete their log from the archive. */
   readonly commitIndex?: number | undefined;
-  /** Of a voter: it has had leaders since this term, with no longer break than an election. */
-  readonly ledSinceTerm?: number | undefined;
   /** An alarm names this member. */
   readonly hasAlarm?: boolean | undefined;
   /** Missing in the releases that cannot raise the revision of a forced cluster. */
@@ -111,6 +109,8 @@ export interface VotersOrder {
 export interface ForceRequest extends ForceOrder {
   readonly processId: string;
   readonly lastIndex: number;
+  /** Only 0.6.0 reads it. Without it, a member of that release gives up its promotion if the former cluster has run on. */
+  readonly overridesLife?: boolean | undefined;
 }
 
 export interface Verdict {
@@ -209,7 +209,6 @@ const presence = shape<Presence>({
       lastIndex: count,
       revision: optional(count),
       commitIndex: optional(count),
-      ledSinceTerm: optional(count),
       hasAlarm: optional(flag),
       lagMs: optional(count),
       isCorrupt: optional(flag),

@@ -10,7 +10,6 @@ import {
   areOnlyReplicasLeft,
   bestSource,
   hasReplicas,
-  meetingText,
   newVoters,
   PARTITION_WARNING,
   removedReplicas,
@@ -53,7 +52,7 @@ export interface Recovery extends ArchiveAccess {
   readonly keepsRevision?: boolean;
   /** The names of the new voters. */
   readonly voters?: readonly string[] | undefined;
-  /** The new cluster replaces the former one even if that still runs. */
+  /** --even-if-alive: signs of life of the former cluster do not stop the command. */
   readonly overridesLife?: boolean;
 }
 
@@ -61,7 +60,7 @@ type Survivor = ReturnType<typeof chooseSurvivor>["chosen"];
 
 /** Throws ConfigError. */
 export async function recover(recovery: Recovery): Promise<void> {
-  const { isLossConfirmed, keepsRevision, overridesLife, say } = recovery;
+  const { isLossConfirmed, keepsRevision, say } = recovery;
   const survey = (await surveyStandby(recovery)) ?? (await surveyPatiently(recovery));
   const { answers } = survey;
   // Each outcome below may lead the operator to stop such a member.
@@ -89,7 +88,6 @@ export async function recover(recovery: Recovery): Promise<void> {
     keepsRevision,
     knownRevision,
     keepsRoles: voters === undefined,
-    overridesLife,
     archived: plan.end,
   });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
@@ -115,7 +113,7 @@ async function showPlan(recovery: Recovery, { answers, askedAt }: Survey, chosen
   say(`Source: ${name}, up to entry ${view.lastIndex}.${age}`);
   say(`Archive: ${plan.writes}.`);
   say(`Signs of life: ${mayLive ? plan.life : "none. All members answer, and none has a leader"}.`);
-  if (hasReplicas(view)) say(`Warning: ${PARTITION_WARNING}. ${meetingText(view, overridesLife)}.`);
+  if (hasReplicas(view)) say(`Warning: ${PARTITION_WARNING}.`);
   for (const silent of silentReplicas(view, answers)) {
     say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
   }
@@ -208,7 +206,8 @@ async function restartAlone(
   order: ForceOrder,
 ): Promise<View> {
   const { url, name, processId, view } = survivor;
-  const reply = await channel.ask(url, { force: { ...order, processId, lastIndex: view.lastIndex } }, ANSWER_MS);
+  const force = { ...order, processId, lastIndex: view.lastIndex, overridesLife: true };
+  const reply = await channel.ask(url, { force }, ANSWER_MS);
   let saidAt = env.now();
   for (let end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
     const answer = await channel.ask(url, {}, ANSWER_MS);

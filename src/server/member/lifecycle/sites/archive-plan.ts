@@ -16,6 +16,7 @@ const USUAL_ELECTION_MS = 1_000;
 /** Without a heartbeat, a long --archive-interval must not delay the recovery from a real disaster. */
 const LONGEST_WATCH_MS = 30_000;
 const PROGRESS_MS = 5_000;
+const CANNOT_LOOK = "unknown. This command cannot look for them, because";
 
 export interface ArchiveAccess {
   readonly env: Env;
@@ -47,7 +48,7 @@ export interface ArchivePlan extends Writes {
 export async function planArchive(access: ArchiveAccess, chosen: Running, watches: boolean): Promise<ArchivePlan> {
   const { env, archive } = access;
   if (archive === undefined)
-    return { revision: 0, writes: "none", life: "unknown, because only an archive shows a site that is partitioned" };
+    return { revision: 0, writes: "none", life: `${CANNOT_LOOK} only an archive shows a site that is partitioned` };
   try {
     const first = await unlessSilent(env, readOverview(archive));
     const { overview, ...signs } = watches
@@ -57,7 +58,7 @@ export async function planArchive(access: ArchiveAccess, chosen: Running, watche
     return { revision, ...signs, ...(await laterWrites(access, archive, overview, chosen)) };
   } catch (error) {
     const writes = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
-    return { revision: 0, writes, isLoss: true, life: "unknown, because the archive cannot be read" };
+    return { revision: 0, writes, isLoss: true, life: `${CANNOT_LOOK} the archive cannot be read` };
   }
 }
 
@@ -70,7 +71,7 @@ async function watch(
 ) {
   // With --archive-read-only, the heartbeat is that of another cluster.
   if (withDescendants(first, chosen).length === 0)
-    return { overview: first, life: "unknown, because the archive has nothing of this cluster" };
+    return { overview: first, life: `${CANNOT_LOOK} the archive has nothing of this cluster` };
   const heartbeat = await unlessSilent(env, readHeartbeat(archive));
   const quietMs = heartbeat?.quietMs ?? Math.min(quietMsOf(archiveIntervalMs, USUAL_ELECTION_MS), LONGEST_WATCH_MS);
   const duration = `${Math.ceil(quietMs / 1_000)} s`;

@@ -12,19 +12,12 @@ import {
 import { mistakeIn } from "./next-role-change.ts";
 
 export const PARTITION_WARNING =
-  "A site that is only partitioned goes on serving its clients, and its writes and locks then conflict with those of the new cluster";
+  "If the old site is only partitioned, it goes on serving its clients, and its writes and locks conflict with those of the new " +
+  "cluster. The old site will stop when it reaches the new cluster, which will not have those writes";
 
 export const WITHOUT_ARCHIVED =
   "To keep the archived writes, remove that cause, or move the data of the remaining members away and restore the archive. To " +
   "continue without them, add --skip-archived-writes";
-
-/** Continues PARTITION_WARNING. A member of 0.5 reports no commit index, and its failover always replaces the former cluster. */
-export function meetingText({ commitIndex }: View, overridesLife: boolean): string {
-  return overridesLife || commitIndex === undefined
-    ? "It stops by itself only when it reaches the new cluster, so you have to stop it"
-    : "If it has run on with Quorate 0.6 or later when the link returns, the NEW cluster stops. To prevent that, stop the old site, " +
-        "or add --even-if-alive. An old site with 0.5 stops instead, even if it is healthy";
-}
 
 /**
  * `survivors` begin with the latest log. Among equal logs, a member without an alarm is best, because the new cluster inherits the
