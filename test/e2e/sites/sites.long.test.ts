@@ -163,7 +163,7 @@ test("after the loss of the site, one command promotes the replicas", async () =
 
   const output = await follow("b2", PROMOTE);
   expect(output).toMatch(age);
-  expect(output).toContain("A site that is only partitioned goes on serving");
+  expect(output).toContain("The old site will stop");
   await expectRoles(SITE_B, []);
   await progressOf(atB);
   const { header, count } = await reconnecting(() => sites.client("b1").range({ key: "stranded" }));

@@ -7,8 +7,8 @@ import { NIGHTLY_SNAPSHOTS, RETURNING_VOLUMES, STAGING_DURING_OUTAGE } from "./r
 import type { Setup } from "./scene.ts";
 import { DRILL } from "./sites/drill.ts";
 import { FAILOVERS } from "./sites/failovers.ts";
-import { MISTAKEN_FAILOVER } from "./sites/mistaken-failover.ts";
 import { MOVES } from "./sites/moves.ts";
+import { REFUSED_FAILOVER } from "./sites/refused-failover.ts";
 import { REINSTALLED_SITES } from "./sites/reinstalled.ts";
 import { OF_REPLICAS } from "./sites/replicas.ts";
 
@@ -27,7 +27,7 @@ export const SITE_EPISODES: readonly Episode[] = [
   ...FAILOVERS,
   ...OF_REPLICAS,
   DRILL,
-  MISTAKEN_FAILOVER,
+  REFUSED_FAILOVER,
   REINSTALLED_SITES,
 ];
 

@@ -134,54 +134,44 @@ test.for([1, 3])("a power loss after %i archived objects were appended loses not
   }),
 );
 
-test("without an archive, production and its replica outlive a mistaken failover, also after a rolling restart", () =>
-  withSites({ members: 3, replicas: 3, archives: false }, async (sites) => {
-    const { fleet, voters, force, sleep } = sites;
-    const promoted = fleet.standby.slice(0, 2);
-    const reconnect = giveUp(sites, promoted, voters);
-    await sleep(SETTLED_MS);
-    expect(await force()).toContain("Signs of life: unknown");
-    await writeAt(sites, promoted);
-    for (const { process } of voters) {
-      process?.end("kill");
-      await sleep(SETTLED_MS);
-    }
-    const expectCopies = noteCopies(sites, promoted);
-    reconnect();
-    await expectRetired(sites, promoted);
-    expectCopies();
-    await sleep(SETTLED_MS);
-    for (const pod of promoted) fleet.loseDisk(pod);
-    await converge(sites, "the return of the replicas");
-  }));
+const revisionOf = ({ process }: Pod): number => must(process?.applied, "a running member").mvcc.currentRevision;
 
-test("a site that has lost its majority gives way, although one voter ran on and a leader returned before the link", () =>
-  withSites({ members: 3, archives: false }, async (sites) => {
-    const { fleet, voters, replica, sleep } = sites;
-    const reconnect = giveUp(sites, voters, [replica]);
-    for (const pod of voters.slice(1)) fleet.powerOff(pod);
-    await sleep(2 * SETTLED_MS);
-    expect(await sites.force()).toContain("m11 leads");
-    for (const pod of voters) fleet.switchOn(pod, 0);
-    await writeAt(sites, voters);
+test("a site that has served all the time stops when it meets the promoted one, as the plan has said", () =>
+  withSites({ members: 3, replicas: 2, archives: false }, async (sites) => {
+    const { fleet, voters, force, sleep } = sites;
+    const reconnect = giveUp(sites, voters, fleet.standby);
+    await sleep(SETTLED_MS);
+    expect(await force()).toMatch(/cannot look for them.*The old site will stop.*The voters are/s);
+    await writeAt(sites, fleet.members);
+    const expectCopies = noteCopies(sites, voters);
     reconnect();
     await expectRetired(sites, voters);
-    await writeAt(sites, [replica]);
+    expectCopies();
+    await writeAt(sites, fleet.standby);
   }));
 
-test("a promoted cluster outlives the later failover of a replica that has missed it", () =>
-  withSites({ replicas: 2, archives: false }, async (sites) => {
-    const { fleet, voters, replica, sleep } = sites;
-    const edge = must(fleet.standby[1], "a second replica");
-    const reconnect = giveUp(sites, [edge], [replica]);
+test("of two promotions, the one with the higher revision stays, although the other is later", () =>
+  withSites({ replicas: 3, archives: false }, async (sites) => {
+    const { fleet, ledger, voters, replica, sleep } = sites;
+    const [second, late] = [must(fleet.standby[1], "a second replica"), must(fleet.standby[2], "a third replica")];
+    const reconnect = giveUp(sites, [late], [replica, second]);
     for (const pod of voters) fleet.powerOff(pod);
     await sleep(SETTLED_MS);
-    expect(await sites.force()).toContain("m11 leads");
+    expect(await sites.force({ voters: [replica.name] })).toContain("m11 leads");
+    await writeAt(sites, [second]);
     await sleep(SETTLED_MS);
-    expect(await forceNewCluster(sites, edge, { isLossConfirmed: true })).toContain("m12 leads");
+    // A second promotion raises the revision far above that of the clock.
+    ledger.giveUp([replica]);
+    fleet.powerOff(replica);
+    await sleep(SETTLED_MS);
+    expect(await forceNewCluster(sites, second, { isLossConfirmed: true })).toContain("m12 leads");
+    await sleep(SETTLED_MS);
+    expect(await forceNewCluster(sites, late, { isLossConfirmed: true })).toContain("m13 leads");
+    await writeAt(sites, [second, late]);
+    expect(revisionOf(second)).toBeGreaterThan(revisionOf(late));
     reconnect();
-    await expectRetired(sites, [edge]);
-    await writeAt(sites, [replica]);
+    await expectRetired(sites, [late]);
+    await writeAt(sites, [second]);
   }));
 
 test("the archive replaces entries that the survivor has never committed", () =>
@@ -199,67 +189,3 @@ test("the archive replaces entries that the survivor has never committed", () =>
     expect(await forceNewCluster(sites, survivor, options)).toContain("applies them first");
     await writeAt(sites, [survivor]);
   }));
-
-/** Returns the function that lets the processes continue. */
-function pause({ world }: Sites, pods: readonly Pod[]): () => void {
-  const processes = pods.map(({ process }) => must(process, "a process"));
-  for (const process of processes) process.heldUntil = Number.POSITIVE_INFINITY;
-  return () => {
-    for (const process of processes) world.release(process);
-  };
-}
-
-test.for([1, 3])("a site of %i that was paused during the failover gives way", (members) =>
-  withSites({ members, archives: false }, async (sites) => {
-    const { voters, replica, sleep } = sites;
-    const reconnect = giveUp(sites, voters, [replica]);
-    const resume = pause(sites, voters);
-    await sleep(2 * SETTLED_MS);
-    expect(await sites.force()).toContain("m11 leads");
-    resume();
-    await sleep(SETTLED_MS);
-    reconnect();
-    await expectRetired(sites, voters);
-    await writeAt(sites, [replica]);
-  }),
-);
-
-test("a pause before the link fails does not count against production", () =>
-  withSites({ archives: false }, async (sites) => {
-    const { voters, replica, sleep } = sites;
-    const resume = pause(sites, voters);
-    await sleep(2 * SETTLED_MS);
-    resume();
-    await writeAt(sites, [replica]);
-    await sleep(SETTLED_MS);
-    const reconnect = giveUp(sites, [replica], voters);
-    await sleep(SETTLED_MS);
-    expect(await sites.force()).toContain("m11 leads");
-    reconnect();
-    await expectRetired(sites, [replica]);
-    await writeAt(sites, voters);
-  }));
-
-test.for([1, 2])("a site that returns with disks from %i terms ago gives way", (terms) =>
-  withSites({ archives: false }, async (sites) => {
-    const { fleet, voters, replica, sleep } = sites;
-    const voter = must(voters[0], "a voter");
-    const copy = voter.copyDisk();
-    for (let restarts = 0; restarts < terms; restarts++) {
-      voter.process?.end("kill");
-      await sleep(SETTLED_MS);
-      await writeAt(sites, [replica]);
-    }
-    const reconnect = giveUp(sites, voters, [replica]);
-    fleet.powerOff(voter);
-    await sleep(SETTLED_MS);
-    expect(await sites.force()).toContain("m11 leads");
-    voter.disk = copy;
-    fleet.switchOn(voter, 0);
-    await sleep(SETTLED_MS);
-    expect(voter.process?.state).toBe("serving");
-    reconnect();
-    await expectRetired(sites, voters);
-    await writeAt(sites, [replica]);
-  }),
-);

@@ -10,6 +10,8 @@ export interface Layout {
   readonly voters: readonly string[];
   readonly replicas: readonly string[];
   readonly hasArchive?: boolean;
+  /** By the name of a member: the command `quorate` of the release that it runs. */
+  readonly released?: Readonly<Record<string, string>>;
 }
 
 /** The settings and certificates of the members of all sites. */

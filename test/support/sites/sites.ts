@@ -54,7 +54,8 @@ export class Sites {
       };
       const [program, ...flags] = this.#files.commandFor(this.configFile(name));
       this.#relays.push(new Relay(relay, peer, ROUND_TRIP_MS / 2));
-      this.cluster.include(new MemberProcess(name, this.#files.dataDir(name), client, peer, flags, program, env));
+      const binary = layout.released?.[name] ?? program;
+      this.cluster.include(new MemberProcess(name, this.#files.dataDir(name), client, peer, flags, binary, env));
     }
     const first = this.#files.hasStandby ? this.cluster.members : layout.voters.map(this.member);
     await this.cluster.start(first);
@@ -95,7 +96,7 @@ export class Sites {
   tryCommand(name: string, line: string, login: Login = "password"): Promise<CommandResult> {
     const { endpoint, env } = this.member(name);
     const { tls, password } = this.#files;
-    const [, ...words] = line
+    const [program = "quorate", ...words] = line
       .split(" ")
       .map((word) => word.replace("/etc/quorate.yaml", this.configFile(name)).replace(`${name}:2379`, endpoint));
     const access = {
@@ -106,7 +107,11 @@ export class Sites {
       ETCDCTL_DIAL_TIMEOUT: "60s",
       ETCDCTL_COMMAND_TIMEOUT: "60s",
     };
-    return run(quorate, words, { cwd: this.directory, env: { ...env, ...access }, timeoutMs: PATIENCE_MS });
+    return run(program === "quorate" ? quorate : program, words, {
+      cwd: this.directory,
+      env: { ...env, ...access },
+      timeoutMs: PATIENCE_MS,
+    });
   }
 
   /** Returns the output. Rejects if the command fails. */

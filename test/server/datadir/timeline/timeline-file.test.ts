@@ -33,3 +33,9 @@ test("the id of a forced cluster counts only when the log has its term", async (
   );
   expect([timelineAt(record, 2), timelineAt(record, 1002)]).toEqual([timeline, next]);
 });
+
+test("a failover of 0.6.0 is read without the terms by which that release may undo it", async () => {
+  const failover = { ...timeline, origin: "forced", supersedes: ["00000000000000bb"] } as const;
+  const released = { ...failover, lostInTerms: [2] };
+  expect((await readTimelineFile(await written({ history: released }), "/member")).history).toEqual(failover);
+});

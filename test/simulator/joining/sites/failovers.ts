@@ -38,8 +38,7 @@ export async function promote(
 ): Promise<readonly Pod[]> {
   const { faults, ledger, random, sleep } = stage;
   const former = ledger.timeline;
-  const overridesLife = stage.fleet.members.some((pod) => pod.isOn && !replicas.includes(pod));
-  const options = { isLossConfirmed: true, overridesLife, voters: namesOf(voters) };
+  const options = { isLossConfirmed: true, voters: namesOf(voters) };
   const isPromoted = (): boolean => ledger.timeline !== former;
   await sleep(NOTICED_MS);
   await forceNewCluster(stage, random.pick(replicas), options, (line, interrupt) => {
@@ -148,11 +147,7 @@ async function promoteTwiceAtOnce(stage: Stage): Promise<void> {
   const reconnect = giveUp(stage, wanted, standby);
   const order = async (): Promise<void> => {
     await sleep(NOTICED_MS + random.logReal(1, 5_000));
-    await forceNewCluster(stage, random.pick(standby), {
-      isLossConfirmed: true,
-      overridesLife: true,
-      voters: namesOf(voters),
-    });
+    await forceNewCluster(stage, random.pick(standby), { isLossConfirmed: true, voters: namesOf(voters) });
   };
   await Promise.all([order(), order()]);
   await writeAt(stage, standby);
@@ -167,7 +162,7 @@ async function promoteBothSides(stage: Stage): Promise<void> {
   const reconnectRival = giveUp(stage, [rival], fleet.members);
   const reconnect = giveUp(stage, fleet.wanted, replicas);
   await sleep(NOTICED_MS);
-  await forceNewCluster(stage, rival, { isLossConfirmed: true, overridesLife: true });
+  await forceNewCluster(stage, rival, { isLossConfirmed: true });
   const voters = await promote(stage, replicas);
   await writeAt(stage, [rival]);
   await retire(stage, [...fleet.wanted, rival], voters, () => {

@@ -40,7 +40,7 @@ async function beginMove(stage: Stage, changes: number, informed: Informed): Pro
 async function recoverAt(stage: Stage, left: readonly Pod[]): Promise<boolean> {
   const { fleet, random } = stage;
   // The other site is only partitioned, and may keep its majority.
-  const options = { isLossConfirmed: true, overridesLife: true };
+  const options = { isLossConfirmed: true };
   const force = () => forceNewCluster(stage, random.pick(left.filter(({ isOn }) => isOn)), options);
   let output = await force();
   if (output.includes("has a leader. To make replicas voters, run `quorate set-voters`")) return false;

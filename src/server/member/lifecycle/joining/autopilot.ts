@@ -121,6 +121,7 @@ export class Autopilot implements Part {
       lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
       promotion: history?.supersedes && history,
+      ranksByRevision: true,
     };
   };
 

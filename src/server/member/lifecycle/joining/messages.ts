@@ -41,6 +41,8 @@ export interface View {
   readonly isCorrupt?: boolean | undefined;
   /** The timeline, if it supersedes others. */
   readonly promotion?: Timeline | undefined;
+  /** Missing before 0.7. Those releases compare two failovers only by their times. */
+  readonly ranksByRevision?: boolean | undefined;
 }
 
 /**
@@ -213,6 +215,7 @@ const presence = shape<Presence>({
       lagMs: optional(count),
       isCorrupt: optional(flag),
       promotion: optional((value) => asTimeline(value) !== undefined),
+      ranksByRevision: optional(flag),
     }),
   ),
   application: optional(
