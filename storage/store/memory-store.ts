@@ -36,7 +36,7 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
   await disk.makeDirectory(directory);
   // A killed process may not have synced its last rename. LevelDB also makes durable what it finds.
   await disk.syncDirectory(directory);
-  const rows = await readRows(disk, `${directory}/${ROWS}`);
+  const rows = await readWholeTable(disk, directory);
   let hasLeftover = (await disk.list(directory)).includes(NEXT_ROWS);
   const next = `${directory}/${NEXT_ROWS}`;
   return {
@@ -54,8 +54,12 @@ async function openWholeTable(disk: Disk, directory: string): Promise<TableFile>
   };
 }
 
-async function readRows(disk: Disk, path: string): Promise<Map<string, string>> {
-  const bytes = await readWholeFile(disk, path);
+/** Whether a file of this name belongs to such a table. */
+export const isWholeTableName = (name: string): boolean => name === ROWS || name === NEXT_ROWS;
+
+/** Returns no rows if there is no table. Throws DamageError. */
+export async function readWholeTable(disk: Disk, directory: string): Promise<Map<string, string>> {
+  const bytes = await readWholeFile(disk, `${directory}/${ROWS}`);
   if (bytes === undefined) return new Map();
   const isIntact = bytes.length > 4 && bytes.readUInt32LE() === crc32c(bytes.subarray(4));
   if (!isIntact) throw new DamageError(`${TABLE}/${ROWS} has a wrong checksum`);

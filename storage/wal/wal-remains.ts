@@ -24,12 +24,16 @@ export class LogRemains {
   /** Whether there is damage after the last readable entry. A torn write is no damage. */
   isEndDamaged = false;
   memberId: bigint | undefined;
+  clusterId: bigint | undefined;
   readonly #disk: Disk;
   readonly #segments: readonly SegmentName[];
   /** The readable entries that no later record has replaced, in ascending order. */
   readonly #runs: Run[] = [];
-  /** Entries that were not known to be committed when a gap began. A later leader may have replaced them within the gap. */
-  readonly #unsure: Omit<Run, "term">[] = [];
+  /**
+   * Entries that were not known to be committed when a gap began, with the term of the last. A later leader may have replaced them
+   * within the gap.
+   */
+  readonly #unsure: Run[] = [];
   #commit = 0;
   #named = 0;
 
@@ -70,12 +74,20 @@ export class LogRemains {
 
   /** Whether the log has other entries than those that have led to a state at this point. */
   contradicts({ index, term }: LogPoint): boolean {
-    return (this.#termAt(index) ?? term) !== term || (this.#termAt(index + 1) ?? term) < term;
+    return (this.termAt(index) ?? term) !== term || (this.termAt(index + 1) ?? term) < term;
   }
 
   /** The last of the consecutive readable entries after `index`, or `index` if there is none. */
   reachFrom(index: number): number {
     return this.#runs.reduce((reach, { from, to }) => (from <= reach + 1 ? Math.max(reach, to) : reach), index);
+  }
+
+  /**
+   * Like `reachFrom`, but ends with the first entries that a gap may have replaced. The member once had this log. The entries after
+   * the gap may continue another one.
+   */
+  unmixedReachFrom(index: number): number {
+    return Math.min(this.reachFrom(index), this.#unsure.find(({ to }) => to > index)?.to ?? Number.POSITIVE_INFINITY);
   }
 
   mayBeReplaced(index: number): boolean {
@@ -89,14 +101,16 @@ export class LogRemains {
     let last = index;
     for await (const found of new Scan(this.#disk, this.#segments.slice(Math.max(first, 0))).read()) {
       const entry = contentOf(found, ENTRY, raftpb.Entry);
-      if (entry === undefined || entry.index <= last || entry.term !== this.#termAt(entry.index)) continue;
+      if (entry === undefined || entry.index <= last || entry.term !== this.termAt(entry.index)) continue;
       last = entry.index;
       yield { type: entry.type as EntryType, term: entry.term, index: entry.index, data: Buffer.from(entry.data) };
     }
   }
 
   #accept(found: Found): void {
-    this.memberId ??= contentOf(found, METADATA, Metadata)?.nodeID;
+    const metadata = contentOf(found, METADATA, Metadata);
+    this.memberId ??= metadata?.nodeID;
+    this.clusterId ??= metadata?.clusterID;
     if (found.kind === "segment") this.#named = found.segment.index - 1;
     if (found.kind === "gap" || (found.kind === "spoiled" && found.type === ENTRY)) this.#acceptLoss();
     this.#commit = Math.max(this.#commit, contentOf(found, HARD_STATE, raftpb.HardState)?.commit ?? 0);
@@ -110,24 +124,27 @@ export class LogRemains {
     this.isEndDamaged = true;
     // The loss may hide a snapshot of the bootstrap entries.
     if (this.#runs.at(-1)?.term === 1) this.#dropFrom(0);
-    if (this.#last > this.#commit) this.#unsure.push({ from: this.#commit + 1, to: this.#last });
+    const last = this.#runs.at(-1);
+    if (last !== undefined && last.to > this.#commit) this.#unsure.push({ ...last, from: this.#commit + 1 });
   }
 
   /** wal-replay.ts explains the kinds of snapshots. */
   #acceptSnapshot({ index, term }: LogPoint): void {
     if (term === 1 && index === this.#last) this.#dropFrom(0);
-    else if (index > this.#commit && this.#termAt(index) !== term) this.#dropFrom(this.#commit + 1);
+    else if (index > this.#commit && this.termAt(index) !== term) this.#dropFrom(this.#commit + 1);
     this.#commit = Math.max(this.#commit, index);
   }
 
   #acceptEntry({ index, term }: LogPoint): void {
-    const known = this.#termAt(index);
+    const known = this.termAt(index);
     // A start segment repeats entries. A committed entry is never replaced, so such a record is part of a value (wal-scan.ts).
     if (known === term || (known !== undefined && index <= this.#commit)) return;
     this.isEndDamaged = false;
     // The entry may replace entries that the name of its file counts.
     this.#named = Math.min(this.#named, index);
     this.#dropFrom(index);
+    // An entry of the same term shows that there was no later leader.
+    while (this.#unsure.at(-1)?.term === term) this.#unsure.pop();
     const run = this.#runs.at(-1);
     if (run?.term === term && run.to === index - 1) run.to = index;
     else this.#runs.push({ from: index, to: index, term });
@@ -139,7 +156,8 @@ export class LogRemains {
     if (run !== undefined && run.to >= index) run.to = index - 1;
   }
 
-  #termAt(index: number): number | undefined {
+  /** Undefined if the entry is not readable. */
+  termAt(index: number): number | undefined {
     const run = this.#runs.findLast(({ from }) => from <= index);
     return run !== undefined && index <= run.to ? run.term : undefined;
   }

@@ -25,6 +25,8 @@ interface SegmentRemains {
   /** Of all known blocks, also those after the committed length. Without any, they are NO_ROW and 0. */
   readonly first: { readonly main: number; readonly change: number };
   readonly lastRevision: number;
+  /** The last revision within the committed length, or 0. */
+  readonly committedRevision: number;
   /** The first damage within the committed length, or anywhere if there is no record. */
   readonly damage: string | undefined;
   /** The offset of the first damage that includes rows which were not deleted. */
@@ -116,6 +118,11 @@ export class StoreRemains {
     return Math.max(0, ...this.#segments.map(({ lastRevision }) => lastRevision));
   }
 
+  /** The highest revision that the table has committed, as far as the files show it, or 0. */
+  get committedRevision(): number {
+    return Math.max(0, ...this.#listed.map(({ committedRevision }) => committedRevision));
+  }
+
   get #listed(): SegmentRemains[] {
     return this.#segments.filter(({ record }) => record !== undefined);
   }
@@ -191,7 +198,7 @@ async function surveySegment(
   const bytes = record === undefined ? Number.POSITIVE_INFINITY : bytesOfRecord(record);
   const dropped = new RowSet(record?.subarray(RECORD_BYTES));
   let first: SegmentRemains["first"] | undefined;
-  let [lastRevision, row, end, checksum] = [0, 0, 0, 0];
+  let [lastRevision, committedRevision, row, end, checksum] = [0, 0, 0, 0, 0];
   let damagedAt: number | undefined;
   let lostAt: number | undefined;
   for await (const piece of piecesOf(disk, path)) {
@@ -211,6 +218,7 @@ async function surveySegment(
       if (isDamaged && !dropped.has(row)) lostAt ??= piece.offset;
       row++;
     });
+    if (isCommitted) committedRevision = lastRevision;
   }
   if (record !== undefined && end < bytes) {
     damagedAt ??= end;
@@ -218,10 +226,10 @@ async function surveySegment(
   }
   if (record !== undefined && damagedAt === undefined && checksum !== record.readUInt32LE(4)) {
     const damage = `${path}: not the file that this store has written`;
-    return { name, record, first: NO_ROW, lastRevision: 0, damage, lostAt: 0 };
+    return { name, record, first: NO_ROW, lastRevision: 0, committedRevision: 0, damage, lostAt: 0 };
   }
   const damage = damagedAt === undefined ? undefined : `${path}: damaged or missing at offset ${damagedAt}`;
-  return { name, record, first: first ?? NO_ROW, lastRevision, damage, lostAt };
+  return { name, record, first: first ?? NO_ROW, lastRevision, committedRevision, damage, lostAt };
 }
 
 /** Turns blocks into rows, and reports to `holes` what it cannot copy. Skips rows that do not ascend, because files may overlap. */

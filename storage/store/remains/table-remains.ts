@@ -9,6 +9,7 @@ import { damageOfTable, type RowVersion } from "../../leveldb/tables.ts";
 import { newestRows, versionsInLog } from "../../leveldb/versions.ts";
 import { DamageError } from "../errors.ts";
 import { readLevelTable } from "../level-table.ts";
+import { isWholeTableName, readWholeTable } from "../memory-store.ts";
 import { SEAL, Table, type TableCopy } from "../table.ts";
 import { unlessUnreadable } from "./blocks.ts";
 
@@ -22,8 +23,11 @@ export interface TableRemains {
 
 export async function tableRemains(disk: Disk, path: string): Promise<TableRemains> {
   try {
-    const file = await readLevelTable(path);
-    return { rows: file.rows, whole: new Table(file).copy(), damage: undefined };
+    // The table of a store in memory (memory-store.ts) is not on the real disk, where LevelDB's files are read.
+    const isInMemory = (await disk.list(path)).every(isWholeTableName);
+    const rows = isInMemory ? await readWholeTable(disk, path) : (await readLevelTable(path)).rows;
+    if (rows.size === 0) throw new DamageError("its table is missing or empty");
+    return { rows, whole: copyOf(rows), damage: undefined };
   } catch (error) {
     if (!(error instanceof DamageError || isUnreadable(error))) throw error;
     const rows = await rowsIn(path, await readableFiles(disk, path));
@@ -78,10 +82,15 @@ async function rowsIn(path: string, files: LevelFiles): Promise<Map<string, stri
   return rows;
 }
 
-function ifSealed(rows: Map<string, string>): TableCopy | undefined {
+/** Throws DamageError unless the rows are those after one flush. */
+function copyOf(rows: Map<string, string>): TableCopy {
   const nothing = async (): Promise<void> => undefined;
+  return new Table({ rows, write: nothing, close: nothing }).copy();
+}
+
+function ifSealed(rows: Map<string, string>): TableCopy | undefined {
   try {
-    return rows.size === 0 ? undefined : new Table({ rows, write: nothing, close: nothing }).copy();
+    return rows.size === 0 ? undefined : copyOf(rows);
   } catch (error) {
     if (error instanceof DamageError) return undefined;
     throw error;

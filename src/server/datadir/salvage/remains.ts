@@ -34,6 +34,10 @@ export interface Remains {
   /** Undefined for a store of format 4, which can only be read as a whole. `olderStore` is that store, if it is intact. */
   readonly store: StoreRemains | undefined;
   readonly olderStore: Backend | undefined;
+  /** Whether no file shows that the member ever had an entry or a row. */
+  readonly isEmpty: boolean;
+  /** False if neither the store nor the log gives anything. */
+  readonly hasState: boolean;
   /** `users` is an empty state with the users and roles of an outdated table. */
   readonly base: "store" | "empty" | "users";
   readonly continuesWithLog: boolean;
@@ -70,28 +74,41 @@ export function indexLimit(): (indexBytes: number) => void {
 }
 
 /** Rejects with RestoreError if no state can be read. */
-export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promise<Remains> {
-  const { sourceDisk: disk } = deps;
+export async function surveyRemains(source: DataDirs, { sourceDisk, progress, signal }: SalvageDeps): Promise<Remains> {
+  const remains = await readRemains(source, sourceDisk, (what, bytes) => {
+    signal.throwIfAborted();
+    progress.at(what, bytes);
+  });
+  if (remains.hasState) return remains;
+  await remains.close();
+  throw new RestoreError(
+    `no state can be read in ${source.dataDir}: ${remains.damage.join("; ") || "it has no state store"}; and ${source.walDir} has no log ` +
+      "that can replace the store. Use another member's data or a backup. If the log is elsewhere, set --source-wal-dir",
+  );
+}
+
+/** Receives the number of bytes that a step has read so far. It may throw. */
+type OnProgress = (what: string, bytes: number) => void;
+
+export async function readRemains(source: DataDirs, disk: Disk, onProgress: OnProgress): Promise<Remains> {
   const hasOtherTimeline = (await readOwnTimeline(disk, source)).conflict !== undefined;
   const log = hasOtherTimeline
     ? LogRemains.none(disk)
-    : await LogRemains.survey(disk, source.walDir, counting("checking the log", deps));
+    : await LogRemains.survey(disk, source.walDir, counting("checking the log", onProgress));
   const hasMarker = (name: (typeof MARKS)[keyof typeof MARKS]) => hasMark(disk, source, name);
   const isMarked = (await hasMarker(MARKS.lostEntries)) || (await hasMarker(MARKS.damagedLog));
   // A store from another member may differ from the result of this member's log.
   const reachOfLog = (await hasMarker(MARKS.rebuilt)) ? 0 : log.reachFrom(0);
-  const { store: latest, olderStore, point, damage } = await surveyStore(await stateToSalvage(disk, source), deps);
-  const store = latest && ((await rolledBack(latest, log, deps)) ?? latest);
+  const storePath = await stateToSalvage(disk, source);
+  const { store: latest, olderStore, point, damage } = await surveyStore(disk, storePath, onProgress);
+  const isStoreEmpty = point.index === 0 && (damage.length === 0 || (await disk.list(storePath)).length === 0);
+  const isLogEmpty = log.lastKnown === 0 && log.damage.length === 0 && !hasOtherTimeline && !isMarked;
+  const store = latest && ((await rolledBack(latest, log, onProgress)) ?? latest);
   const isWhole = point.index > 0 && (olderStore !== undefined || store?.table.whole !== undefined);
   const isForeign = isWhole && log.contradicts(point);
   const isLogEnough = reachOfLog > 0 && !isForeign && (!isWhole || reachOfLog >= point.index);
   const base = baseOf(isWhole, store, isLogEnough);
-  if (base !== "store" && !isLogEnough && !store?.lastRevision) {
-    throw new RestoreError(
-      `no state can be read in ${source.dataDir}: ${damage.join("; ") || "it has no state store"}; and ${source.walDir} has no log ` +
-        "that can replace the store. Use another member's data or a backup. If the log is elsewhere, set --source-wal-dir",
-    );
-  }
+  const hasState = base === "store" || isLogEnough || Boolean(store?.lastRevision);
   if (hasOtherTimeline) {
     damage.push(
       `${source.walDir}: the log is from another timeline, and is not used. If the member's own log is elsewhere, set --source-wal-dir`,
@@ -108,6 +125,8 @@ export async function surveyRemains(source: DataDirs, deps: SalvageDeps): Promis
     log,
     store,
     olderStore,
+    isEmpty: !hasState && isStoreEmpty && isLogEmpty,
+    hasState,
     base,
     continuesWithLog: base === "store" ? !isForeign : isLogEnough,
     isTableDamaged: !isWhole || base === "users" || latest?.table.damage !== undefined,
@@ -126,13 +145,13 @@ function baseOf(isWhole: boolean, store: StoreRemains | undefined, isLogEnough: 
 
 type Surveyed = Partial<Pick<Remains, "store" | "olderStore">> & { point: LogPoint; damage: string[] };
 
-async function surveyStore(path: string, deps: SalvageDeps): Promise<Surveyed> {
-  if (await isFormat4(deps.sourceDisk, path)) return await openOlderStore(path);
-  const store = await StoreRemains.survey(deps.sourceDisk, path, counting("checking the state store", deps));
+async function surveyStore(disk: Disk, path: string, onProgress: OnProgress): Promise<Surveyed> {
+  if (await isFormat4(disk, path)) return await openOlderStore(path);
+  const store = await StoreRemains.survey(disk, path, counting("checking the state store", onProgress));
   return { store, point: pointOf(store), damage: store.damage };
 }
 
-function pointOf({ table }: StoreRemains): LogPoint {
+export function pointOf({ table }: StoreRemains): LogPoint {
   const stored = (key: string): number => {
     const value = table.rows.get(`meta/${key}`);
     return value === undefined ? 0 : decodeUint64(Buffer.from(value, "latin1"));
@@ -140,15 +159,19 @@ function pointOf({ table }: StoreRemains): LogPoint {
   return { index: stored(CONSISTENT_INDEX), term: stored(TERM) };
 }
 
-function compactRevisionOf({ table }: StoreRemains): number {
+export function compactRevisionOf({ table }: StoreRemains): number {
   const value = table.rows.get(`meta/${SCHEDULED_COMPACT_REVISION}`);
   return value === undefined ? 0 : decodeRevision(Buffer.from(value, "latin1"));
 }
 
 /** A power cut damages the newest rows. Returns an earlier store without lost rows, if the log has all entries since then. */
-async function rolledBack(store: StoreRemains, log: LogRemains, deps: SalvageDeps): Promise<StoreRemains | undefined> {
+async function rolledBack(
+  store: StoreRemains,
+  log: LogRemains,
+  onProgress: OnProgress,
+): Promise<StoreRemains | undefined> {
   if (!store.hasLostRows) return undefined;
-  const earlier = await store.beforeLoss(counting("checking an earlier state of the store", deps));
+  const earlier = await store.beforeLoss(counting("checking an earlier state of the store", onProgress));
   const [from, to] = [pointOf(earlier), pointOf(store)];
   if (earlier.table.whole === undefined || earlier.hasLostRows || from.index === 0) return undefined;
   // A raise marks its revision as compacted.
@@ -167,11 +190,10 @@ async function openOlderStore(path: string): Promise<Surveyed> {
   }
 }
 
-function counting(what: string, { progress, signal }: SalvageDeps): (bytes: number) => void {
+function counting(what: string, onProgress: OnProgress): (bytes: number) => void {
   let done = 0;
   return (bytes) => {
-    signal.throwIfAborted();
     done += bytes;
-    progress.at(what, done);
+    onProgress(what, done);
   };
 }

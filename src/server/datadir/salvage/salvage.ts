@@ -12,7 +12,6 @@ import { closing } from "../../../../storage/disk/files.ts";
 import type { Mvcc } from "../../../../storage/mvcc/mvcc.ts";
 import { mainOf, parseMemberKey, revisionKey } from "../../../../storage/schema.ts";
 import { Holes, type RevisionRange } from "../../../../storage/store/remains/holes.ts";
-import type { LogRemains } from "../../../../storage/wal/wal-remains.ts";
 import type { Config } from "../../config/config.ts";
 import { decodeCommand } from "../../state/entry.ts";
 import type { StateMachine } from "../../state/machine.ts";
@@ -90,13 +89,14 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
   const guard = new ReplayGuard(mvcc, holes, lostWrites.length > 0 ? below : undefined);
   const isBeforeRaise = isRaisedBetween(mvcc.currentRevision, remains.lastKnownRevision);
   const mayReplay = remains.continuesWithLog && isEndKnown && !isBeforeRaise;
+  const unmixedReach = remains.log.unmixedReachFrom(machine.appliedIndex);
   let hasLaterAuth = false;
   let hasLaterConfChange = false;
   let readBytes = 0;
   for await (const entry of remains.log.entriesAfter(machine.appliedIndex)) {
     readBytes += entry.data.length;
     report(deps, "applying the log", readBytes);
-    if (mayReplay && isNext(entry, machine, remains.log) && guard.admits(entry)) {
+    if (mayReplay && isNext(entry, machine, remains, unmixedReach) && guard.admits(entry)) {
       await applyWhole({ machine, backend }, entry, config.limits);
       finishCompaction(machine);
       checkIndex(mvcc.heapBytes);
@@ -144,9 +144,16 @@ async function copyBase(remains: Remains, backend: Backend, holes: Holes, deps: 
   });
 }
 
-/** The only voter has committed all that is in its log. The entries of other members count as they do for --force-new-cluster. */
-function isNext({ index }: Entry, { appliedIndex, confState }: StateMachine, log: LogRemains): boolean {
-  return index === appliedIndex + 1 && (confState.voters.length <= 1 || !log.mayBeReplaced(index));
+/**
+ * Every entry counts as committed, as it does for --force-new-cluster: the leader may have acknowledged it without telling this
+ * member. An entry that may have been replaced gives way to the rows of the segments, which come from committed entries.
+ */
+function isNext({ index }: Entry, machine: StateMachine, remains: Remains, unmixedReach: number): boolean {
+  if (index !== machine.appliedIndex + 1) return false;
+  if (machine.confState.voters.length <= 1) return true;
+  return (
+    index <= unmixedReach && !(remains.log.mayBeReplaced(index) && hasLaterRows(remains, machine.mvcc.currentRevision))
+  );
 }
 
 function showsAuth({ type, data }: Entry): boolean {

@@ -1,14 +1,16 @@
 /** Zeroes, cuts or deletes one or two files of a member. The restore gives a state that the member had, or names each difference. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { isRestorable } from "../../../../src/server/datadir/repair/damaged-data.ts";
+import { appraise } from "../../../../src/server/datadir/salvage/appraise.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
 import { effort } from "../../../support/effort.ts";
 import { directoryForTest } from "../../../support/fixtures.ts";
 import { createRandom, type Random } from "../../../support/random.ts";
-import { type Life, type LivedMember, live, openData } from "./lived-member.ts";
-import { contentOf, filesIn, fingerprintOf, restore } from "./restored.ts";
+import { type Life, type LivedMember, live, openData, quickDisk } from "./lived-member.ts";
+import { contentOf, expectAgreement, filesIn, fingerprintOf, restore } from "./restored.ts";
 
 const KINDS = {
   log: /\.wal$/,
@@ -61,13 +63,14 @@ async function check(
 ): Promise<void> {
   const [source, target] = [join(root, "damaged"), join(root, "new")];
   const before = fingerprintOf(source);
+  const appraisal = await appraise({ dataDir: source, walDir: join(source, "member/wal") }, { disk: quickDisk });
   let result = await restore(source, target, "--yes");
   if (result.err.includes("needs a password for root")) {
     const answer = life.hasAuth ? `--root-password-file=${join(root, "password")}` : "--without-auth";
     result = await restore(source, target, "--yes", answer);
   }
   const report = result.err;
-  const context = `${done}\n${report}`;
+  const context = `${done}\n${report}\n${inspect({ ...appraisal, members: undefined })}`;
   expect(result.code, context).toBe(0);
   expect(fingerprintOf(source), context).toBe(before);
 
@@ -83,6 +86,8 @@ async function check(
   const hasWholeLog = !life.cutsLog && !kinds.includes("log");
   const hasWholeStore = kinds.every((kind) => !WITH_DATA.includes(kind));
   if (hasWholeLog || hasWholeStore) expect(report, context).toContain("no current data is lost");
+
+  expectAgreement(appraisal, report, member, context);
 
   const had = member.states.get(revision);
   expect(had, context).toBeDefined();

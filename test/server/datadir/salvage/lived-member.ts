@@ -72,6 +72,8 @@ export const ENABLE_AUTH: readonly Command[] = [
 export class LivedMember {
   /** The keys after each revision. */
   readonly states = new Map<number, ReadonlyMap<string, Pair>>([[1, new Map()]]);
+  /** The last entry after which the member had each revision. */
+  readonly lastIndexes = new Map<number, number>();
   readonly #open: () => Promise<MemberData>;
   data: MemberData;
 
@@ -101,6 +103,7 @@ export class LivedMember {
       await wal.append({ entries: [entry], hardState: { term: 2, vote: 0n, commit: index - 1 }, mustSync: true });
       machine.apply(entry, () => false);
       finishCompaction(machine);
+      this.lastIndexes.set(machine.mvcc.currentRevision, index);
       this.states.set(machine.mvcc.currentRevision, pairsOf(machine));
     }
   }

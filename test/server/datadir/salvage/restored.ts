@@ -2,11 +2,13 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { expect } from "vitest";
 import { finishCompaction } from "../../../../src/server/datadir/recovery/apply-whole.ts";
+import type { Appraisal } from "../../../../src/server/datadir/salvage/appraise.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
 import { openLevelBackend } from "../../../../storage/store/level-backend.ts";
 import { type Typed, typed } from "../../../tools/cli/terminal.ts";
-import { openData, pairsOf, quickDisk } from "./lived-member.ts";
+import { type LivedMember, openData, pairsOf, quickDisk } from "./lived-member.ts";
 
 export function restore(source: string, target: string, ...flags: string[]): Promise<Typed> {
   return typed(["restore", source, `--data-dir=${target}`, ...flags], {
@@ -33,6 +35,26 @@ export async function contentOf(dataDir: string) {
   } finally {
     await release(data);
   }
+}
+
+/** The revision with which the state ends, according to the report of a restore. */
+export const revisionIn = (report: string): number =>
+  Number(/(?:ends with|the writes after) revision (\d+)/.exec(report)?.[1]);
+
+/** Checks that an appraisal has promised no more than the restore gave, and that it has foreseen the revision. */
+export function expectAgreement(
+  appraisal: Appraisal | undefined,
+  report: string,
+  member: LivedMember,
+  context: string,
+): void {
+  const { revision, unapplied, index, lacks } = appraisal as Appraisal;
+  const restored = revisionIn(report);
+  expect(restored, context).toBeLessThanOrEqual(revision + unapplied);
+  if (lacks.length > 0) return;
+  expect(restored, context).toBeGreaterThanOrEqual(revision);
+  expect(index, context).toBeLessThanOrEqual(member.lastIndexes.get(restored) ?? 1);
+  expect(report, context).not.toMatch(/^(doubtful|lost: (the values|writes in|the record))/m);
 }
 
 /** The paths of all files, relative to the directory. */
