@@ -16,6 +16,7 @@ import { flagOf } from "./config/flags.ts";
 import type { PeerOptions } from "./config/peer-options.ts";
 import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
 import { isRestorable } from "./datadir/repair/damaged-data.ts";
+import type { HealOperator } from "./member/lifecycle/healing/operator.ts";
 import type { Host } from "./member/lifecycle/host.ts";
 import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { recover } from "./member/lifecycle/joining/recovery.ts";
@@ -54,10 +55,17 @@ export async function serve(words: readonly string[]): Promise<void> {
   );
 }
 
-/** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. */
-export async function healOnce(words: readonly string[]): Promise<void> {
+/** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. Rejects if the operator declines. */
+export async function healOnce(words: readonly string[], operator: HealOperator): Promise<void> {
   const config = configOf(words, readFileSync);
   if (config === undefined) return;
+  // The answer "no" is not an error for the log.
+  let declined: unknown;
+  const ask: HealOperator["ask"] = (losses) =>
+    operator.ask(losses).catch((error: unknown) => {
+      declined = error;
+      throw error;
+    });
   const run: Run = async ({ logger }, exit) => {
     for (const tls of [config.peerTls, config.clientTls]) {
       if (tls?.selfSigned === undefined || tls.files.key === undefined) continue;
@@ -69,12 +77,16 @@ export async function healOnce(words: readonly string[]): Promise<void> {
     const runner = new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) });
     const warn = (text: string): void => logger.warn({}, text);
     // A signal ends the process at once, which is as safe as a crash.
-    await changeAsOwner(config, warn, () => runner.heal()).catch(advising(config, host));
+    await changeAsOwner(config, warn, () => runner.heal({ ...operator, ask })).catch((error: unknown) =>
+      error === declined ? host.close() : advising(config, host)(error),
+    );
+    if (declined !== undefined) return;
     logger.info({}, "start the member as usual");
     await exit(0);
   };
   const opening = openAsOwner(config, logFilesOf(config.log), () => openLog(config.log));
   await runWithLog(opening, run, "failed to heal the member");
+  if (declined !== undefined) throw declined;
 }
 
 /** Runs a command that talks to the peer ports. `flags` are those of any member, and `options` are those of the command itself. */

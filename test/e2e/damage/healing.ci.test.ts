@@ -161,8 +161,8 @@ test("a member with the log of another one is told which settings to check", asy
   await cp(other.dataDir, member.dataDir, { recursive: true });
   other.start();
   const command = healOnce(member);
-  await command.logged("and the log is that of");
-  await command.logged("check --name, --initial-cluster");
+  await command.logged("has the data of the member m2, which m1 gives up. Check --data-dir");
+  expect([(await command.exited()).code, await readdir(member.dataDir)]).toEqual([1, ["member"]]);
 });
 
 test("quorate heal --help describes the command", async () => {

@@ -2,6 +2,7 @@ import { hexId } from "../../../src/api/ids.ts";
 import { CurrentState } from "../../../src/platform/member-state.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Config } from "../../../src/server/config/config.ts";
+import type { HealOperator } from "../../../src/server/member/lifecycle/healing/operator.ts";
 import type { Host } from "../../../src/server/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/server/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/server/member/server.ts";
@@ -19,6 +20,16 @@ import type { Scene } from "./scene.ts";
 export const JOIN_TOKEN = "the token of the simulator";
 /** As in Kubernetes, a process is killed this long after it was told to stop. */
 const GRACE_MS = 30_000;
+
+/** These healings must need no answer, and no client API. */
+const ABSENT_OPERATOR: HealOperator = {
+  discardsOwnData: false,
+  say: () => undefined,
+  ask: async ([loss]) => {
+    if (loss !== undefined) throw new Error(`it asks: ${loss.text}`);
+  },
+  addLearner: () => Promise.reject(new Error("a member with --join needs no client API")),
+};
 
 export interface ProcessEvents {
   readonly onLogged?: (process: Process, message: string, fields: object) => void;
@@ -56,7 +67,8 @@ export class Process implements Owner {
     const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
     this.#runner = new MemberRunner(config, this.#host(), { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
-    const run = () => (command ? this.#runner.heal().then(() => this.end("stop")) : this.#runner.start());
+    const run = () =>
+      command ? this.#runner.heal(ABSENT_OPERATOR).then(() => this.end("stop")) : this.#runner.start();
     scene.world.schedule(this, 0, "start", () => void run().catch(this.#fatal));
   }
 

@@ -76,6 +76,11 @@ export async function logAside(disk: Disk, dirs: DataDirs, kind: AsideKind = "da
   return isInside ? `${dataDir}/${name}/member/wal` : `${walDir}/${name}`;
 }
 
+/** The directories to which the next replacement of store and log moves the former data. */
+export async function nextAsideDirectories(disk: Disk, dirs: DataDirs, kind: AsideKind): Promise<readonly string[]> {
+  return (await formerData(disk, dirs, kind)).directories;
+}
+
 /** Whether files can move between the directories. Operators put parts of a data directory on other disks, by links or mounts. */
 async function isOnSameDisk(disk: Disk, one: string, other: string): Promise<boolean> {
   const [from, to] = [`${one}/probe`, `${other}/probe`];

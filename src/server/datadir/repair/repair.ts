@@ -49,7 +49,8 @@ export interface RepairDeps {
   /** Opens the member's own store, if possible also with lost rows. Undefined if there is none. */
   readonly openStore: (path: string) => Promise<Backend | undefined>;
   readonly signal: AbortSignal;
-  /** Only the ids are kept, and all else is replaced by a state of this timeline. The former data moves to `removed-N`. */
+  /** No part of the data is used, and it moves to `removed-N`. The state that replaces it has `newTimeline`, if that is set. */
+  readonly givesUpAll?: boolean | undefined;
   readonly newTimeline?: Timeline | undefined;
 }
 
@@ -109,12 +110,12 @@ export class Repair {
     const look = await lookAtWal(disk, walDir, Number.POSITIVE_INFINITY);
     const log = look?.damage === undefined ? look?.content : undefined;
     ({ metadata: this.ids, hardState: this.hardState } = log ?? (await knownOfWal(disk, walDir)));
-    await refuseForeignLog(disk, places);
-    if (this.#deps.newTimeline !== undefined) {
+    if (this.#deps.givesUpAll) {
       this.timeline = { history: this.#deps.newTimeline };
       this.hardState = undefined;
       return;
     }
+    await refuseForeignLog(disk, places);
     this.timeline = await readOwnTimeline(disk, places);
     if (log !== undefined) await settleState(disk, places, { segmentBytes });
     await this.#openStore();
@@ -246,7 +247,7 @@ export class Repair {
     if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point, storeAside);
     const timeline = this.timeline.history ?? this.donorTimeline;
     const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history: timeline };
-    const kind = this.#deps.newTimeline ? "removed" : "damaged";
+    const kind = this.#deps.givesUpAll ? "removed" : "damaged";
     return { startsAnew: true, aside: await replaceData(this.#deps.disk, this.#places, known, point, kind) };
   }
 

@@ -22,7 +22,9 @@ import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
+import { HealCommand } from "./healing/heal-command.ts";
 import { Healing } from "./healing/healing.ts";
+import type { HealOperator } from "./healing/operator.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
@@ -123,16 +125,16 @@ export class MemberRunner {
     return new Promise((resolve, reject) => {
       this.#onServing = resolve;
       const fail = (error: unknown): void => (this.#hasRestarted ? this.#deps.onFatal(error) : reject(error));
-      this.#loop = this.#runUntil(() => false, this.#deps.openPorts)
-        .catch(fail)
-        .then(resolve);
+      this.#loop = this.#runUntilStopped().catch(fail).then(resolve);
     });
   }
 
-  /** `quorate heal`: repairs the data once, and starts no incarnation. Data without visible damage is replaced as a whole. */
-  async heal(): Promise<void> {
-    this.#inspection = await this.#salvage("quorate heal was called", true);
-    await this.#runUntil(() => this.#inspection === undefined);
+  /** `quorate heal`: gives the member the data of its cluster, and starts no incarnation. */
+  heal(operator: HealOperator): Promise<void> {
+    const onApplying = (endpoint: JoinEndpoint): void => {
+      this.#endpoint = endpoint;
+    };
+    return new HealCommand({ ...this.#deps, operator, onApplying }).run();
   }
 
   /** Undefined unless an incarnation runs. */
@@ -167,12 +169,13 @@ export class MemberRunner {
     await this.#loop;
   }
 
-  async #runUntil(isDone: () => boolean, openPorts?: Host["openPorts"]): Promise<void> {
+  async #runUntilStopped(): Promise<void> {
+    const { openPorts } = this.#deps;
     const { signal } = this.#stopping;
     // If a port is in use, the data directory often gives a better error, such as which process runs this member already.
     await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
-      while (!signal.aborted && !isDone()) {
+      while (!signal.aborted) {
         this.#inspection ??= { finding: await this.#inspect() };
         const { finding } = this.#inspection;
         if (dependsOnPeers(this.#diskSituation(finding)) && !signal.aborted) await openPorts?.();
@@ -201,9 +204,10 @@ export class MemberRunner {
     return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
   }
 
-  readonly #salvage = async (cause: string, isRequested = false, newTimeline?: Timeline): Promise<Inspection> => {
+  readonly #salvage = async (cause: string, newTimeline?: Timeline): Promise<Inspection> => {
     const { surveyor, waiting } = this.#current;
-    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, cause, isRequested, newTimeline });
+    const options = { cause, isRequested: false, givesUpAll: newTimeline !== undefined, newTimeline };
+    this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, ...options });
     return { finding: await this.#healing.open() };
   };
 
@@ -352,7 +356,7 @@ export class MemberRunner {
     const advice =
       "its data moves to removed-N. Keep that until you know that the new cluster lacks none of its writes";
     this.#deps.log.warn({ "history-id": successor.id, advice }, "this replica follows the promoted cluster");
-    this.#inspection = await this.#salvage("it follows the promoted cluster", false, successor);
+    this.#inspection = await this.#salvage("it follows the promoted cluster", successor);
   }
 
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */

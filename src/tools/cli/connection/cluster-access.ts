@@ -1,6 +1,6 @@
-/** The flags with which `adopt --check` and `rebuild` reach running members. */
+/** The flags with which `adopt --check`, `heal` and `rebuild` reach running members. */
 import { createProgress } from "../../../platform/logging/progress.ts";
-import type { SubcommandDeps } from "../deps.ts";
+import type { Terminal } from "../deps.ts";
 import { Flags, readEnvironment } from "../flags.ts";
 import { accessFlags, globalFlags } from "../shared-flags.ts";
 import { Input } from "../terminal/input.ts";
@@ -23,7 +23,7 @@ export function clientFlagsOf(own: Flags): Flags {
 }
 
 /** The caller must close the session. `readAccess` reads the certificates, and may ask for a password. */
-export function openSession(flags: Flags, { out, err, now }: SubcommandDeps) {
+export function openSession(flags: Flags, { out, err, now }: Terminal) {
   const deps = { input: new Input(() => process.stdin, out), log: createProgress(err, now).log };
   // Only the scheme of an endpoint turns on TLS.
   const readAccess = async (): Promise<Access> => ({ ...(await accessOf(flags, deps, "")), isSecure: false });

@@ -45,16 +45,22 @@ export const hashKv: Command = {
 };
 
 export const heal: Command = {
-  about: "repair a stopped member with data from the other members",
+  about: "give a stopped member the data of the cluster",
   notes: [
-    "It waits until the other members can give copies. Only a lost log needs a",
-    "quorum. Data without visible damage, such as an older copy, is replaced as a",
-    "whole. A replaced store or log moves to DATA-DIR/damaged-N.",
+    "It repairs damaged data with copies from the other members. Any other data is",
+    "replaced as a whole, such as an older copy or another timeline. If the cluster",
+    "may lack some of that data, the command shows its plan, and asks first. The",
+    "former data moves to DATA-DIR/damaged-N or DATA-DIR/removed-N.",
+    "",
+    "If a cluster without --join does not list the member, the command adds it as a",
+    "learner through the client API. For that, ETCDCTL_USER, ETCDCTL_CACERT,",
+    "ETCDCTL_CERT and ETCDCTL_KEY stand in for flags that are not given.",
   ],
+  flags: [flag("discard-own-data", "give up data that the cluster may lack, without a question"), ...accessFlags],
   examples: ["--config-file /etc/quorate.yaml"],
   takesMemberFlags: true,
   usageExitCode: 2,
-  run: async (invocation) => (await import("./member-commands.ts")).heal(invocation),
+  run: async (invocation) => (await import("./heal.ts")).heal(invocation),
 };
 
 export const rebuild: Command = {

@@ -6,8 +6,6 @@ import type { MemberCode } from "../deps.ts";
 import { UsageError } from "../failure.ts";
 import type { Flags } from "../flags.ts";
 
-export const heal = withMemberCode(({ healOnce }, { args }) => healOnce(args));
-
 export const forceNewCluster = withMemberCode(({ commandPeers }, { args, flags }) =>
   commandPeers("force-new-cluster", args, {
     isLossConfirmed: flags.bool("confirm-lost"),
@@ -28,7 +26,7 @@ function votersOf({ given }: Flags): string[] | undefined {
   return names?.map((name) => name.trim());
 }
 
-function withMemberCode(run: (code: MemberCode, invocation: Invocation) => Promise<void>): Run {
+export function withMemberCode(run: (code: MemberCode, invocation: Invocation) => Promise<void>): Run {
   return async (invocation) => {
     checkSyntax(invocation);
     await run(await invocation.deps.loadMember(invocation.args), invocation);

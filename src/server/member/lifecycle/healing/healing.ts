@@ -41,12 +41,15 @@ export interface HealingDeps extends LoopDeps {
   readonly cause: string;
   /** An operator has called `quorate heal`. */
   readonly isRequested: boolean;
-  /** This member is a replica that follows the promoted cluster with this timeline. */
+  /** All data is replaced by a state of another timeline, or of another member id. `newTimeline` is that state's, if it has one. */
+  readonly givesUpAll?: boolean;
   readonly newTimeline?: Timeline | undefined;
+  /** The store is replaced even if it may have the last copy of some data. */
+  readonly givesUpStore?: boolean;
 }
 
 /** Only damaged parts were replaced; the store was replaced; or nothing was, because the store may have the last copy of some data. */
-type Outcome = "patched" | "replaced" | "kept";
+export type Outcome = "patched" | "replaced" | "kept";
 
 /** The data, and its connection to the peer port. */
 interface Session {
@@ -59,6 +62,8 @@ interface Session {
 
 export class Healing {
   finding: Damaged;
+  /** Why the store was kept. */
+  objection: string | undefined;
   readonly #deps: HealingDeps;
   readonly #locks: Locks = new Map();
   readonly #cutsAt: number;
@@ -77,7 +82,7 @@ export class Healing {
       cause: deps.cause,
       formerCopies: 0,
       isTried: false,
-      isFollowing: deps.newTimeline !== undefined,
+      isFollowing: deps.givesUpAll === true && !deps.isRequested,
     };
     this.#deps = deps;
     this.#cutsAt = deps.env.now() + CUT_PATIENCE * deps.config.electionMs;
@@ -154,15 +159,15 @@ export class Healing {
   }
 
   async #examine(): Promise<void> {
-    const { config, disk, stopSignal: signal, openBackend, newTimeline } = this.#deps;
+    const { config, disk, stopSignal: signal, openBackend, givesUpAll, newTimeline } = this.#deps;
     await this.disconnect();
     await this.#repair?.close();
     const openStore = (path: string) => openBackend(path, undefined, true);
-    const repair = await Repair.open(config, { disk, signal, openStore, newTimeline });
+    const repair = await Repair.open(config, { disk, signal, openStore, givesUpAll, newTimeline });
     this.#repair = repair;
     // Data without visible damage may be an older copy.
     if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
-    if (repair.isDisputed) await repair.protectOwnData();
+    if (repair.isDisputed && !this.#deps.givesUpStore) await repair.protectOwnData();
     const { ids, members, timeline, hardState } = repair;
     const own = members.find(({ id, name }) => (ids === undefined ? name === config.name : id === ids.nodeID));
     const isUnnamed = (own ? hasRun(own) : (hardState?.term ?? 0) > 1) && !timeline.history && !timeline.candidate;
@@ -198,7 +203,7 @@ export class Healing {
       await deps.disk.makeDirectory(repair.receivingDir);
     };
     // No peer of the new timeline may repair itself with the data of the former one.
-    const given = deps.newTimeline ? { handle: async () => undefined } : copies;
+    const given = deps.givesUpAll ? { handle: async () => undefined } : copies;
     const intake = new Intake({ ...deps, repair, copies: given, prepare, onEnded: deps.waiting.wake });
     const identity = {
       memberId,
@@ -273,10 +278,11 @@ export class Healing {
     }
     if (point !== undefined)
       return this.#done(ids, point, repair.neededIndex === undefined ? "store and log" : "store");
+    this.objection = objection;
+    if (isRequested) return "kept";
     const reason =
-      `${objection}. Nothing was changed. To keep this member's data, rebuild the other members from it. To give it up, ` +
-      "use quorate rebuild --discard-own-data";
-    if (isRequested) throw new Error(reason);
+      `${objection}. Nothing was changed. To give up this member's data, stop it and run \`quorate heal\` with its settings. To ` +
+      "keep the data, run that command for each other member instead, with this member in --endpoints";
     // The member must run, so that the operator can compare its data and copy it.
     log.error({ reason }, "this member does not heal, because it may have the last copy of some data");
     return "kept";

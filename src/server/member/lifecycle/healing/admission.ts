@@ -1,0 +1,108 @@
+/** Gets a record in the member list for the member of `quorate heal`. A new record is a learner or a replica, so the quorum stays. */
+import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
+import { hexId } from "../../../../api/ids.ts";
+import { ConfigError } from "../../../config/flag-values.ts";
+import { DOCTOR_ADVICE, isOfSameCluster, recordIn, recordObjection } from "../decisions/which-cluster-heals.ts";
+import { withJoin } from "../decisions/which-cluster-to-join.ts";
+import type { LoopDeps } from "../host.ts";
+import type { Damaged } from "../inspect.ts";
+import { JoinEndpoint } from "../joining/endpoint.ts";
+import { isPresence } from "../joining/messages.ts";
+import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../survey.ts";
+import type { Waiting } from "../waiting.ts";
+import { withLeader } from "./leader-check.ts";
+import type { HealOperator } from "./operator.ts";
+
+/** In election timeouts. With --join, a name is free only after ten. A cluster also adds no member for five seconds after an election. */
+const PATIENCE = 30;
+
+export interface AdmissionDeps extends LoopDeps {
+  readonly waiting: Waiting;
+  readonly operator: HealOperator;
+  /** From then on, the endpoint answers the peers with --join. */
+  readonly onApplying: (endpoint: JoinEndpoint) => void;
+}
+
+export class Admission {
+  readonly surveyor: Surveyor;
+  /** The member as the cluster sees it. It is never empty, because other members could then bootstrap a cluster with it. */
+  readonly #finding: Damaged;
+  readonly #deps: AdmissionDeps;
+  readonly #source: MemberList;
+  #endpoint: JoinEndpoint | undefined;
+  #attempts = 0;
+
+  /** With `formerIds`, a member that is listed at another address keeps its id. */
+  constructor(deps: AdmissionDeps, source: MemberList, finding: Damaged, formerIds: WalMetadata | undefined) {
+    const isMoved = source.members.some(({ id, name }) => id === formerIds?.nodeID && name === deps.config.name);
+    const ids = isMoved && formerIds?.clusterID === source.clusterId ? formerIds : undefined;
+    this.#finding = { ...finding, ids, members: [], isFollowing: true };
+    this.#deps = deps;
+    this.#source = source;
+    this.surveyor = new Surveyor(deps);
+    this.surveyor.learn(deps.config, [source.url]);
+  }
+
+  /** Asks only the members of the source's cluster. */
+  async survey(): Promise<Survey> {
+    const survey = await this.surveyor.survey(this.#deps.config, { finding: this.#finding });
+    return { ...survey, lists: survey.lists.filter((list) => isOfSameCluster(list, this.#source)) };
+  }
+
+  /** Returns the ids of the member in the source's cluster. */
+  async obtainIds(): Promise<WalMetadata> {
+    const { config, env, waiting } = this.#deps;
+    const endsAt = env.now() + PATIENCE * config.electionMs;
+    for (let led = [this.#source]; ; ) {
+      // A list is current only if it is read after the check for a leader.
+      const urls = (await withLeader(led, this.#deps)).map(({ url }) => url);
+      const { lists } = await this.survey();
+      const current = lists.filter(({ url }) => urls.includes(url));
+      const list = current[this.#attempts++ % current.length];
+      const record = list && recordIn(list, config);
+      if (record !== undefined) return { nodeID: record.id, clusterID: this.#source.clusterId };
+      const refusal = list ? await this.#apply(list) : `the cluster at ${this.#source.url} has no leader`;
+      if (env.now() >= endsAt) {
+        const reason = refusal ?? "it is not in the member list";
+        throw new ConfigError(`this member cannot join: ${reason}. Its data is unchanged, and ${DOCTOR_ADVICE}`);
+      }
+      if (refusal !== undefined) await waiting.toJoin(refusal);
+      led = [...lists];
+    }
+  }
+
+  /** Returns why the member has got no record. */
+  async #apply(list: MemberList): Promise<string | undefined> {
+    const { config, operator, openPorts } = this.#deps;
+    const objection = recordObjection(list, config);
+    if (objection !== undefined) throw new ConfigError(`${objection}; nothing was changed`);
+    // A member that cannot listen at its addresses must not be added.
+    await openPorts?.();
+    if (config.join !== undefined) return await this.#applyWithJoin();
+    const voters = list.members.filter(({ role, clientURLs }) => role === "voter" && clientURLs.length > 0);
+    const voter = voters[this.#attempts % voters.length];
+    if (voter === undefined) return `no voter of the cluster at ${list.url} has a client URL`;
+    const at = { clusterId: list.clusterId, memberId: voter.id, clientUrls: voter.clientURLs };
+    return await operator.addLearner(at, config.advertisePeerUrls);
+  }
+
+  async #applyWithJoin(): Promise<string | undefined> {
+    const { config, onApplying } = this.#deps;
+    const finding = this.#finding;
+    this.#endpoint ??= new JoinEndpoint(this.#deps, () => ({ finding, autopilot: undefined, archive: undefined }));
+    onApplying(this.#endpoint);
+    const { members, clusterId } = this.#source;
+    const join = await this.#endpoint.survey({ ...finding, members });
+    // Members of the former timeline may still run.
+    const answers = [...join.answers].filter(([, answer]) => {
+      const view = isPresence(answer) ? answer.view : undefined;
+      return view === undefined || (view.clusterId === hexId(clusterId) && view.historyId === finding.historyId);
+    });
+    const ofSource = { ...join, answers: new Map(answers), granted: undefined };
+    const situation = { config, finding, mayHeal: true, isHealing: true, survey: NO_SURVEY, join: ofSource };
+    const action = withJoin(situation, ofSource);
+    if (action.kind === "refuse") throw action.error;
+    if (action.kind === "apply") return await this.#endpoint.apply(action.url);
+    return action.kind === "wait" ? action.reason : action.kind;
+  }
+}

@@ -1,0 +1,78 @@
+/** The requests that `quorate heal` sends to the client ports. Most healings need none. */
+import { rpcs } from "../../../../proto/generated/services.ts";
+import type { Connection } from "../../../client/connection.ts";
+import type { Endpoint } from "../../../client/endpoint.ts";
+import { RequestError } from "../../../client/request-error.ts";
+import type { ClientTarget } from "../../../server/member/lifecycle/healing/operator.ts";
+import { loginAdvice, openSession } from "../connection/cluster-access.ts";
+import type { Access, Session } from "../connection/session.ts";
+import type { Terminal } from "../deps.ts";
+import type { Flags } from "../flags.ts";
+
+const TLS_ADVICE = ". For TLS, the command needs --cacert, and maybe --cert and --key";
+
+export class HealClient {
+  readonly #session: Session;
+  readonly #access: Promise<Access>;
+
+  private constructor(session: Session, access: Promise<Access>) {
+    this.#session = session;
+    this.#access = access;
+  }
+
+  /** Reads the certificates now, because root then becomes the owner of the data. Only a request fails with their errors. */
+  static async open(flags: Flags, terminal: Terminal): Promise<HealClient> {
+    const { session, readAccess } = openSession(flags, terminal);
+    const lacksPassword = /^[^:]+$/.test(flags.text("user")) && flags.text("password") === "";
+    const access = lacksPassword
+      ? Promise.reject(new Error("ETCDCTL_USER has no password: add --user NAME:PASSWORD"))
+      : readAccess();
+    await Promise.allSettled([access]);
+    return new HealClient(session, access);
+  }
+
+  async addLearner(at: ClientTarget, peerUrls: readonly string[]): Promise<string | undefined> {
+    try {
+      await this.#callAt(at, (connection, endpoint) =>
+        connection.callAt(endpoint, rpcs.ClusterMemberAdd, { peerURLs: [...peerUrls], isLearner: true }),
+      );
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      const { code, reason, message } = error;
+      const failure = `${at.clientUrls.join()} has not added it as a learner (${message})`;
+      const isSecure = at.clientUrls.some((url) => url.startsWith("https:"));
+      if (code === "Unavailable" && reason === undefined && isSecure) return failure + TLS_ADVICE;
+      if (code === "Unavailable" || code === "DeadlineExceeded" || reason === "peerUrlExists") return failure;
+      const advice =
+        reason === "tooManyLearners"
+          ? ". Start and promote the other learner first, and run this command again"
+          : loginAdvice(message);
+      throw new Error(`the cluster does not list this member, and ${failure}${advice}. Nothing was changed`);
+    }
+  }
+
+  close(): void {
+    this.#session.close();
+  }
+
+  /** An advertised URL such as http://localhost:2379 may lead to another cluster, which must get no request that changes it. */
+  async #callAt(at: ClientTarget, call: (connection: Connection, endpoint: Endpoint) => Promise<unknown>) {
+    let failure = new RequestError("Unavailable", "it has no client URL");
+    for (const url of at.clientUrls) {
+      const { connection, endpoint } = await this.#session.openMember(url, await this.#access);
+      try {
+        const { header } = await connection.callAt(endpoint, rpcs.MaintenanceStatus, {});
+        if (header?.clusterId === at.clusterId && header.memberId === at.memberId)
+          return await call(connection, endpoint);
+        failure = new RequestError("Unavailable", `${url} leads to another member`);
+      } catch (error) {
+        if (!(error instanceof RequestError) || error.reason !== undefined) throw error;
+        failure = error;
+      } finally {
+        connection.close();
+      }
+    }
+    throw failure;
+  }
+}

@@ -1,0 +1,21 @@
+/** Gives `quorate heal` its terminal and the client API. The command itself is in the code of a member (heal-command.ts). */
+import type { HealOperator } from "../../../server/member/lifecycle/healing/operator.ts";
+import { clientFlagsOf } from "../connection/cluster-access.ts";
+import { checkedUsage } from "../failure.ts";
+import { askOnce } from "../terminal/ask-once.ts";
+import { HealClient } from "./heal-client.ts";
+import { withMemberCode } from "./member-commands.ts";
+
+export const heal = withMemberCode(async ({ healOnce }, { args, flags, deps }) => {
+  const client = await HealClient.open(
+    checkedUsage(() => clientFlagsOf(flags)),
+    deps,
+  );
+  const operator: HealOperator = {
+    discardsOwnData: flags.bool("discard-own-data"),
+    say: (line) => deps.out(`${line}\n`),
+    ask: askOnce(deps),
+    addLearner: (at, peerUrls) => client.addLearner(at, peerUrls),
+  };
+  await healOnce(args, operator).finally(() => client.close());
+});
