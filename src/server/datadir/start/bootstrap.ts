@@ -25,6 +25,7 @@ import {
 } from "../files/state-files.ts";
 import { readRaiseMark } from "../recovery/forced-raise.ts";
 import { forgetTimeline, openTimeline, readOwnTimeline, type TimelineDeps } from "../timeline/own-timeline.ts";
+import { formerDataRefusal } from "./former-data.ts";
 import type { FirstStart } from "./initial-members.ts";
 import { lossBeforeReplay } from "./lost-entries.ts";
 import type { MemberData } from "./member-data.ts";
@@ -53,7 +54,8 @@ export interface Source {
 
 export type Opening =
   | { readonly kind: "open"; readonly data: MemberData }
-  | { readonly kind: "empty" }
+  /** `formerData` says why the member must not bootstrap a cluster (former-data.ts). */
+  | { readonly kind: "empty"; readonly formerData?: string | undefined }
   | { readonly kind: "blocked"; readonly obstacle: Obstacle };
 
 /** What must be closed if the opening does not succeed. */
@@ -66,6 +68,10 @@ interface Held {
 
 const blocked = (obstacle: Obstacle): Opening => ({ kind: "blocked", obstacle });
 
+async function empty(disk: Disk, config: Config): Promise<Opening> {
+  return { kind: "empty", formerData: await formerDataRefusal(disk, config) };
+}
+
 /**
  * Locks and opens the store and the log, and finishes the writes that a crash has interrupted. `findObstacle` must have found nothing.
  * It never deletes or rebuilds existing data. Unless the result is `open`, everything is closed again, and a new store is removed.
@@ -74,7 +80,7 @@ export async function bootstrap(config: Config, deps: BootDeps, source: Source =
   const { disk, log } = deps;
   // An empty disk must stay empty until the member is allowed to bootstrap or enter a cluster.
   if (source.start === undefined && !(await hasLog(disk, config)) && !(await hasStore(disk, config)))
-    return { kind: "empty" };
+    return await empty(disk, config);
   const held: Held = { locks: new Map() };
   let opening: Opening | undefined;
   try {
@@ -130,7 +136,7 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
   }
   if (!isLogThere) {
     if (machine.appliedIndex > 0) return blocked({ kind: "lostLog", appliedIndex: machine.appliedIndex });
-    if (start === undefined) return { kind: "empty" };
+    if (start === undefined) return await empty(disk, config);
     await createAndLock(disk, config.walDir, locks);
     await forgetTimeline(disk, config);
   }

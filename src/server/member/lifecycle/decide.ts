@@ -3,7 +3,7 @@
  * the action and asks again, and README.md explains why these rules let at most one cluster serve.
  */
 import { fail, must } from "../../../../raft/assert.ts";
-import type { Action, DiskSituation, Situation } from "./decisions/actions.ts";
+import { type Action, type DiskSituation, refuse, type Situation } from "./decisions/actions.ts";
 import { withSuccessor } from "./decisions/follow-or-retire.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { withInitialCluster } from "./decisions/initial-cluster.ts";
@@ -31,6 +31,8 @@ function decideWithPeers(situation: Situation): Action {
       return withJoin(situation, must(join, "a removed member without --join exits"));
     case "empty":
       if (join !== undefined) return withJoin(situation, join);
+      // A member can register only once.
+      if (config.discovery?.kind === "registry" && finding.formerData !== undefined) return refuse(finding.formerData);
       return config.discovery && !config.isDiscovered ? { kind: "discover" } : withInitialCluster(situation);
     default:
       return fail(`the finding ${finding.kind} needs no peers`);

@@ -14,6 +14,7 @@ import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
+import type { ArchiveFinding } from "./joining/messages.ts";
 
 /** What the data says about its member, as far as it can be read. */
 export interface Identity {
@@ -60,7 +61,8 @@ export type Finding =
   | (Identity & { readonly kind: "blocked"; readonly obstacle: Obstacle })
   | Intact
   | Damaged
-  | (Identity & { readonly kind: "empty" })
+  /** `formerData` is set if files show that the member has run before. */
+  | (Identity & { readonly kind: "empty"; readonly formerData?: string | undefined })
   /** The data of an etcd, which this member may adopt. */
   | (Identity & { readonly kind: "etcd" })
   /** Only an incarnation finds this. `wasRunning` is false if the removal happened before its start. */
@@ -69,6 +71,12 @@ export type Finding =
 /** Whether the member must get data from its peers, or bootstrap a cluster. */
 export function needsData({ kind }: Finding): boolean {
   return kind === "empty" || kind === "damaged" || kind === "removed";
+}
+
+/** Why an empty member keeps its cluster from being bootstrapped. It lets the initial members read and restore their archive. */
+export function objectionOfFormerData(config: Config, finding: Finding, archive?: ArchiveFinding): string | undefined {
+  const mayRestore = config.join !== undefined && config.archive?.restores === true && archive !== "empty";
+  return finding.kind === "empty" && !mayRestore ? finding.formerData : undefined;
 }
 
 /** Intact data stays open, so that it is read only once. */

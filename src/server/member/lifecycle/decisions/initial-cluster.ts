@@ -5,6 +5,7 @@ import { ConfigError } from "../../../config/flag-values.ts";
 import { LostDataError } from "../../../datadir/repair/damaged-data.ts";
 import { initialStartOf } from "../../../datadir/start/initial-members.ts";
 import { addedMember, refuseBootstrappedCluster, refuseLostDisk } from "../../../datadir/start/join.ts";
+import { objectionOfFormerData } from "../inspect.ts";
 import { knowsNoPeer } from "../survey.ts";
 import type { Action, Situation } from "./actions.ts";
 import { fromPeers } from "./which-peer-heals.ts";
@@ -14,7 +15,7 @@ const QUIET_ROUNDS = 4;
 
 /** An empty disk, with etcd's flags: the member bootstraps or enters a cluster. If it has run before, it must heal instead. */
 export function withInitialCluster(situation: Situation): Action {
-  const { config, isHealing, mayHeal, survey } = situation;
+  const { config, finding, isHealing, mayHeal, survey } = situation;
   const healing = fromPeers(situation);
   if (isHealing) return healing;
   const isAdded = config.initialClusterState === "existing";
@@ -23,6 +24,8 @@ export function withInitialCluster(situation: Situation): Action {
     const start = isAdded ? addedMember(survey.lists) : initialStartOf(config);
     for (const { members } of survey.lists) refuseLostDisk(config, members, start.memberId);
     if (!isAdded) for (const list of survey.lists) refuseBootstrappedCluster(config, list, start);
+    const formerData = isAdded ? undefined : objectionOfFormerData(config, finding);
+    if (formerData !== undefined) throw new ConfigError(formerData);
     return { kind: isAdded ? "enter" : "bootstrap", start };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;

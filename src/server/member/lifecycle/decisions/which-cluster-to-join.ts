@@ -1,7 +1,7 @@
 /** What a member with --join does without usable data. It gets a record in the running cluster and then its state, or it bootstraps the cluster. */
 import { hasRun } from "../../../../../storage/stored-json.ts";
 import { hexId, memberIdOf } from "../../../../api/ids.ts";
-import type { Finding } from "../inspect.ts";
+import { type Finding, objectionOfFormerData } from "../inspect.ts";
 import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import {
   isAt,
@@ -90,7 +90,12 @@ function bootstrapIfAllAreEmpty({ config, finding }: Situation, join: JoinSurvey
   const { own, answers } = join;
   const objections = objectionsToBootstrap(own, answers);
   const rule = "no member with data answers, and a new cluster needs all founders to be empty";
-  if (objections.length > 0) return wait(finding, `${rule}: ${objections.join("; ")}`);
+  const formerData = objectionOfFormerData(config, finding, own.archive);
+  if (objections.length > 0)
+    return wait(finding, `${rule}: ${objections.join("; ")}${formerData ? `. Also, ${formerData}` : ""}`);
+  // Any other action would forget that the archive is empty.
+  if (formerData !== undefined)
+    return config.archive ? { kind: "readArchive", state: "waiting", reason: formerData } : waitFor(formerData);
   if (!isAt(own, own.founders) || config.join?.asReplica)
     return wait(finding, "the initial members have not bootstrapped the cluster yet");
   return own.phase === "empty" ? withEmptyInitialMembers(config, join) : wait(finding, rule);

@@ -6,7 +6,7 @@ import { requestTimeoutMs } from "../../../config/config.ts";
 import type { JoinConfig } from "../../../config/join.ts";
 import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import type { LoopDeps } from "../host.ts";
-import { type Finding, needsData } from "../inspect.ts";
+import { type Finding, needsData, objectionOfFormerData } from "../inspect.ts";
 import { answerToOlderRelease } from "../sites/older-release.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import type { Autopilot } from "./autopilot.ts";
@@ -191,7 +191,8 @@ export class JoinEndpoint {
     const mayReplace = !memberId && this.#deps.env.now() - this.#appliesSince >= REPLACE_ELECTIONS * electionMs;
     const knowsData = finding.kind !== "empty" || state === "restoring" || [...this.#heard.values()].includes(true);
     const isRepairing = finding.kind === "damaged" && state !== "waiting" && state !== "joining";
-    const phase = isRepairing ? "starting" : knowsData || !this.#hasListened ? "waiting" : "empty";
+    const hasRun = objectionOfFormerData(this.#deps.config, finding, archive) !== undefined;
+    const phase = isRepairing ? "starting" : knowsData || hasRun || !this.#hasListened ? "waiting" : "empty";
     return { ...common, phase, archive, archived, application: { memberId, limit, mayReplace, asReplica } };
   };
 }
