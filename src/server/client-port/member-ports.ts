@@ -53,7 +53,7 @@ export class MemberPorts {
     if (this.#replayed === undefined) return state.reason === undefined ? "soon" : "nothing";
     if (state.name === "withdrawn") return "rescue";
     const { at, statusAt, server } = this.#replayed;
-    if (server.service.servesOwnState) return "own state";
+    if (server.service.servesOwnState) return server.service.refusal === undefined ? "local reads" : "own state";
     // The first connections are those of clients that reconnect. Their calls would be slow to fail at a member that catches up.
     if (arrivedAt < at && state.name === "starting" && server.status().leader !== 0n) return "soon";
     return env.now() < statusAt ? "soon" : "status";

@@ -24,8 +24,9 @@ export const PAUSED_BYTES = MAX_READ_BYTES + 3 * 65_536;
  * What the member can serve besides probes. "soon" and "nothing" both mean no call, but with "nothing" the member waits for
  * something other than its own start. With "rescue", it has withdrawn during its start, and will never be ready.
  * With "own state", it has withdrawn or is a replica that starts during a partition, and refuses the calls that need the cluster.
+ * With "local reads", it is a voter that starts without a quorum, and those calls wait as with "status".
  */
-export type Offer = "nothing" | "soon" | "status" | "rescue" | "own state" | "everything";
+export type Offer = "nothing" | "soon" | "status" | "local reads" | "rescue" | "own state" | "everything";
 
 /**
  * Holds the connections to a member that is not ready, as etcd does. The rule is the same for gRPC and JSON: a probe gets in at
@@ -121,8 +122,10 @@ export class WaitingRoom {
       const waitedMs = env.now() - since;
       const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);
+      const mayWantLocalRead = mayWantStatus || (request === "local read" && !(isHttp2 && isReturning));
       if (offer === "everything" || (offer === "own state" && waitedMs >= Math.max(SENT_AWAY_MS, leastMs))) enter();
       else if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
+      else if (offer === "local reads" && waitedMs >= (mayWantLocalRead ? leastMs : MAX_WAIT_MS)) enter();
       else if (offer === "rescue" && waitedMs >= leastMs) enter();
       else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();
       else timer = env.setTimer(check, CHECK_MS);

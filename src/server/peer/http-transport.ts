@@ -10,6 +10,7 @@ import { Pipeline } from "./pipeline.ts";
 import { releaseFile } from "./snapshot-upload.ts";
 import { refusesResponse, TIMELINE_MISMATCH, TIMELINE_PATH } from "./timeline-claim.ts";
 import {
+  ForeignPeerError,
   type OutgoingSnapshot,
   type PeerAddress,
   type PeerCallbacks,
@@ -179,9 +180,9 @@ class HttpPeerTransport implements PeerTransport {
     const answer = await callClient.callAny(peer.urls.inOrder(), { ...request, headers });
     const cluster = header(answer.headers, "x-etcd-cluster-id");
     if (cluster !== undefined && cluster !== formatId(identity.clusterId)) {
-      throw new PeerCallError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`, true);
+      throw new ForeignPeerError(`the URL of member ${formatId(id)} belongs to a member of cluster ${cluster}`);
     }
-    if (refusesResponse(identity, request.path, answer.headers)) throw new PeerCallError(TIMELINE_MISMATCH, true);
+    if (refusesResponse(identity, request.path, answer.headers)) throw new ForeignPeerError(TIMELINE_MISMATCH);
     return answer;
   }
 

@@ -183,6 +183,13 @@ export class PeerCallError extends Error {
   }
 }
 
+/** A member of another cluster or timeline has responded. */
+export class ForeignPeerError extends PeerCallError {
+  constructor(message: string) {
+    super(message, true);
+  }
+}
+
 /** Thrown by `onSnapshot` to refuse a snapshot. */
 export class SnapshotRefusedError extends Error {
   override readonly name = "SnapshotRefusedError";

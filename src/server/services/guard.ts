@@ -15,8 +15,9 @@ import type {
 } from "../../api/rpc.ts";
 import type { ClientVersions } from "../../platform/metrics/client-versions.ts";
 import type { Server } from "../member/server.ts";
-import { LeaderGuard } from "./leader-guard.ts";
+import { LeaderGuard, requiresLeader } from "./leader-guard.ts";
 import type { ServiceOptions } from "./options.ts";
+import { needsCluster } from "./service-guard.ts";
 import { refuseStream, StreamLife } from "./stream-call.ts";
 
 /** The methods that a learner serves, each with a function that says whether it serves this request. */
@@ -27,8 +28,13 @@ const servedByLearner = new Map<string, (request: unknown) => boolean>([
   [rpcs.KVRange.path, (request) => (request as RangeRequest).serializable],
 ]);
 
+const LOCAL_READS: ReadonlySet<string> = new Set([rpcs.KVRange.path, rpcs.KVTxn.path, rpcs.MaintenanceSnapshot.path]);
+
 /** Whether a member that is not ready serves the request. */
 function isServedWhileStarting(server: Server, path: string, request: unknown, context: CallContext): boolean {
+  // Any other call is repeated at a ready member, where it neither fails for lack of a leader nor waits for its login.
+  const isLocal = LOCAL_READS.has(path) && !needsCluster(path, request) && !requiresLeader(context);
+  if (isLocal && server.service.servesOwnState && !server.access.lacksLogin(context)) return true;
   if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
   if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
   if (server.withdrawn.reason === OTHER_BRANCH || server.withdrawn.reason === SUPERSEDED) return true;
@@ -72,7 +78,9 @@ export function guardHandlers(server: Server, options: ServiceOptions, handlers:
     context: CallContext,
     requests: ClientVersions | undefined,
   ): ApiError | undefined => {
-    if (options.isStarting?.() === true && !server.service.servesOwnState) {
+    // `guardService` has already refused the calls that a partitioned replica cannot serve.
+    const { service } = server;
+    if (options.isStarting?.() === true && !(service.refusal !== undefined && service.servesOwnState)) {
       if (!isServedWhileStarting(server, path, request, context)) return notReady;
     } else if (server.state.cluster.version === undefined) return errors.notCapable;
     if (isLearner() && servedByLearner.get(path)?.(request) !== true) return errors.notSupportedForLearner;

@@ -1,16 +1,19 @@
+import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
 import { encode } from "../../../proto/codec.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { READS_REFUSALS } from "../../../src/api/errors.ts";
-import { type Cluster, MemberProcess } from "../../support/cluster.ts";
-import { etcdBinary, etcdctl } from "../../support/etcdctl.ts";
+import { type Cluster, MemberProcess, quorate } from "../../support/cluster.ts";
+import { etcdBinary, etcdctl, patient, run, tryEtcdctl } from "../../support/etcdctl.ts";
 import { createForTest, startForTest } from "../../support/fixtures.ts";
 import { freePort } from "../../support/ports.ts";
 import { enableAuth } from "../../support/requests.ts";
 import { until } from "../../support/until.ts";
 import { ask, refused } from "./starting.ts";
+
+const REFUSABLE = { metadata: { [READS_REFUSALS]: "true" }, timeoutMs: 60_000 };
 
 /** Each returns a function that writes the key k. */
 const WRITERS: Record<string, (endpoints: string[], cluster: Cluster) => Promise<() => Promise<unknown>>> = {
@@ -76,23 +79,65 @@ test.each(Object.entries(WRITERS))("the client %s loses no write to an endpoint 
   expect((await cluster.client().get("k"))?.version).toBe(puts);
 });
 
-test("a member that starts again without a majority serves no backup, because its store may be old", async () => {
-  const cluster = await startForTest(2);
+/** A member offers its own state after a few election timeouts. */
+const QUICK = ["--heartbeat-interval=30", "--election-timeout=300"];
+const READ = ["get", "k", "--consistency=s"];
+
+test("a voter that starts again without a quorum serves serializable reads and snapshots, and is not ready", async () => {
+  const cluster = await startForTest(2, QUICK);
+  const [member, other] = [cluster.member(0), cluster.member(1)];
+  await cluster.client(member).put("k", "v", {}, 60_000);
+  await other.kill();
+  await member.kill("SIGTERM");
+  member.start();
+  const json = (path: string, body: object) =>
+    fetch(`http://${member.endpoint}/v3/kv/${path}`, { method: "POST", body: JSON.stringify(body) });
+  expect(await etcdctl([member.endpoint], ...READ)).toBe("k\nv\n");
+  const waiting = [json("put", { key: btoa("later") }), json("range", { key: btoa("k") })];
+  const own = (...args: string[]) => run(quorate, [...args, `--endpoints=${member.endpoint}`, ...patient]);
+  const [read, saved, range] = await Promise.all([
+    own(...READ),
+    own("snapshot", "save", join(cluster.directory, "backup.db")),
+    json("range", { key: btoa("k"), serializable: true }),
+  ]);
+  expect(read).toMatchObject({ code: 0, stdout: "k\nv\n" });
+  expect(saved).toMatchObject({ code: 0 });
+  expect(await range.text()).toContain(btoa("v"));
+  for (const path of ["/v3/maintenance/status", "/v3/cluster/member/list", "/metrics"])
+    expect(await ask(member.clientPort, path), path).toMatch(/^200 /);
+  for (const path of ["/readyz", "/health"]) expect(await ask(member.clientPort, path), path).toMatch(/^503 /);
+  await expect(cluster.client(member).unary(rpcs.HealthCheck, {}, REFUSABLE)).rejects.toThrow("no leader");
+  expect(member.log).not.toContain("ready to serve client requests");
+  other.start();
+  expect((await Promise.all(waiting)).map(({ status }) => status)).toEqual([200, 200]);
+});
+
+test("a voter serves no reads from a timeline that a peer has left, even after that peer has stopped", async () => {
+  const cluster = await startForTest(2, QUICK);
   const member = cluster.member(0);
+  await cluster.client(member).put("k", "v", {}, 60_000);
   await Promise.all(cluster.members.map((each) => each.kill("SIGTERM")));
   member.start();
-  await member.logged("joined the cluster's peers");
-  await until("it tells its status", async () =>
-    (await ask(member.clientPort, "/v3/maintenance/status")).startsWith("200"),
+  await etcdctl([member.endpoint], ...READ);
+  const forced = cluster.replace(cluster.member(1), cluster.member(1).variant(["--force-new-cluster"]));
+  member.signal("SIGSTOP");
+  await cluster.start([forced]);
+  member.signal("SIGCONT");
+  const read = () => cluster.client(member).unary(rpcs.KVRange, { key: "k", serializable: true }, REFUSABLE);
+  await until("the member refuses reads", () =>
+    read().then(
+      () => false,
+      (error) => String(error).includes("no leader"),
+    ),
   );
-  const options = { metadata: { [READS_REFUSALS]: "true" }, timeoutMs: 60_000 };
-  await cluster.client(member).connected();
-  await expect(cluster.client(member).unary(rpcs.MaintenanceSnapshot, {}, options)).rejects.toThrow("no leader");
-  expect(await ask(member.clientPort, "/health?serializable=true")).toMatch(/^200 /);
+  await forced.kill();
+  const { stdout } = await run("etcdctl", [`--endpoints=${member.endpoint}`, "--command-timeout=2s", ...READ]);
+  expect(stdout).toBe("");
+  await expect(read()).rejects.toThrow("no leader");
 });
 
 test("a member that starts again without a majority knows that users must log in", async () => {
-  const cluster = await startForTest(2);
+  const cluster = await startForTest(2, QUICK);
   const member = await cluster.leader();
   await enableAuth(cluster.client(member));
   await Promise.all(cluster.members.map((each) => each.kill()));
@@ -102,4 +147,14 @@ test("a member that starts again without a majority knows that users must log in
   for (const answer of await Promise.all(paths.map((path) => ask(member.clientPort, path)))) {
     expect(answer).toMatch(/user name is empty|the member is starting/);
   }
+});
+
+test("a voter without a quorum checks the permission for a serializable read and a snapshot", async () => {
+  const cluster = await startForTest(2, QUICK);
+  const member = await cluster.leader();
+  await enableAuth(cluster.client(member));
+  await Promise.all(cluster.members.map((each) => each.kill("SIGTERM")));
+  member.start();
+  for (const command of [READ, ["snapshot", "save", join(cluster.directory, "backup.db")]])
+    expect((await tryEtcdctl([member.endpoint], ...command)).stderr).toContain("user name is empty");
 });

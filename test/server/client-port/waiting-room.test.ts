@@ -1,12 +1,14 @@
 import type { Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { describe, expect, test } from "vitest";
+import { encode } from "../../../proto/codec.ts";
+import { RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { firstRequestOf } from "../../../src/server/client-port/first-request.ts";
 import { Flag, PREFACE } from "../../../src/server/client-port/rpc/http2/protocol.ts";
 import { MAX_WAITING, type Offer, PAUSED_BYTES, WaitingRoom } from "../../../src/server/client-port/waiting-room.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
-import { headers, request, requestBlock, settings } from "./rpc/http2/frame-client.ts";
+import { headers, message, request, requestBlock, settings } from "./rpc/http2/frame-client.ts";
 
 const GREETING = Buffer.concat([PREFACE, settings()]);
 const http1 = (path: string) => Buffer.from(`POST ${path} HTTP/1.1\r\nhost: here\r\n\r\n`);
@@ -54,15 +56,18 @@ describe.each([
     expect(socket.read()).toEqual(call);
   });
 
-  test.each(["nothing", "soon", "status"] as const)("with the offer %s, a call waits for 20 s", async (offer) => {
-    const { env, served, connect } = openRoom(offer);
-    connect("call", call);
-    connect("abandoned", call).end();
-    await env.advance(19_999);
-    expect(served).toEqual([]);
-    await env.advance(1);
-    expect(served).toEqual(["last call"]);
-  });
+  test.each(["nothing", "soon", "status", "local reads"] as const)(
+    "with the offer %s, a call waits for 20 s",
+    async (offer) => {
+      const { env, served, connect } = openRoom(offer);
+      connect("call", call);
+      connect("abandoned", call).end();
+      await env.advance(19_999);
+      expect(served).toEqual([]);
+      await env.advance(1);
+      expect(served).toEqual(["last call"]);
+    },
+  );
 
   test("a call does not wait for a member that has withdrawn", async () => {
     const { env, served, connect } = openRoom("rescue");
@@ -85,6 +90,27 @@ describe.each([
     await env.settle();
     expect(served).toEqual(["last c"]);
   });
+});
+
+test.each([
+  [
+    "gRPC",
+    (serializable: boolean) => {
+      const body = message(encode(RangeRequest, RangeRequest.create({ key: "k", serializable })));
+      return Buffer.concat([GREETING, request(1, rpcs.KVRange.path, body)]);
+    },
+  ],
+  ["JSON", (serializable: boolean) => Buffer.from(`${http1("/v3/kv/range")}${JSON.stringify({ serializable })}`)],
+])("a range in %s gets to a voter without a quorum only if it is serializable", async (_, range) => {
+  const { env, member, served, connect } = openRoom("status");
+  connect("serializable", range(true));
+  connect("linearizable", range(false));
+  connect("incomplete", range(true).subarray(0, -3));
+  await env.advance(5_000);
+  expect(served).toEqual([]);
+  member.offer = "local reads";
+  await env.advance(5_000);
+  expect(served).toEqual(["last serializable"]);
 });
 
 test("the oldest connections leave a full room, but not for a probe", async () => {

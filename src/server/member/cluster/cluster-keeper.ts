@@ -71,7 +71,7 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
     });
     const { leadership } = this;
-    const service = new ServiceCheck(replicator);
+    const service = new ServiceCheck(replicator, data);
     this.service = service;
     this.priorities = new Priorities(
       replicator,

@@ -42,7 +42,7 @@ export class OtherVoters {
     const { env, config } = this.#replicator;
     this.#asksAt.set(id, Number.POSITIVE_INFINITY);
     const answer = await askService(this.#replicator, id);
-    if (answer === "unknown") this.#known.set(id, "unknown");
+    if (answer === "unknown" || answer === "foreign") this.#known.set(id, "unknown");
     else this.#known.set(id, answer !== "down" && answer.serves ? "serves" : "does not serve");
     this.#asksAt.set(id, env.now() + POLL_INTERVAL * config.electionMs);
   }

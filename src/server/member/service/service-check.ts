@@ -15,6 +15,7 @@ import { OtherVoters } from "./other-voters.ts";
 import { ReadProbe } from "./read-probe.ts";
 import { ReplicationWatch } from "./replication-watch.ts";
 import { echoes, type LinksAnswer, majorityEchoMs, type ServiceAnswer } from "./service-questions.ts";
+import { type StartingData, StartWithoutQuorum } from "./start-without-quorum.ts";
 
 // All times are in election timeouts.
 
@@ -68,6 +69,7 @@ export class ServiceCheck implements Part {
   /** Defined while this member leads. */
   replication: ReplicationWatch | undefined;
   readonly #probe: ReadProbe;
+  readonly #start: StartWithoutQuorum;
   readonly #replicator: Replicator;
   readonly #listeners = new Set<(refusal: CannotServe) => void>();
   readonly #awayListeners = new Set<(refusal: SentAway) => void>();
@@ -84,7 +86,8 @@ export class ServiceCheck implements Part {
   #isTestingLink = false;
   #majorityEcho: Promise<number | undefined> | undefined;
 
-  constructor(replicator: Replicator) {
+  constructor(replicator: Replicator, data: StartingData = {}) {
+    this.#start = new StartWithoutQuorum(replicator, data);
     this.#replicator = replicator;
     this.#probe = new ReadProbe(replicator);
     this.#tickedAt = replicator.env.now();
@@ -110,9 +113,10 @@ export class ServiceCheck implements Part {
     return isUnready ? notServingReason?.text : undefined;
   }
 
-  /** Whether the member is a replica that is not ready, but answers the calls that need only its state. */
+  /** Whether the member has started without a leader and is not ready, but answers the calls that need only its state. */
   get servesOwnState(): boolean {
-    return this.refusal !== undefined && !this.#replicator.withdrawn.aborted;
+    if (this.#isReady || this.#replicator.withdrawn.aborted) return false;
+    return this.refusal !== undefined || (this.#restartsWithoutLeader && this.#start.mayServe);
   }
 
   get replicaLagMs(): number | undefined {
@@ -136,7 +140,7 @@ export class ServiceCheck implements Part {
     this.#isReady = true;
     this.#probe.waitedMs = 0;
     this.#probe.backlogMs = 0;
-    if (!this.servesOwnState) return;
+    if (this.refusal === undefined || this.#replicator.withdrawn.aborted) return;
     this.refusal = undefined;
     this.#serveAgain();
   }
@@ -159,7 +163,7 @@ export class ServiceCheck implements Part {
     this.trouble = stall ?? (ms >= DOUBTFUL * config.electionMs ? { cause: "link", ms } : undefined);
     if (isStopping) return;
     if (this.#isReady) this.#decide();
-    else if (hasReplicaRole) this.#decideAtStartOfReplica();
+    else if (this.#restartsWithoutLeader) this.#decideAtStart();
   }
 
   /** Serves SERVICE. */
@@ -222,11 +226,17 @@ export class ServiceCheck implements Part {
     return [role.leader].filter((id) => id !== NONE && id !== memberId);
   }
 
-  /** A replica that restarts while it is partitioned continues as before the restart. A new one has no state to offer. */
-  #decideAtStartOfReplica(): void {
+  /** A new member has no state to offer. */
+  get #restartsWithoutLeader(): boolean {
     const { machine, memberId, role } = this.#replicator;
     const isPartitioned = role.leader === NONE && this.#causeAfter(NOT_SERVING_AFTER) === "no leader";
-    if (!isPartitioned || this.refusal !== undefined || !hasRun(machine.cluster.member(memberId))) return;
+    return isPartitioned && hasRun(machine.cluster.member(memberId));
+  }
+
+  /** A replica refuses the calls that need the cluster. At a voter they wait, because all voters may be starting. */
+  #decideAtStart(): void {
+    if (this.refusal !== undefined) return;
+    if (!this.#replicator.hasReplicaRole) return void this.#start.poll();
     this.#leave("no leader");
     this.#refuse(new CannotServe(errors.noLeader.code, errors.noLeader.message));
   }

@@ -2,6 +2,7 @@
 import { majority } from "../../../../raft/quorum.ts";
 import { count, flag, optional, parseAs, shape, text } from "../../../platform/json-shape.ts";
 import { askWithin, type Call, type Outcome, type Question, type UntimedQuestion } from "../../peer/question.ts";
+import { ForeignPeerError } from "../../peer/transport.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
 /** More than a jumbo frame, and less than TCP sends in its first round trip. */
@@ -60,10 +61,10 @@ export const ECHO: UntimedQuestion<Buffer> = {
 /** A peer is "down" if its port is closed, or if it says that it is starting. */
 export type NoAnswer = "down" | "unknown";
 
-export async function askService(replicator: Replicator, id: bigint): Promise<ServiceAnswer | NoAnswer> {
-  return answerOrState(
-    await askAndAbort(replicator, id, SERVICE, { timeoutMs: SERVICE.timeoutMs(replicator.electionMs) }),
-  );
+/** A "foreign" peer belongs to another cluster or timeline. */
+export async function askService(replicator: Replicator, id: bigint): Promise<ServiceAnswer | NoAnswer | "foreign"> {
+  const outcome = await askAndAbort(replicator, id, SERVICE, { timeoutMs: SERVICE.timeoutMs(replicator.electionMs) });
+  return outcome.kind === "silent" && outcome.error instanceof ForeignPeerError ? "foreign" : answerOrState(outcome);
 }
 
 export async function askLinks(replicator: Replicator, id: bigint): Promise<LinksAnswer | NoAnswer | "unsupported"> {
