@@ -5,7 +5,7 @@ import { textOf } from "../supervisor.ts";
 import { changeAddress, choose, type Episode, expectRefusal, leavesInitialMember, roll, scale } from "./episodes.ts";
 import type { Pod } from "./fleet.ts";
 import { cloneWhileDown } from "./late-original.ts";
-import { Process } from "./process.ts";
+import { HEAL, Process } from "./process.ts";
 import { MAX_MEMBERS } from "./scene.ts";
 import { startSecondCluster } from "./second-cluster.ts";
 import { converge, type Stage, until, writeAt } from "./stage.ts";
@@ -150,7 +150,7 @@ async function healByCommand(stage: Stage, pod: Pod, listed: Pod[]): Promise<voi
     needsUrls = listed.length === 1 && String(error).includes("add their peer URLs");
     if (!needsUrls) fail("member", `quorate heal: ${textOf(error)}`);
   };
-  const command = new Process(stage, pod, fleet.configOf(pod, listed), { onFatal }, "heal");
+  const command = new Process(stage, pod, fleet.configOf(pod, listed), { onFatal }, HEAL);
   await until(stage, `quorate heal has ended on ${pod.name}`, () => command.dead);
   if (needsUrls) await healByCommand(stage, pod, fleet.wanted);
 }

@@ -31,6 +31,11 @@ const ABSENT_OPERATOR: HealOperator = {
   addLearner: () => Promise.reject(new Error("a member with --join needs no client API")),
 };
 
+/** A command that runs with the settings and the disk of a member, instead of that member. */
+export type Task = (runner: MemberRunner, host: Host) => Promise<void>;
+
+export const HEAL: Task = (runner) => runner.heal(ABSENT_OPERATOR);
+
 export interface ProcessEvents {
   readonly onLogged?: (process: Process, message: string, fields: object) => void;
   readonly onReady?: (process: Process) => void;
@@ -58,17 +63,17 @@ export class Process implements Owner {
   readonly #timers = new PendingTimers();
   #identity: PeerIdentity | undefined;
 
-  constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, command?: "heal") {
+  constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, task?: Task) {
     this.name = `${scene.label}m${machine.number}.${++machine.lives}`;
     this.machine = machine;
     this.config = config;
     this.#scene = scene;
     this.#events = events;
     const onRemoved = (): void => this.#fatal(new Error("a member with --join exits after its removal"));
-    this.#runner = new MemberRunner(config, this.#host(), { onFatal: this.#fatal, onRemoved });
+    const host = this.#host();
+    this.#runner = new MemberRunner(config, host, { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
-    const run = () =>
-      command ? this.#runner.heal(ABSENT_OPERATOR).then(() => this.end("stop")) : this.#runner.start();
+    const run = () => (task ? task(this.#runner, host).then(() => this.end("stop")) : this.#runner.start());
     scene.world.schedule(this, 0, "start", () => void run().catch(this.#fatal));
   }
 
