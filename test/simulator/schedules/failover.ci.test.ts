@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { type Archive, WrongKeyError } from "../../../src/server/archive/archive.ts";
 import type { Recovery } from "../../../src/server/member/lifecycle/joining/recovery.ts";
 import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
-import { forceNewCluster } from "../joining/commands.ts";
+import { forceNewCluster, orderVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";
 import { giveUp } from "../joining/sites/failovers.ts";
@@ -188,4 +188,18 @@ test("the archive replaces entries that the survivor has never committed", () =>
     const options = { isLossConfirmed: true, archive: sites.archive.stored };
     expect(await forceNewCluster(sites, survivor, options)).toContain("applies them first");
     await writeAt(sites, [survivor]);
+  }));
+
+test("set-voters finds the promoted member, although it has begun with a replica of the former timeline", () =>
+  withSites({ replicas: 2, archives: false }, async (sites) => {
+    const { faults, fleet, voters, replica, sleep } = sites;
+    const late = must(fleet.standby[1], "a second replica");
+    giveUp(sites, voters, [replica]);
+    const reconnect = faults.separate([late]);
+    await sleep(SETTLED_MS);
+    expect(await sites.force()).toContain("m11 leads");
+    const output = await orderVoters(sites, [late], (line) => {
+      if (line.includes("no leader answers")) reconnect();
+    });
+    expect(output).toContain("The voters are m12.");
   }));

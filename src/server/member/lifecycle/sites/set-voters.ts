@@ -4,7 +4,7 @@ import type { Env } from "../../../../platform/env.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import { sleep } from "../../../replication/timers.ts";
 import { type Channel, memberUrlsOf } from "../joining/channel.ts";
-import { NoReply, type Verdict } from "../joining/messages.ts";
+import { NoReply, type Verdict, type View } from "../joining/messages.ts";
 import {
   answersText,
   isSameCluster,
@@ -81,7 +81,10 @@ async function findCluster({ channel, urls }: VoterMove): Promise<Running> {
 
 /** Asks all members only if the last known one does not lead, because a site that is down makes each survey slow. */
 async function findLeader({ channel }: VoterMove, known: Running): Promise<Running | undefined> {
-  const leads = ({ view }: Running): boolean => view.leaderId === view.memberId && isSameCluster(view, known.view);
+  // Just after a failover, `known` may be a replica that has not followed the promoted member yet.
+  const isWanted = (view: View): boolean =>
+    isSameCluster(view, known.view) || (view.promotion?.supersedes ?? []).some((id) => id === known.view.historyId);
+  const leads = ({ view }: Running): boolean => view.leaderId === view.memberId && isWanted(view);
   const same = runningMembers(await channel.survey([known.url])).find(leads);
   return same ?? runningMembers(await channel.surveyAll(memberUrlsOf(known))).find(leads);
 }
