@@ -22,7 +22,7 @@ export const SUPERSEDED = new Refusal(Code.Unavailable, "etcdserver: the cluster
 
 export const SUPERSEDED_ADVICE =
   "This member may have the only copy of some writes. Save them with `quorate snapshot save FILE` from this member. Then stop it, " +
-  "move its data away, and start it again";
+  "run `quorate heal` with its settings, and start it again";
 
 export function isWithdrawal(message: unknown): boolean {
   return [DATA_LOST, OTHER_BRANCH, SUPERSEDED].some((refusal) => refusal.message === message);

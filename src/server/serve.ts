@@ -27,6 +27,7 @@ import { createNodeHost, peerAccess } from "./node-host.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
+const REMOVED_ADVICE = "if this member is to return to the cluster, run `quorate heal` with its settings instead";
 const NOT_WRITABLE = "this member needs a directory of its own that it may write to: see --data-dir and --wal-dir";
 const ROOM = "this member needs room for its state, and 64 MB at a time for its log";
 /** For a start that has failed with this code. */
@@ -201,7 +202,8 @@ async function runMember(config: Config, pino: PinoLog, exit: Exit, words: reado
     void serviceManager.stopping();
     await member.stop();
     await host.auditLog?.flush();
-    if (ending === 0) log.warn({ "data-dir": config.dataDir }, "data-dir used by this member must be removed");
+    if (ending === 0)
+      log.warn({ "data-dir": config.dataDir, advice: REMOVED_ADVICE }, "data-dir used by this member must be removed");
     log.info({ name: config.name }, "closed etcd server");
     hasEnded = true;
     await exit(ending);

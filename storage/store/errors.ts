@@ -14,7 +14,7 @@ export class DamageError extends Error {
 function damagedError(path: string, cause: Error): BackendError {
   return new BackendError(
     `the state store ${path} is damaged (${cause.message}): it was not changed. Repair it from the other members: quorate ` +
-      "heal, with the flags of this member, or quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]. " +
+      "heal, with the flags of this member. " +
       "Without other members, restore a backup, or save what is readable with quorate restore DATA-DIR",
     { cause },
   );

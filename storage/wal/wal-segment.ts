@@ -111,8 +111,7 @@ export const WHAT_TO_DO =
 export function foreign(directory: string, { what, isStoreLost }: Mismatch): WalDamagedError {
   const whatToDo = isStoreLost
     ? "The log is intact. Its first entries were removed because a state store already had them: restore that store, or get " +
-      "the state from another running member (quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL[,CLIENT-URL]), " +
-      "or use quorate heal with the flags of this member"
+      "the state from another running member (quorate heal, with the flags of this member)"
     : `Start this member with its own log (--wal-dir). ${WHAT_TO_DO}`;
   return new WalDamagedError(
     `The state store and the log in ${directory} do not belong together: ${what}. ${whatToDo}`,

@@ -236,7 +236,9 @@ test.each<[string, (store: Backend) => Promise<unknown>]>([
   const store = await filled(disk, createRandom(1), (error) => failures.push(error));
   disk.flip("/state/000001.seg", 20, 1);
   for (let times = 0; times < 2; times++) {
-    await expect(read(store)).rejects.toThrow(/is damaged \(000001.seg has a wrong checksum at offset 0\).*rebuild/);
+    await expect(read(store)).rejects.toThrow(
+      /is damaged \(000001.seg has a wrong checksum at offset 0\).*quorate heal/,
+    );
   }
   expect(failures).toHaveLength(1);
 });

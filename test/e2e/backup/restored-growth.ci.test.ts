@@ -32,6 +32,9 @@ const keysAt = async ({ endpoint }: MemberProcess): Promise<string[]> =>
 const rebuild = (member: MemberProcess, from: MemberProcess, ...flags: string[]) =>
   run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${from.endpoint}`, ...flags]);
 
+const heal = (member: MemberProcess, from: MemberProcess, ...flags: string[]) =>
+  run(quorate, ["heal", ...member.flags, `--endpoints=http://${from.endpoint}`, ...flags]);
+
 /** Starts the member without its state store. Returns its log. */
 async function startWithoutStore(member: MemberProcess): Promise<string> {
   await member.kill("SIGTERM");
@@ -49,7 +52,7 @@ describe("data that etcdutl has restored", () => {
       const member = await addMember(cluster, name, { binary });
       expect(await keysAt(member)).toEqual(KEYS);
     }
-    expect(await startWithoutStore(cluster.member(0))).toContain("quorate rebuild");
+    expect(await startWithoutStore(cluster.member(0))).toContain("quorate heal");
   });
 
   test("survives a majority that lacks it, if the operator follows the messages", async () => {
@@ -79,9 +82,11 @@ describe("data that etcdutl has restored", () => {
     await cluster.start([full]);
 
     for (const member of empty) {
+      const command = member === empty[0] ? rebuild : heal;
       await member.kill("SIGTERM");
-      expect((await rebuild(member, full)).stderr).toContain("may have data that the other one lacks");
-      expect(await rebuild(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
+      const { code, stdout, stderr } = await command(member, full);
+      expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("may have data that the other one lacks")]);
+      expect(await command(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
       await cluster.start([member]);
     }
     await patiently([full.endpoint], "alarm", "disarm");

@@ -56,10 +56,8 @@ describe("N-13: a member whose store was damaged", () => {
       expect(await victim.failToStart()).toMatch(
         /\d+\.(seg|log) has a wrong checksum at offset \d+\): it was not changed/,
       );
-      expect(victim.log).toContain("quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL");
-      const others = cluster.others(victim);
-      const endpoints = others.map((member) => `http://${member.endpoint}`).join();
-      const words = ["rebuild", "--data-dir", victim.dataDir, "--endpoints", endpoints];
+      expect(victim.log).toContain("quorate heal, with the flags of this member");
+      const words = ["heal", ...victim.flags];
       expect((await run(quorate, words, { timeoutMs: 60_000 })).code).toBe(0);
       await cluster.start([victim]);
       expect((await cluster.client(victim).get("damaged", { serializable: true }))?.value).toEqual(value);

@@ -80,7 +80,7 @@ test("a member that was part of the only majority for a write waits for the othe
   await expectSameKeys(cluster);
 });
 
-test("a store that differs and may have the only copy of a change is not replaced", async () => {
+test("a store that differs and may have the only copy of a change is replaced only with consent", async () => {
   cluster = await startCluster(3, [...FLAGS, "--heal", "--corrupt-check-time=1s"]);
   const member = await cluster.follower();
   await cluster.client(member).put("key", "the last value");
@@ -89,7 +89,13 @@ test("a store that differs and may have the only copy of a change is not replace
   member.start();
   await member.logged("it may have the last copy of some data");
   await until("it runs again", () => /last copy.*ready to serve/s.test(member.log));
+  await member.kill("SIGTERM");
+  const heal = (...flags: string[]) => run(quorate, ["heal", ...member.flags, "--heal=false", ...flags]);
+  expect(await heal()).toMatchObject({ code: 1, stderr: expect.stringMatching(/Loss: .* --discard-own-data\n/s) });
   expect(await readdir(member.dataDir)).toEqual(["member"]);
+
+  expect(await heal("--discard-own-data")).toMatchObject({ code: 0 });
+  expect((await cluster.client(await cluster.leader()).unary(rpcs.MaintenanceAlarm, {})).alarms).toEqual([]);
 });
 
 test("a member heals under a leader that is an etcd, but not from one", async () => {

@@ -110,7 +110,7 @@ test("a damaged or missing state store is reported, and `rebuild` repairs it, al
   const [file] = await filesIn(stateOf(member), /\.seg$/);
   await changeLargest([file], flipped);
   expect(await member.failToStart()).toContain(`${basename(file)} has a wrong checksum at offset`);
-  expect(member.log).toContain("quorate rebuild --data-dir");
+  expect(member.log).toContain("quorate heal");
   expect((await inspect([member])).stdout.replaceAll(/\s+/g, " ")).toContain("DAMAGE the state store");
 
   await fillUntilCut(cluster, cluster.others(member));
@@ -126,7 +126,7 @@ test("a damaged or missing state store is reported, and `rebuild` repairs it, al
     /begins at entry \d+, and the state store is missing or new. The log is intact/,
   );
   expect(member.log).not.toContain("must not continue with a damaged log");
-  expect(member.log).toContain("quorate rebuild");
+  expect(member.log).toContain("quorate heal");
   expect(existsSync(stateOf(member))).toBe(false);
   expect((await rebuild(other.endpoint)).code).toBe(0);
   await cluster.start([member]);

@@ -320,7 +320,7 @@ describe("quorate restore", () => {
         expect(data.machine.mvcc.currentRevision, shape).toBe(501);
         await release(data);
       } else if (isUndecided) {
-        await expect(started(copy)).rejects.toThrow("move the directory away and restore or heal it again");
+        await expect(started(copy)).rejects.toThrow("restore the backup again into an empty directory");
         expect((await readdir(join(copy, "member"))).some((name) => /^state[.-]/.test(name))).toBe(true);
       }
     }

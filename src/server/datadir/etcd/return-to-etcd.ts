@@ -155,8 +155,8 @@ async function convert(config: Config, deps: ReturnDeps) {
 function etcdVersionFor({ dataDir }: Config, { memberId, ahead: { cluster }, machine }: MemberData): string {
   if (cluster.isRemoved(memberId)) {
     throw new ReturnError(
-      `member ${hexId(memberId)} was removed from its cluster, so no etcd can continue with ${dataDir}: move the directory away, ` +
-        "and add a new member",
+      `member ${hexId(memberId)} was removed from its cluster, so no etcd can continue with ${dataDir}: add the etcd as a new ` +
+        "member, with another data directory",
     );
   }
   if (cluster.member(memberId) === undefined) {

@@ -27,7 +27,7 @@ export function misfitOf(point: LogPoint, log: LogContent): string | undefined {
   return (
     `entry ${point.index} is committed here with term ${index.termAt(point.index)} and there with term ${point.term}: the two ` +
     "members do not have the same timeline. Do not start this member, and keep its data, which may have the only copy of some " +
-    "writes. To continue with the data of the others, remove this member from the cluster, and add a new one"
+    "writes. To continue with the data of the others, remove this member from the cluster, and run quorate heal with its flags"
   );
 }
 

@@ -1,4 +1,7 @@
-/** `quorate rebuild` repairs a member (repair.ts) with the state of a member that the operator chooses, which it gets as a client. */
+/**
+ * `quorate heal --endpoints` and `quorate rebuild` repair a member (repair.ts) with the state of a member that the operator chooses.
+ * They get that state as a client.
+ */
 import { createHash } from "node:crypto";
 import type { Backend } from "../../../../storage/backend.ts";
 import { openBolt } from "../../../../storage/bbolt/reader.ts";
@@ -35,8 +38,12 @@ export interface RebuildDeps extends RepairDeps {
   /** Whether the operator accepts the loss of data that only this member has. */
   readonly discardsOwnData: boolean;
   readonly say: (text: string) => void;
-  /** The damaged store is kept as `state.damaged-` followed by this. */
-  readonly time: string;
+  /** Asks the operator, and rejects unless the loss is accepted. Without this function, such a loss is refused. */
+  readonly acceptLoss?: (objection: string) => Promise<void>;
+  /** Data without visible damage may be an older copy, so its log is replaced too if a majority runs without the member. */
+  readonly distrustsWholeData?: boolean;
+  /** The damaged store is kept as `state.damaged-` followed by this, and otherwise in `damaged-N`. */
+  readonly time?: string;
 }
 
 export interface Rebuilt extends Installed {
@@ -69,7 +76,7 @@ export async function rebuildState(
     for (const source of sources) {
       try {
         const point = await receive(source, repair, ids, deps);
-        const installed = await repair.install(point, `${memberDir}/state.damaged-${deps.time}`);
+        const installed = await repair.install(point, deps.time && `${memberDir}/state.damaged-${deps.time}`);
         return { memberId: ids.nodeID, from: source.endpoint, point, ...installed };
       } catch (error) {
         await disk.removeTree(incomingDirOf(places));
@@ -99,6 +106,7 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     );
   }
   if (memberId === ids.nodeID) throw new RebuildError("this endpoint is the member itself; use another one");
+  if (deps.distrustsWholeData && repair.isStoreWhole && (await hasQuorum(source))) repair.distrustLog();
   const floor = repair.neededIndex === undefined ? await source.commit().catch(noMajority) : 0;
   say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
   const directory = repair.receivingDir;
@@ -113,7 +121,8 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     say("creating the state store");
     await adoptStore(bolt, backend, goOn);
     const objection = await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term }));
-    if (objection === undefined) return { index, term };
+    if (objection !== undefined) await deps.acceptLoss?.(objection);
+    if (objection === undefined || deps.acceptLoss !== undefined) return { index, term };
     throw new RebuildError(
       `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
         "members from it. To give it up, add --discard-own-data",
@@ -130,6 +139,12 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     throw isOfFile(error) ? new RebuildError(`its database file is invalid: ${error.message}`) : error;
   });
 }
+
+const hasQuorum = (source: StateSource): Promise<boolean> =>
+  source.commit().then(
+    () => true,
+    () => false,
+  );
 
 function sourceFailed(error: Error): never {
   throw new RebuildError(error.message);

@@ -74,6 +74,8 @@ export class Repair {
   store: Backend | undefined;
   /** Whether the alarm CORRUPT is active in the store. */
   isDisputed = false;
+  /** Whether that alarm names this member. */
+  isNamedCorrupt = false;
   /** Whether `patchStore` and `patchLog` may help. */
   hasLostRows = false;
   isLogDamaged = false;
@@ -137,6 +139,7 @@ export class Repair {
       const { cluster, alarms } = checkRowsBesideKeys(rows);
       this.members = cluster.members();
       this.isDisputed = alarms.list(AlarmType.CORRUPT).length > 0;
+      this.isNamedCorrupt = alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === this.ids?.nodeID);
     } catch {
       // The check only reads memory, so the rows are invalid in spite of their checksum.
       return await this.#closeStore();
@@ -234,7 +237,7 @@ export class Repair {
     const key = memberKey(nodeID);
     const isIn = async (bucket: Bucket) => (await rows.range(bucket, key, successor(key), 1)).length > 0;
     if (await isIn("members_removed")) {
-      return `member ${hexId(nodeID)} was removed from the cluster: its data can no longer be used, so add a new member instead`;
+      return `member ${hexId(nodeID)} was removed from the cluster: its data can no longer be used, so add a new member instead, as quorate heal does`;
     }
     if (!(await isIn("members")))
       return `it does not know member ${hexId(nodeID)} yet: use a member with more recent data`;

@@ -152,7 +152,8 @@ export function refuseBootstrappedCluster(config: Config, { clusterId, members }
   throw new ConfigError(
     `the cluster ${hexId(clusterId)} already runs ${isAwaited ? "and waits for this member" : "and has removed this member"}: ` +
       `to join it as a new member, ${isAwaited ? "" : "announce it (etcdctl member add) and "}start it with ` +
-      "--initial-cluster-state existing (in a configuration file: initial-cluster-state: existing); nothing was changed",
+      "--initial-cluster-state existing (in a configuration file: initial-cluster-state: existing). To keep its settings, run " +
+      "`quorate heal` with them instead; nothing was changed",
   );
 }
 

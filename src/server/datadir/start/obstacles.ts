@@ -68,13 +68,16 @@ export function errorOf(dirs: DataDirs, obstacle: Obstacle): Error {
       );
     case "lostCopiedStore":
       return new LostDataError(
-        `the state store ${stateFiles(memberDir).state} is missing. It was copied from another member, so the log cannot replace it: copy it again ` +
-          `(quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), ${HEAL_ADVICE}, or restore a backup; nothing was changed`,
+        `the state store ${stateFiles(memberDir).state} is missing. It was copied from another member, so the log cannot replace it: ` +
+          `${HEAL_ADVICE}, or restore a backup; nothing was changed`,
       );
     case "stagedWithoutLog": {
       const [content, otherwise] = obstacle.mayBeRestore
-        ? ["the remains of an interrupted restore or repair", "move the directory away and restore or heal it again"]
-        : ["the data of a member", "move the directory away and heal the member if its log is lost"];
+        ? [
+            "the remains of an interrupted restore or repair",
+            `restore the backup again into an empty directory, or ${HEAL_ADVICE}`,
+          ]
+        : ["the data of a member", `${HEAL_ADVICE} if its log is lost`];
       const message =
         `${dataDir} contains ${content}, and there is no log in ${walDir}: set the --wal-dir of this member, or ` +
         `${otherwise}; nothing was changed`;

@@ -44,7 +44,7 @@ export async function readOwnTimeline(disk: Disk, dirs: DataDirs) {
     stored !== undefined && logged !== undefined && ![stored, found.forced?.history.id].includes(logged);
   const conflict =
     `the data in ${dirs.dataDir} has the history ${stored}, and the log in ${dirs.walDir} has another history, ${logged}: give ` +
-    "this member the log that belongs to its data (--wal-dir), or move one of them away and heal it";
+    "this member the log that belongs to its data (--wal-dir), or replace both with `quorate heal`";
   return {
     ...found,
     history: found.history ?? ofLog?.history,

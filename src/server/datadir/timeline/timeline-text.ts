@@ -1,10 +1,9 @@
 /** What the log, `doctor` and `inspect` say about timelines. */
 
 export const TIMELINE_ADVICE =
-  "Choose one timeline. Stop the members of the other one, and move their data directories away. If the chosen one has a " +
-  "majority, start the stopped ones with --heal and --initial-cluster-state=existing, or unchanged if they have --join. " +
-  "Restart the chosen members if they then find no leader. Without a majority, start the most recent one with " +
-  "--force-new-cluster, and add the others as new members.";
+  "Choose one timeline, and stop the members of the other one. If the chosen members then find no leader, restart them. If they " +
+  "are no majority, `quorate doctor` has the next step. When they have a leader, run `quorate heal` with the settings of each " +
+  "stopped member, and start it.";
 
 export interface TimelineContent {
   readonly history: { readonly id: string; readonly origin: string; readonly since: string } | undefined;

@@ -477,7 +477,7 @@ export class MemberRunner {
 
 function warnOfOtherClusters({ finding: { ids, historyId }, join }: Situation, log: Logger): void {
   const own = { clusterId: hexId(ids?.clusterID ?? 0n), historyId };
-  const advice = "to join that cluster, move the data of this member away";
+  const advice = "to join that cluster, stop this member and run `quorate heal` with its settings";
   for (const { name, urls, view } of runningMembers(join?.answers)) {
     if (isSameCluster(view, own) || !isAt({ urls }, join?.own.founders ?? [])) continue;
     log.error({ name, urls, advice }, "a member of --join has another cluster or timeline than this one");

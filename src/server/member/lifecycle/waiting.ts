@@ -14,10 +14,11 @@ const MORE_ROOM_BYTES = 16 << 20;
 const ADVICE = {
   witness:
     "a member of --initial-cluster must answer, and know this one. If one lists its members and this one does not match, check --name, " +
-    "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged",
+    "--initial-cluster, --initial-advertise-peer-urls and --data-dir. The data of this member is unchanged. `quorate doctor` has the next step",
   majority:
     "a majority of the voters must work without this member, unless other members have copies of all that is damaged. Start them, " +
-    "with --heal if they are damaged too. If you have repaired the data of this member, start it without --heal",
+    "with --heal if they are damaged too. If you have repaired the data of this member, start it without --heal. " +
+    "If no majority is left, `quorate doctor` has the next step",
   timeline: TIMELINE_ADVICE,
   copies: "start the other members, with --heal if they are damaged too. They need no leader",
   transfer: "see the log of the sending member, and check the disk of this one",

@@ -61,13 +61,13 @@ export class CorruptionAlarm {
       { "local-member-id": hexId(this.#memberId) },
       this.#alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === this.#memberId)
         ? "the store of this member was found to differ from the others': it answers no reads. Do not delete its data. Stop it, " +
-            "get the state anew (quorate rebuild --data-dir DATA-DIR --endpoints CLIENT-URL), start it, then disarm the alarm " +
-            "CORRUPT. The rebuild changes nothing if this member has data that the other one lacks. With --heal, the " +
-            "member does all this by itself; quorate heal does it once, except for the disarming"
+            "run `quorate heal` with its settings, and start it. The command asks first if this member has data that the others " +
+            "lack, and disarms the alarm CORRUPT. With --heal, the member does all this by itself"
         : "the stores of members were found to differ, and no majority shows which are wrong: no member answers reads. Do not " +
             "delete any data. If a member is down, start it and disarm the alarm CORRUPT: the next comparison then finds the " +
             "member that differs. Otherwise choose the right store: the log of the leader says which member has more " +
-            "data, and quorate status counts the keys in a backup of each. Give its store to the others (quorate rebuild), then disarm the alarm",
+            "data, and quorate status counts the keys in a backup of each. Give its store to the others " +
+            "(quorate heal --endpoints CLIENT-URL, with the settings of each), then disarm the alarm",
     );
   }
 }

@@ -1,13 +1,16 @@
 /** The requests that `quorate heal` sends to the client ports. Most healings need none. */
+import { AlarmRequestAlarmAction, AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { Endpoint } from "../../../client/endpoint.ts";
 import { RequestError } from "../../../client/request-error.ts";
+import type { StateSource } from "../../../server/datadir/repair/rebuild.ts";
 import type { ClientTarget } from "../../../server/member/lifecycle/healing/operator.ts";
 import { loginAdvice, openSession } from "../connection/cluster-access.ts";
 import type { Access, Session } from "../connection/session.ts";
 import type { Terminal } from "../deps.ts";
 import type { Flags } from "../flags.ts";
+import { openSource } from "./rebuild-source.ts";
 
 const TLS_ADVICE = ". For TLS, the command needs --cacert, and maybe --cert and --key";
 
@@ -50,6 +53,16 @@ export class HealClient {
           : loginAdvice(message);
       throw new Error(`the cluster does not list this member, and ${failure}${advice}. Nothing was changed`);
     }
+  }
+
+  async disarm(at: ClientTarget, memberID: bigint): Promise<void> {
+    const request = { action: AlarmRequestAlarmAction.DEACTIVATE, alarm: AlarmType.CORRUPT, memberID };
+    await this.#callAt(at, (connection, endpoint) => connection.callAt(endpoint, rpcs.MaintenanceAlarm, request));
+  }
+
+  async openSources(endpoints: readonly string[], warn: (text: string) => void): Promise<StateSource[]> {
+    const access = await this.#access;
+    return await Promise.all(endpoints.map((endpoint) => openSource(this.#session, endpoint.trim(), access, warn)));
   }
 
   close(): void {

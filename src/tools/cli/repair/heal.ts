@@ -11,11 +11,14 @@ export const heal = withMemberCode(async ({ healOnce }, { args, flags, deps }) =
     checkedUsage(() => clientFlagsOf(flags)),
     deps,
   );
+  const endpoints = flags.given.get("endpoints")?.split(",");
   const operator: HealOperator = {
     discardsOwnData: flags.bool("discard-own-data"),
+    sources: endpoints && (await client.openSources(endpoints, (text) => deps.err(`warning: ${text}\n`))),
     say: (line) => deps.out(`${line}\n`),
     ask: askOnce(deps),
     addLearner: (at, peerUrls) => client.addLearner(at, peerUrls),
+    disarm: (at, memberId) => client.disarm(at, memberId),
   };
   await healOnce(args, operator).finally(() => client.close());
 });

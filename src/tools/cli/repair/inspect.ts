@@ -94,10 +94,7 @@ function etcdText({ database, log, hasState }: EtcdData): string {
 function verdictOf({ best, hasQuorum, hasSeveralHistories }: Judgement): string {
   if (hasSeveralHistories) return "These members have different timelines, so they do not work together.";
   if (best === undefined) {
-    return (
-      "No member can be started with this data as it is. If other members run, `quorate rebuild` repairs a state store. A member " +
-      "with a damaged log needs `quorate heal`, or must be replaced."
-    );
+    return "No member can be started with this data as it is. If other members run, `quorate heal` repairs it.";
   }
   const { dataDir, log } = best;
   const most = `${dataDir} has the most recent data (entry ${log?.lastIndex} of term ${log?.lastTerm}).`;

@@ -154,7 +154,7 @@ test("data that etcdutl has restored is never replaced by an empty store and the
   ]);
   expect(await adopted()).toMatchObject({ applied: 3, members: [`${OWN}`] });
   await machine.disk.removeTree("/a/member/state");
-  await expect(machine.start()).rejects.toThrow(/quorate rebuild/);
+  await expect(machine.start()).rejects.toThrow(/quorate heal/);
 });
 
 test("after a power failure at any operation, etcd or Quorate can start", async () => {

@@ -314,9 +314,7 @@ test("a missing state store and a cut log cause an error that says what to do", 
   await release(booted);
   await expect(start()).rejects.toThrow(/begins at entry \d+, and the state store ends at entry 20/);
   store = createMemoryBackend();
-  await expect(start()).rejects.toThrow(
-    /the state store is missing or new\..*quorate rebuild --data-dir DATA-DIR --endpoints/,
-  );
+  await expect(start()).rejects.toThrow(/the state store is missing or new\..*quorate heal/);
 });
 
 test("a damaged value that the start of a large store skips is found before the other members are removed", async () => {

@@ -161,8 +161,9 @@ function rivalText(
     return (
       `this cluster seems to run on outdated data: it has continued at the same peer URLs as ${choicesText([successor])}. ` +
       "First check that this other timeline is not of a copy, such as staging in another network. " +
-      `To return to its state, stop all members, move their data away, run \`quorate archive choose ${archive.url} ` +
-      `--timeline ${successor.history}\`, and restore the archive. If it is of a copy, or to give up its writes, choose ${name}`
+      `To return to its state, stop all members, run \`quorate archive choose ${archive.url} ` +
+      `--timeline ${successor.history}\`, restore the archive for one member, and run \`quorate heal\` for the others. ` +
+      `If it is of a copy, or to give up its writes, choose ${name}`
     );
   }
   return (

@@ -50,8 +50,8 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
   const what = data.isOnlyVoter ? "is a cluster of its own" : `is that of the member at ${listed?.peerURLs.join()}`;
   return refuse(
     `the data in ${config.dataDir} ${what}, but ${other.name} at ${other.urls.join()} runs another cluster with a member ` +
-      "at this peer URL: to join that cluster, move the data of this member away; to keep the data, stop that cluster; " +
-      "nothing was changed",
+      "at this peer URL: to join that cluster, run `quorate heal` with the settings of this member; to keep the data, stop " +
+      "that cluster; nothing was changed",
   );
 }
 
@@ -79,13 +79,13 @@ function holdReplacedTimeline({ config, join, succession }: Situation, { history
   if (isStillServed) return undefined;
   if (succession.kind !== "replaced") return { kind: "checkSuccessor", historyId };
   const { successor, archiveUrl } = succession;
-  const restore = config.archive?.restores ? "start this member empty" : "restore the archive";
   const reason =
     `the data in ${config.dataDir} is outdated: the cluster was restored from the archive since, or another timeline was ` +
     `chosen. It has continued as timeline ${successor}. If that timeline is of a staging copy with the same peer URLs, give that copy ` +
     `--archive-read-only, and run \`quorate archive choose ${archiveUrl} --timeline ${historyId}\`. This gives up the writes of ` +
     `${successor}, and this member then starts by itself. If this member is the copy, give it --archive-read-only. To keep the writes of ` +
-    `${successor}, stop this member, and move its data away. Then put the data of that timeline in its place, or ${restore}` +
+    `${successor}, stop this member. If other members run with that timeline, run \`quorate heal\` with the settings of this one. ` +
+    "Otherwise give it the data directory of that timeline, or restore the archive with `quorate restore`" +
     (isLate
       ? ". Keep the outdated data: it has run while the archive was away, and the archive lacks the writes of that time"
       : "");

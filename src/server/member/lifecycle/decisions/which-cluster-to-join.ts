@@ -63,7 +63,7 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
   if (!isSameCluster({ historyId, clusterId: ids ? hexId(ids.clusterID) : view.clusterId }, view)) {
     return wait(
       finding,
-      `its data has another history than the cluster at ${url}: to join that one, move the data away`,
+      `its data has another history than the cluster at ${url}: to join that one, stop this member and run \`quorate heal\` with its settings`,
     );
   }
   const twin = intended.find((other) => isTwin(own, other, view));

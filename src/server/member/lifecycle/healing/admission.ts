@@ -11,7 +11,7 @@ import { isPresence } from "../joining/messages.ts";
 import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../survey.ts";
 import type { Waiting } from "../waiting.ts";
 import { withLeader } from "./leader-check.ts";
-import type { HealOperator } from "./operator.ts";
+import { type HealOperator, votersIn } from "./operator.ts";
 
 /** In election timeouts. With --join, a name is free only after ten. A cluster also adds no member for five seconds after an election. */
 const PATIENCE = 30;
@@ -79,11 +79,10 @@ export class Admission {
     // A member that cannot listen at its addresses must not be added.
     await openPorts?.();
     if (config.join !== undefined) return await this.#applyWithJoin();
-    const voters = list.members.filter(({ role, clientURLs }) => role === "voter" && clientURLs.length > 0);
+    const voters = votersIn(list);
     const voter = voters[this.#attempts % voters.length];
     if (voter === undefined) return `no voter of the cluster at ${list.url} has a client URL`;
-    const at = { clusterId: list.clusterId, memberId: voter.id, clientUrls: voter.clientURLs };
-    return await operator.addLearner(at, config.advertisePeerUrls);
+    return await operator.addLearner(voter, config.advertisePeerUrls);
   }
 
   async #applyWithJoin(): Promise<string | undefined> {

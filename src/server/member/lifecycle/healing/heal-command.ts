@@ -5,7 +5,9 @@
  * 2. Otherwise the command takes the data of a cluster that has a leader. It shows its plan, asks about any loss, and gets a member
  *    record. The former data stays in place until the new state is on disk, and then moves to `removed-N`.
  */
+import { must } from "../../../../../raft/assert.ts";
 import { closing } from "../../../../../storage/disk/files.ts";
+import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import { hasStore, logFilesIn } from "../../../datadir/files/state-files.ts";
@@ -15,21 +17,16 @@ import { readOwnTimeline } from "../../../datadir/timeline/own-timeline.ts";
 import type { Action } from "../decisions/actions.ts";
 import { assertInvariants } from "../decisions/invariants.ts";
 import { withDamage } from "../decisions/whether-to-heal.ts";
-import {
-  type ClusterChoice,
-  chooseCluster,
-  DOCTOR_ADVICE,
-  isOfSameCluster,
-  recordObjection,
-} from "../decisions/which-cluster-heals.ts";
+import { chooseCluster, DOCTOR_ADVICE, isOfSameCluster, recordObjection } from "../decisions/which-cluster-heals.ts";
 import { fromPeers } from "../decisions/which-peer-heals.ts";
-import type { Damaged } from "../inspect.ts";
-import { type MemberList, reportAt, type Survey, Surveyor, urlsAtAllSites } from "../survey.ts";
+import type { Damaged, Finding } from "../inspect.ts";
+import { conflictWith, type MemberList, reportAt, type Survey, Surveyor, urlsAtAllSites } from "../survey.ts";
 import { Waiting } from "../waiting.ts";
 import { Admission, type AdmissionDeps } from "./admission.ts";
+import { ChosenSources } from "./chosen-sources.ts";
 import { Healing, type HealingDeps, type Outcome } from "./healing.ts";
 import { withLeader } from "./leader-check.ts";
-import { DISCARD_FLAG } from "./operator.ts";
+import { askAboutStore, votersIn } from "./operator.ts";
 import { lossesOf, planText } from "./replacement-plan.ts";
 
 const CAUSE = "quorate heal was called";
@@ -48,6 +45,8 @@ export class HealCommand {
   readonly #patienceEndsAt: number;
   /** The operator has agreed to give up a store that differs, and to nothing else. */
   #hasAgreed = false;
+  #hasWarned = false;
+  #chosen: ChosenSources | undefined;
 
   constructor(deps: Omit<AdmissionDeps, "waiting">) {
     this.#deps = { ...deps, waiting: new Waiting(deps) };
@@ -57,8 +56,9 @@ export class HealCommand {
   }
 
   async run(): Promise<void> {
-    const { config, disk } = this.#deps;
+    const { config, disk, operator } = this.#deps;
     if (config.isDrill) throw new ConfigError(`${config.dataDir} has the data of a drill, which has no peers`);
+    this.#chosen = operator.sources && (await ChosenSources.identify(operator.sources));
     const { conflict } = await readOwnTimeline(disk, config);
     const source = await (conflict === undefined ? this.#repair() : this.#findSource(conflict));
     if (source !== undefined) await this.#replace(source);
@@ -68,46 +68,91 @@ export class HealCommand {
   async #repair(): Promise<Source | undefined> {
     const { config, operator } = this.#deps;
     const healing = this.#healing({ givesUpStore: operator.discardsOwnData || this.#hasAgreed });
-    const result = await closing(healing, async () => {
-      await healing.open();
-      for (;;) {
-        const survey = await this.#surveyor.survey(config, { finding: healing.finding });
-        const action = healing.unfinished ?? this.#decide(withDamage, healing.finding, survey);
-        const source = healing.unfinished || this.#hasAgreed ? undefined : await this.#choose(survey, action);
-        const outcome = source ?? (await this.#execute(healing, healing.unfinished ?? action));
-        if (outcome !== undefined) return outcome;
+    const result = await closing(healing, () => this.#repairFromPeers(healing));
+    if (typeof result !== "string") return result;
+    if (result === "kept") {
+      await askAboutStore(config, operator, must(healing.objection, "a reason to keep the store"));
+      this.#hasAgreed = true;
+      return await this.#repair();
+    }
+    if (result === "chosen") await this.#chosen?.replaceStore(this.#deps, operator);
+    // A member that heals by itself clears its alarm at its start.
+    if (result !== "patched" && healing.isNamedCorrupt && !config.heal) await this.#disarm(healing.finding);
+    return undefined;
+  }
+
+  /** The result `chosen` leaves the repair to the members of --endpoints. */
+  async #repairFromPeers(healing: Healing): Promise<Source | Outcome | "chosen"> {
+    await healing.open();
+    for (;;) {
+      const { finding } = healing;
+      const survey = await this.#survey(finding);
+      const action = this.#decide(withDamage, finding, survey);
+      const hasWitness = action.kind === "fetch" && action.witnesses.length > 0;
+      if (this.#chosen?.hasCluster(finding.ids?.clusterID) && (hasWitness || survey.lists.length === 0))
+        return "chosen";
+      const source = healing.unfinished || this.#hasAgreed ? undefined : await this.#choose(survey, action);
+      const result = source ?? (await this.#execute(healing, healing.unfinished ?? action));
+      if (result !== undefined) return result;
+    }
+  }
+
+  async #survey(finding: Finding): Promise<Survey> {
+    const { config } = this.#deps;
+    const survey = await this.#surveyor.survey(config, { finding });
+    if (this.#chosen === undefined) return survey;
+    this.#surveyor.learn(config, this.#chosen.urlsIn(survey));
+    return this.#chosen.narrow(await this.#surveyor.survey(config, { finding }));
+  }
+
+  /** The alarm was about the former store. If the new one differs too, the next comparison raises it again. */
+  async #disarm(finding: Damaged): Promise<void> {
+    const { log, operator } = this.#deps;
+    const { nodeID } = must(finding.ids, "the ids of a member that an alarm names");
+    const [list] = (await this.#survey(finding)).lists.filter((each) => conflictWith(finding, each) === undefined);
+    let error = "no other member was reached";
+    for (const voter of list === undefined ? [] : votersIn(list)) {
+      if (voter.memberId === nodeID || operator.disarm === undefined) continue;
+      try {
+        return await operator.disarm(voter, nodeID);
+      } catch (cause) {
+        error = messageOf(cause);
       }
-    });
-    if (result !== "kept") return typeof result === "string" ? undefined : result;
-    operator.say(`${config.name} takes the store of another member. Its own store is kept in a directory damaged-N.`);
-    await operator.ask([{ text: `${config.name} gives up its own store. ${healing.objection}`, flag: DISCARD_FLAG }]);
-    this.#hasAgreed = true;
-    return await this.#repair();
+    }
+    log.warn({ error, advice: "run etcdctl alarm disarm" }, "could not disarm the alarm CORRUPT");
   }
 
   /** For a store and a log of different timelines, which no peer can repair. */
   async #findSource(conflict: string): Promise<Source> {
     const finding = { ...(await this.#inspectData()), kind: "empty" } as const;
-    const survey = await this.#surveyor.survey(this.#deps.config, { finding });
+    const survey = await this.#survey(finding);
     const source = await this.#choose(survey);
     if (source !== undefined) return source;
-    throw refusal(`${conflict}. No cluster with a leader has answered`);
+    throw refusal(`${conflict}. But no cluster with a leader has answered`);
   }
 
   async #choose({ lists, failures }: Survey, action?: Action): Promise<Source | undefined> {
-    const { env, operator } = this.#deps;
+    const { env, log, operator } = this.#deps;
     const all = action?.kind === "fetch" ? action.witnesses : [];
     const witnesses = all.filter((each) => isOfSameCluster(each, all[0] ?? each));
     if (witnesses.length === lists.length) return undefined;
-    const choice: ClusterChoice = chooseCluster({
+    const led = await withLeader(lists, this.#deps);
+    const choice = chooseCluster({
       lists,
       witnesses,
       hasWaited: env.now() >= this.#patienceEndsAt,
-      led: await withLeader(lists, this.#deps),
+      led,
       discardsOwnData: operator.discardsOwnData,
     });
     if (choice.kind === "refuse") throw refusal(choice.reason);
-    return choice.kind === "replace" ? { list: choice.source, failures } : undefined;
+    if (choice.kind === "replace") return { list: choice.source, failures };
+    const other = led.find((list) => !witnesses.some((witness) => isOfSameCluster(witness, list)));
+    if (other !== undefined && !this.#hasWarned) {
+      this.#hasWarned = true;
+      const advice = `to take the data of that cluster, stop the members of this timeline, and run this command again`;
+      log.warn({ url: other.url, advice }, "another cluster has a leader, but peers of this member's timeline run too");
+    }
+    return undefined;
   }
 
   async #replace({ list: source, failures }: Source): Promise<void> {
@@ -129,7 +174,8 @@ export class HealCommand {
       const admission = new Admission(this.#deps, source, finding, finding.ids);
       const ids = await admission.obtainIds();
       for (let outcome: Outcome | undefined; outcome === undefined; ) {
-        const survey = await admission.survey();
+        const all = await admission.survey();
+        const survey = this.#chosen?.narrow(all) ?? all;
         for (const url of admission.surveyor.urls) urls.add(url);
         const action = healing.unfinished ?? this.#decide(fromPeers, { ...healing.finding, ids }, survey);
         outcome = await this.#execute(healing, action);

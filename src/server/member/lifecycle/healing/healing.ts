@@ -97,6 +97,11 @@ export class Healing {
     return this.finding;
   }
 
+  /** Whether the alarm CORRUPT names this member in its former store. */
+  get isNamedCorrupt(): boolean {
+    return this.#repair?.isNamedCorrupt === true;
+  }
+
   /** Operators alert on this line, so a member that only joins or follows does not log it. */
   announce(): void {
     const { log, cause, urls, isRequested } = this.#deps;

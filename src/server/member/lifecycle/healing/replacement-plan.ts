@@ -26,7 +26,7 @@ export function planText(config: Config, { own, source, report, failures, aside 
     `${config.name} takes the data of ${name} at ${source.url}, whose cluster has a leader.`,
     `  That cluster: ${hexId(source.clusterId)}, ${timelineText(report)}.`,
     `  This member: ${own === undefined ? "no data" : dataText(own)}.`,
-    ...failures.map((failure) => `  No answer from ${failure}.`),
+    ...failures.map((failure) => `  Not used: ${failure}.`),
     ...(source.own === undefined ? [`  The cluster does not list ${config.name}, and adds it as a ${role}.`] : []),
     ...(own === undefined ? [] : [`  The former data moves to ${aside.join(" and ")}, and is not deleted.`]),
   ];

@@ -105,8 +105,8 @@ export function isNameInUse(own: Presence, answers: Answers): boolean {
 
 export function twinRefusal({ name, urls }: Presence): string {
   return (
-    `the member ${name} already runs at ${urls.join()}: stop that process, or give this one its own --name, peer URL and an ` +
-    "empty --data-dir; nothing was changed"
+    `the member ${name} already runs at ${urls.join()}: stop that process, or give this one its own --name and peer URL. ` +
+    "If its data is a copy, then run `quorate heal` with these settings; nothing was changed"
   );
 }
 
