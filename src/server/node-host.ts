@@ -15,7 +15,6 @@ import { heapHeadroomKeeper } from "../platform/memory/heap-headroom.ts";
 import { MemoryPressure } from "../platform/memory/pressure.ts";
 import { processMemory } from "../platform/memory/process-memory.ts";
 import { Observer } from "../platform/metrics/observer.ts";
-import { forDistance } from "../platform/network/distance.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import { heapLimitBytes } from "../platform/process/heap-limit.ts";
 import { type ConnectionRoom, connectionRoom, openFilesLimit } from "../platform/process/open-files.ts";
@@ -35,7 +34,6 @@ import { readIdentities } from "./config/archive.ts";
 import type { Config } from "./config/config.ts";
 import type { RegistryConfig } from "./config/discovery.ts";
 import { ConfigError } from "./config/flag-values.ts";
-import { readJoinToken } from "./config/join.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/files/data-watch.ts";
 import { waitingForRoom } from "./datadir/files/full-disk.ts";
@@ -44,13 +42,11 @@ import { nextStartCheck } from "./datadir/start/next-start.ts";
 import { waitForPredecessor } from "./datadir/start/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";
 import type { Host } from "./member/lifecycle/host.ts";
-import { PeerDialer } from "./peer/dialer.ts";
 import { openPeerTransport } from "./peer/http-transport.ts";
 import { DEFAULT_PEER_LIMITS, timeoutsFor } from "./peer/limits.ts";
-import { NameLookup } from "./peer/name-lookup.ts";
 import { PeerListener } from "./peer/peer-listener.ts";
-import { SurveyClient } from "./peer/survey-client.ts";
-import { JOIN_PATH } from "./peer/timeline-claim.ts";
+import { peerAccess } from "./peer-access.ts";
+import type { Source } from "./recovery/source.ts";
 
 /** The time between two log lines while a store of an earlier version is converted. */
 const COPY_REPORT_MS = 5_000;
@@ -107,8 +103,10 @@ export async function createNodeHost(
   const processMetrics = withCertificateMetrics(withMemoryMetrics(ofProcess, pressure, limits), certificates);
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
   const common = { env, logger: log, auditLog };
+  let describe: (() => Source) | undefined;
   const ports = new MemberPorts(config, {
     ...common,
+    describe: () => describe?.(),
     tls: clients,
     state,
     observer,
@@ -224,32 +222,13 @@ export async function createNodeHost(
     answerPeers: (handler) => {
       listener.handle = handler;
     },
+    answerDoctor: (handler) => {
+      describe = handler;
+    },
     clientCounts: () => ports.clientCounts(),
     sendClientsOn: () => ports.sendClientsOn(),
     openPorts,
     attachPorts: ({ server }, stopping, isReplayed) => ports.attach(server, stopping, isReplayed),
-  };
-}
-
-type PeerAccess = Pick<Host, "askPeer" | "probePeer" | "joinToken"> & { readonly closeConnections: () => void };
-
-/** How a process calls peer ports outside of Raft. Throws ConfigError. */
-export function peerAccess(config: Config, env: Env, tls: TlsFiles): PeerAccess {
-  const dialer = new PeerDialer(new NameLookup(env), tls, config.ownAddress);
-  const client = new SurveyClient(env, dialer);
-  return {
-    joinToken: readJoinToken(config.join),
-    askPeer: async (url, path, timeoutMs, body) => {
-      const method = path === JOIN_PATH ? "POST" : "GET";
-      const request = { method, path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
-      return await client.call(url, body ? { ...request, body } : request);
-    },
-    probePeer: async (url, timeoutMs) => {
-      const probe = new SurveyClient(env, dialer);
-      const request = { method: "GET", path: "/version", timeoutMs: forDistance(timeoutMs, config.electionMs) };
-      await probe.call(url, request).finally(() => probe.closeConnections());
-    },
-    closeConnections: () => client.closeConnections(),
   };
 }
 

@@ -23,7 +23,8 @@ import { recover } from "./member/lifecycle/joining/recovery.ts";
 import { restoreAdvice } from "./member/lifecycle/restore-advice.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
 import { setVoters } from "./member/lifecycle/sites/set-voters.ts";
-import { createNodeHost, peerAccess } from "./node-host.ts";
+import { createNodeHost } from "./node-host.ts";
+import { peerAccess } from "./peer-access.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
@@ -102,7 +103,10 @@ export async function commandPeers(
     if (config.isDrill)
       throw new Error(`${config.dataDir} has the data of a drill, which takes writes without this command`);
     if (config.join === undefined) {
-      const advice = command === "set-voters" ? "" : ". Other members start with --force-new-cluster";
+      const advice =
+        command === "set-voters"
+          ? ""
+          : ". Without that flag, stop the member and run `quorate restore` with its settings";
       throw new Error(`this command needs the settings of a member with --join${advice}`);
     }
     const env = createNodeEnv();
@@ -125,6 +129,8 @@ export async function commandPeers(
     const archive = config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities });
     await recover({ ...common, ...options, archive, archiveIntervalMs: config.archive?.intervalMs });
   } catch (error) {
+    // The command line prints the advice of a question that was not answered.
+    if (isError(error) && "advice" in error) throw error;
     failWith(`Error: ${messageOf(error)}`);
   }
 }

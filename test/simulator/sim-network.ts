@@ -6,6 +6,7 @@ import { decodeMessage, isForwarded, toWire } from "../../src/server/peer/messag
 import {
   claimHeaders,
   isForeign,
+  isProcessPath,
   isTimelineId,
   JOIN_PATH,
   refusesRequest,
@@ -586,7 +587,7 @@ export class Network {
         const onPassed = () => world.schedule(receiver, there, "call", handle, hashBytes(body));
         this.#queue(from, to, { bytes: HEAD_BYTES + body.length, onPassed });
       };
-      if (listener !== undefined && (station === undefined || request.path === JOIN_PATH)) {
+      if (listener !== undefined && (station === undefined || isProcessPath(request.path))) {
         const handle = (): void => {
           wasSent = true;
           void listener

@@ -12,6 +12,8 @@ export interface RestoreRequest {
   readonly history?: string | undefined;
   /** Default: far above every revision in the archive. */
   readonly bumpRevision?: number | undefined;
+  /** A revision that another source has shown. The default is also far above it. */
+  readonly knownRevision?: number;
 }
 
 /** Creates the data directory of a member of a new cluster, which must be unused. Rejects with NoPointInTimeError. */
@@ -23,7 +25,11 @@ export async function restoreArchive(request: RestoreRequest, deps: ReplayDeps &
   const catalog = chooseTimeline(archive.url, catalogs, pointInTime, request.history);
   // A timeline whose objects are lost has continued after its records. If an earlier release wrote them, they lack its raise too.
   const known = highestRevision(catalogs, register.records) + 2 * LEAST_RAISE * catalogs.filter(isLost).length;
-  const bumped = raisedForRestore(known, config.initialCluster.length, deps.wallClock());
+  const bumped = raisedForRestore(
+    Math.max(known, request.knownRevision ?? 0),
+    config.initialCluster.length,
+    deps.wallClock(),
+  );
   if (endsBefore(catalog, pointInTime)) {
     progress.say(
       `warning: the archive ends before that time, with ${pointText(catalog.last)}; any later writes are missing`,

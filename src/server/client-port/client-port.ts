@@ -2,7 +2,6 @@ import type { AnyHandler, RpcServer } from "../../api/rpc.ts";
 import type { Env } from "../../platform/env.ts";
 import type { AuditOutput } from "../../platform/logging/audit-line.ts";
 import type { Logger } from "../../platform/logging/log.ts";
-import type { MemberState } from "../../platform/member-state.ts";
 import type { MemoryPressure } from "../../platform/memory/pressure.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { type Address, formatAddress } from "../../platform/network/address.ts";
@@ -23,19 +22,18 @@ import type { Exchange } from "./json/exchange.ts";
 import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
-import { createRoutes, withState } from "./routes.ts";
+import { createRoutes, type OwnState, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
 import { StreamShare } from "./rpc/stream-share.ts";
 import { UnreadResponses } from "./unread-responses.ts";
 import { acceptWebSockets } from "./websocket-upgrades.ts";
 
-export interface ClientPortOptions {
+export interface ClientPortOptions extends OwnState {
   readonly env: Env;
   readonly logger: Logger;
   readonly auditLog?: AuditOutput | undefined;
   readonly tls: TlsFiles | undefined;
-  readonly state: MemberState;
   readonly observer: Observer;
   readonly pressure: MemoryPressure;
   readonly processMetrics: ReadMetrics;
@@ -113,7 +111,7 @@ function serversOf(
   config: Config,
   handlers: readonly AnyHandler[],
   routes: PlainHandler,
-  { env, logger, state, observer, pressure, holdNext, auditLog }: ClientPortOptions,
+  { env, logger, state, describe, observer, pressure, holdNext, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const { limits, allowedOrigins: cors } = config;
@@ -140,7 +138,7 @@ function serversOf(
   const serveJson = config.isGatewayEnabled
     ? (exchange: Exchange) => gateway.serve(exchange, corsHeaders(cors, exchange.header("origin")))
     : undefined;
-  const plain = withState(routes, state, server);
+  const plain = withState(routes, { state, describe }, server);
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
   const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
   if (serveJson !== undefined) {

@@ -64,7 +64,7 @@ function serversOf(
   { env, logger, state, observer }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
-  const plain = withState(routes, state, server);
+  const plain = withState(routes, { state }, server);
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,

@@ -10,6 +10,7 @@ import type { Observer } from "../../platform/metrics/observer.ts";
 import { QUORATE_BUILD } from "../../platform/version.ts";
 import { versionsJson } from "../member/cluster/versions.ts";
 import type { Server } from "../member/server.ts";
+import { SOURCE_PAGE, type Source, withoutUrls } from "../recovery/source.ts";
 import { type Check, createHealthChecks, textOf } from "./checks.ts";
 import { conditionOf } from "./condition.ts";
 import { debugRoutes } from "./debug/debug-routes.ts";
@@ -72,18 +73,30 @@ export function createRoutes(server: Server, options: RouteOptions): PlainHandle
   };
 }
 
-/** Adds the state of the member to the answers of probes, and serves the two pages that succeed in every state. */
-export function withState(routes: PlainHandler, state: MemberState, server: Server | undefined): PlainHandler {
+export interface OwnState {
+  readonly state: MemberState;
+  readonly describe?: (() => Source | undefined) | undefined;
+}
+
+function jsonAnswer(value: object): PlainAnswer {
+  return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(value) };
+}
+
+/** Adds the state of the member to the answers of probes, and serves the pages that succeed in every state. */
+export function withState(
+  routes: PlainHandler,
+  { state, describe }: OwnState,
+  server: Server | undefined,
+): PlainHandler {
   const page = new MetricPage();
   addStateMetrics(page, state);
   return async (request, gone) => {
     const [path] = splitTarget(request.target);
     if (path === `${METRICS}/state`)
       return { status: 200, headers: { "content-type": METRICS_TYPE }, body: await page.registry.metrics() };
-    if (path === CONDITION_PATH) {
-      const body = JSON.stringify(conditionOf(state, server));
-      return { status: 200, headers: { "content-type": "application/json" }, body };
-    }
+    if (path === CONDITION_PATH) return jsonAnswer(conditionOf(state, server));
+    const source = path === SOURCE_PAGE ? describe?.() : undefined;
+    if (source !== undefined) return jsonAnswer(withoutUrls(source));
     const answer = await routes(request, gone);
     if (!/^\/(livez|readyz|health)(\/|$)/.test(path)) return answer;
     return { ...answer, headers: { ...answer.headers, "quorate-state": state.name } };

@@ -20,6 +20,7 @@ import { refuseLostDisk } from "../datadir/start/join.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
 import { ask } from "../peer/question.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
+import type { Source } from "../recovery/source.ts";
 import { KnownPeers } from "../replication/known-peers.ts";
 import { LostDiskCheck } from "../replication/lost-disk-check.ts";
 import type { Part } from "../replication/part.ts";
@@ -41,6 +42,7 @@ import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { Copies } from "./lifecycle/healing/copies.ts";
 import { Donor } from "./lifecycle/healing/donor.ts";
 import { Scrubber, type ScrubberDeps } from "./lifecycle/healing/scrubber.ts";
+import { sourceOfRunning } from "./lifecycle/own-source.ts";
 import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
 import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
 import { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
@@ -105,6 +107,8 @@ export interface Member {
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
   readonly withdraw: Replicator["withdraw"];
+  /** What this member has, for a survey. */
+  describe(): Source;
   /** Resolves when the other members can take over the clients of this member, or after a time limit. */
   readonly awaitReconnections: Reconnections["wait"];
   /**
@@ -287,6 +291,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       if (!replicator.isLeader) await replicator.scope.sleep(AFTER_HANDOVER_MS);
     },
     withdraw: (reason, refusal) => replicator.withdraw(reason, refusal),
+    describe: () => sourceOfRunning(replicator, cluster.timeline.summary.history),
     stop: () => replicator.stop(),
   };
 }

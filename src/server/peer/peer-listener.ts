@@ -7,7 +7,7 @@ import type { TlsFiles } from "../../platform/tls/tls-files.ts";
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from "./limits.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { type PeerRouter, RequestRouter, type RouterOptions, STREAM_PREFIX } from "./peer-router.ts";
-import { JOIN_PATH } from "./timeline-claim.ts";
+import { isProcessPath } from "./timeline-claim.ts";
 import type { PeerHttpHandler } from "./transport.ts";
 
 export interface PeerListenerOptions extends Pick<RouterOptions, "env" | "logger"> {
@@ -29,7 +29,7 @@ const MAX_DELAYED = 64;
 
 /** The peer port of a process. It stays open while transports come and go. */
 export class PeerListener {
-  /** Answers while no transport is attached, and always at the path of --join. */
+  /** Answers while no transport is attached, and always at the paths of the process. */
   handle: PeerHttpHandler = async () => ({ status: 503, body: "the member is starting\n" });
   readonly options: PeerListenerOptions & { readonly limits: PeerLimits };
   readonly names: NameLookup;
@@ -86,7 +86,7 @@ export class PeerListener {
     });
     server.on("request", (request, response) => {
       listener.used(request.socket);
-      const router = request.url === JOIN_PATH ? own : (this.#attached ?? own);
+      const router = isProcessPath(request.url) ? own : (this.#attached ?? own);
       const isRefusedStream = request.url?.startsWith(STREAM_PREFIX) && (this.#attached?.refusesStreams ?? true);
       if (isRefusedStream && this.#delayed.size < MAX_DELAYED)
         this.#delay(() => request.destroyed || router.route(request, response));

@@ -29,6 +29,10 @@ export function mayExchange(own: string | undefined, other: string | undefined):
 export const TIMELINE_PATH = "/quorate/history";
 /** Its messages name the timeline themselves (src/server/member/lifecycle/joining/messages.ts). */
 export const JOIN_PATH = "/quorate/join";
+/** Every process tells here what data it has (src/server/recovery/source.ts). */
+export const SOURCE_PATH = "/quorate/source";
+/** The process answers at these paths, whether or not its member runs. */
+export const isProcessPath = (path: string | undefined): boolean => path === JOIN_PATH || path === SOURCE_PATH;
 export const TIMELINE_MISMATCH = "history mismatch";
 
 /** These requests change nothing, and return no data of clients. */

@@ -22,8 +22,12 @@ export interface Command {
   readonly ignoresGlobalFlags?: true;
   /** The exit code after a UsageError. By default it is 1, as in etcdctl. */
   readonly usageExitCode?: 2;
+  /** Returns another way to parse and run the command, if these words need that. */
+  readonly formFor?: (words: readonly string[]) => Form | undefined;
   readonly run: Run;
 }
+
+export type Form = Pick<Command, "flags" | "takesMemberFlags" | "run">;
 
 /** A line of the catalog. */
 export interface Entry {

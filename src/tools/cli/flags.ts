@@ -65,6 +65,11 @@ export class Flags {
     this.#given.set(name, before === undefined ? value : `${before},${value}`);
   }
 
+  /** Whether the command has such a flag. */
+  has(name: string): boolean {
+    return this.#flags.has(name);
+  }
+
   isGiven(name: string): boolean {
     return this.#given.has(name);
   }

@@ -58,7 +58,8 @@ async function printMemberFlags({ out }: ClientDeps): Promise<number> {
 async function run(program: Program, words: readonly string[], deps: ClientDeps): Promise<number> {
   const catalog = catalogOf(program);
   const found = await findCommand(program, catalog, words);
-  const command = found.entry && (await loadCommand(found.entry));
+  const declared = found.entry && (await loadCommand(found.entry));
+  const command = declared && { ...declared, ...declared.formFor?.(found.rest) };
   try {
     if (command === undefined) return await listCommands(program, catalog, found, deps);
     if (!isOnlyInQuorate(command)) refuseOtherBytes(words);

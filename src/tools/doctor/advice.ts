@@ -13,8 +13,7 @@ export const WITHOUT_REPLICA =
 /** What to do if the missing voters do not return. */
 export function lostMajorityAdvice({ replicas }: Evidence): string {
   const standby = namesOf(replicas.filter(({ isAlive }) => isAlive));
-  if (standby.length === 0)
-    return 'If the others have lost their data for good, follow "Continue after the loss of a majority" in docs/repair.md.';
+  if (standby.length === 0) return "If the others have lost their data for good, follow docs/disaster-recovery.md.";
   return `If their site is lost, promote the standby (${listed(standby)}): run \`quorate force-new-cluster\` with the flags of a replica, and read its plan. The latest writes may be lost. A site that is only partitioned goes on serving, so stop it first. See "After the loss of a site" in docs/sites.md.`;
 }
 
@@ -51,6 +50,6 @@ export function corruptionAdvice(members: readonly Patient[], names: string): st
   const { heals } = commonSetup(members);
   if (heals)
     return `Healing is on, so wait for ${names} to repair the data and clear the alarm. If the alarm stays, the log says why.`;
-  const byHand = `the data directory of ${names}, and rebuild its store from another member. Only then clear the alarm with \`alarm disarm\`.`;
-  return heals === false ? `Keep ${byHand}` : `A member with --heal or --join repairs itself. Otherwise keep ${byHand}`;
+  const byHand = `${names}, run \`quorate heal\` with its settings, and start it. Only then clear the alarm with \`alarm disarm\`.`;
+  return heals === false ? `Stop ${byHand}` : `A member with --heal or --join repairs itself. Otherwise stop ${byHand}`;
 }

@@ -24,6 +24,7 @@ import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
 import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
+import { withRecoveryStep } from "./rules/recovery.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
 import { initialMembersWithReplicaFlag, votersOutsideJoin } from "./rules/roles-and-settings.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
@@ -53,8 +54,13 @@ import { counted, listed, visible } from "./wording.ts";
 
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "notice", "ok"];
 
-/** The worst one is first. A cause hides its symptoms. */
+/** The worst one is first. */
 export function problemsOf(evidence: Evidence): Problem[] {
+  return withRecoveryStep(applyRules(evidence), evidence);
+}
+
+/** A cause hides its symptoms. */
+function applyRules(evidence: Evidence): Problem[] {
   const apply = (rule: Rule): Problem[] =>
     [rule(evidence)].flat().map((found) => ({ ...found, members: found.members ?? [] }));
   if (isNothingReachable(evidence)) return apply(nothingReachable);

@@ -1,5 +1,7 @@
 /** The result of an examination. Its texts have no control characters. The page of the console imports this file. */
+
 import type { StateName } from "../../platform/member-state.ts";
+import type { Step } from "../../server/recovery/next-step.ts";
 import type { RoleFigures } from "./roles.ts";
 
 export type Severity = "ok" | "notice" | "warning" | "critical";
@@ -41,6 +43,10 @@ export interface Problem {
   readonly nextStep: string;
   /** A line for a POSIX shell. */
   readonly command?: string;
+  /** For a recovery, `nextStep` in a form for programs. Only one problem has it. */
+  readonly step?: Step;
+  /** The step if the members that `step` starts are lost for good. */
+  readonly stepIfLost?: Step;
   /** A file in docs/ and its anchor, such as "capacity.md#disk-quota". */
   readonly manual: string;
   /** Names. */

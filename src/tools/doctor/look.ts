@@ -12,6 +12,7 @@ import { parseAs } from "../../platform/json-shape.ts";
 import { type MemberState, STATE_NAMES, stateText } from "../../platform/member-state.ts";
 import { parseAddress } from "../../platform/network/address.ts";
 import { wallNow } from "../../platform/timers.ts";
+import { isSource, SOURCE_PAGE, type Source } from "../../server/recovery/source.ts";
 import { Metrics, metricsOf, NoMetricsError, pageOf } from "../cli/connection/metrics.ts";
 import type { Session } from "../cli/connection/session.ts";
 import { messageOf } from "../cli/failure.ts";
@@ -60,6 +61,8 @@ export interface Look {
   readonly metrics?: Metrics | undefined;
   readonly failsReads?: boolean | undefined;
   readonly condition?: Condition | undefined;
+  /** What data the process has. Releases before 0.7 and etcd do not tell it. */
+  readonly source?: Source | undefined;
   /** The report on clients, or why there is none. */
   readonly usage?: UsageResponse | string | undefined;
   readonly whyNoMetrics?: string | undefined;
@@ -88,6 +91,15 @@ export interface Target {
 
 /** Never rejects because of the member. */
 export async function lookAt(session: Session, target: Target, timeoutMs: number): Promise<Look> {
+  const [look, source] = await Promise.all([
+    lookAtMember(session, target, timeoutMs),
+    readJson(session, target.url, SOURCE_PAGE, isSource, timeoutMs),
+  ]);
+  // An address from the member list may lead to any cluster, such as localhost does.
+  return look.strangerId === undefined ? { ...look, source } : look;
+}
+
+async function lookAtMember(session: Session, target: Target, timeoutMs: number): Promise<Look> {
   const { url, isGiven } = target;
   const { access } = await session.reach(url);
   const address = parseAddress(url);
@@ -181,23 +193,29 @@ export async function readMetrics(
     if (metrics.get("etcd_server_id") === undefined)
       return { whyNoMetrics: `${url} serves metrics, but not those of a member` };
     if (metrics.get("quorate_build_info") === undefined) return { metrics };
-    return { metrics, condition: await readCondition(session, url, timeoutMs) };
+    return { metrics, condition: await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) };
   } catch (error) {
     const isAbsent = error instanceof NoMetricsError && error.status === 503;
     return {
       whyNoMetrics: messageOf(error),
-      condition: isAbsent ? await readCondition(session, url, timeoutMs) : undefined,
+      condition: isAbsent ? await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) : undefined,
     };
   }
 }
 
-const MAX_CONDITION_LENGTH = 64 << 10;
+const MAX_JSON_LENGTH = 64 << 10;
 
 /** Returns undefined for etcd and earlier releases, and after a failure. The doctor then uses released-texts.ts. */
-async function readCondition(session: Session, url: string, timeoutMs: number): Promise<Condition | undefined> {
-  const page = await pageOf(session, url, CONDITION_PATH, timeoutMs).catch(() => undefined);
-  if (page?.status !== 200 || page.body.length > MAX_CONDITION_LENGTH) return undefined;
-  return parseAs(isCondition, Buffer.from(page.body));
+async function readJson<T>(
+  session: Session,
+  url: string,
+  path: string,
+  isValid: (value: unknown) => value is T,
+  timeoutMs: number,
+): Promise<T | undefined> {
+  const page = await pageOf(session, url, path, timeoutMs).catch(() => undefined);
+  if (page?.status !== 200 || page.body.length > MAX_JSON_LENGTH) return undefined;
+  return parseAs(isValid, Buffer.from(page.body));
 }
 
 type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage" | "failsReads"> & {

@@ -28,7 +28,8 @@ export const STATE_WORDS = {
   waiting: {
     does: "waits for others",
     meaning: "It cannot run until other members answer, or until you decide which data is right.",
-    nextStep: "Remove the cause that it names. It then goes on by itself.",
+    nextStep:
+      "Remove the cause that it names. If no member has intact data, `quorate restore` continues from what is left.",
     manual: START,
   },
   joining: {

@@ -19,7 +19,7 @@ async function refusalOf(member: MemberProcess): Promise<{ advice: string; comma
   return JSON.parse((await member.failToStart()).trimEnd().split("\n").at(-1) as string);
 }
 
-test("the refusal names the archive first, and its commands ask before a loss and keep the old data", async () => {
+test("the refusal names the archive, and its command asks before a loss and keeps the old data", async () => {
   const cluster = await startForTest(1, [`--archive=file://${directoryForTest()}`]);
   const member = cluster.member(0);
   await cluster.client().put("a", "1");
@@ -28,15 +28,17 @@ test("the refusal names the archive first, and its commands ask before a loss an
   rmSync(join(member.dataDir, "member/wal"), { recursive: true });
 
   const { advice, command, "next-command": nextCommand } = await refusalOf(member);
-  expect(advice).toMatch(/^The archive has this data up to revision 2, /);
+  expect(advice).toMatch(/the archive file:\S+ has revision 2\./);
   expect((await refusalOf(member.variant(["--heal"]))).command).toBe(command);
-  expect(typed(command)).toMatchObject({ status: 1, stderr: expect.stringContaining("--yes skips the question") });
-  expect(typed(nextCommand).status).not.toBe(0);
+  expect(typed(command)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(`${command} --yes --without-auth\n`),
+  });
   expect(readdirSync(member.dataDir)).toEqual(["member"]);
 
   expect(typed(command, "y\n")).toMatchObject({
     status: 0,
-    stderr: expect.stringMatching(/the writes after revision 2[\s\S]*WITHOUT authentication\?/),
+    stderr: expect.stringMatching(/the writes after revision 2[\s\S]*WITHOUT authentication/),
   });
   expect(typed(nextCommand).status).toBe(0);
   expect(readdirSync(member.dataDir)).toEqual(["before-restore-1", "member"]);
@@ -69,13 +71,13 @@ test("the refusal has the command if only the store from before a snapshot is le
   expect(typed(command, "y\n")).toMatchObject({ status: 0, stdout: expect.stringContaining("1 key") });
 });
 
-test("the refusal of a member with peers names them first", async () => {
-  const cluster = await startForTest(2);
+test("the refusal of a member whose peers serve offers no restore", async () => {
+  const cluster = await startForTest(3);
   const member = cluster.member(0);
   await member.kill("SIGTERM");
   const path = join(member.dataDir, "member/state/table/CURRENT");
   writeFileSync(path, readFileSync(path).fill(0));
-  expect((await refusalOf(member)).advice).toContain(
-    `Other members are running (${cluster.member(1).peerUrl}), so run quorate heal`,
-  );
+  const { advice, command } = await refusalOf(member);
+  expect(advice).toContain("Other members are running, so run `quorate heal`");
+  expect(command).toBeUndefined();
 });

@@ -50,7 +50,11 @@ export function stateInResponse({ status, body }: PeerResponse): StateName | und
   return status === 503 ? stateInText(body.toString("utf8", 0, 200).trim())?.name : undefined;
 }
 
-export async function askMembers(url: string, timeoutMs: number, { askPeer }: JoinDeps): Promise<Found | NoList> {
+export async function askMembers(
+  url: string,
+  timeoutMs: number,
+  { askPeer }: Pick<JoinDeps, "askPeer">,
+): Promise<Found | NoList> {
   try {
     const response = await askPeer(url, "/members", timeoutMs);
     if (response.status !== 503) return parseMembersResponse(response);

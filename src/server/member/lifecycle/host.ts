@@ -6,6 +6,7 @@ import type { DataWatch } from "../../datadir/files/data-watch.ts";
 import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
+import type { Source } from "../../recovery/source.ts";
 import type { Member, MemberDeps } from "../member.ts";
 
 export interface RunnerEvents extends Pick<MemberDeps, "onFatal" | "onRemoved"> {
@@ -19,8 +20,10 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
   readonly state?: CurrentState;
   /** The free space of the disk with this directory. */
   readonly freeBytes?: (directory: string) => Promise<number>;
-  /** Sets the handler that answers peers while no transport is open, and always at the path of --join. */
+  /** Sets the handler that answers peers while no transport is open, and always at the paths of the process. */
   readonly answerPeers?: (handler: PeerHttpHandler) => void;
+  /** Sets the function that tells the doctor what data this process has. */
+  readonly answerDoctor?: (describe: () => Source) => void;
   /** `onFailure` is called when the open store fails. The member must then stop. `isForRepair` also opens one with lost rows. */
   readonly openBackend: (path: string, onFailure?: (error: unknown) => void, isForRepair?: boolean) => Promise<Backend>;
   /** The request is a POST for the path of --join, and a GET otherwise. */

@@ -16,7 +16,8 @@ import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
-import { JOIN_PATH } from "../../peer/timeline-claim.ts";
+import { JOIN_PATH, SOURCE_PATH } from "../../peer/timeline-claim.ts";
+import type { Source as Description } from "../../recovery/source.ts";
 import type { Member } from "../member.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
@@ -32,6 +33,7 @@ import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { memberUrlsOf } from "./joining/channel.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
+import { WaitingData } from "./own-source.ts";
 import { appendArchived } from "./sites/archived-writes.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
 import { SuccessorCheck } from "./timeline/successor-check.ts";
@@ -42,6 +44,7 @@ const STOP_GRACE_MS = 5_000;
 const RESTART_GRACE_MS = 500;
 /** A repair of damaged parts may uncover more damage. This many can precede one incarnation. */
 const MAX_REPAIRS = 3;
+const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
 
 export function logStart(config: Config, log: Logger): void {
   for (const warning of config.warnings) log.warn({}, warning);
@@ -89,6 +92,8 @@ export class MemberRunner {
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
   #current: Attempt;
+  /** Set while the member waits for its peers or for an operator. */
+  #waitingData: WaitingData | undefined;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#state = host.state ?? new CurrentState();
@@ -104,7 +109,9 @@ export class MemberRunner {
     if (host.archive && !config.archive?.isReadOnly)
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
     this.#current = this.#prepare();
+    host.answerDoctor?.(this.describe);
     host.answerPeers?.(async (_method, path, body, _headers, address) => {
+      if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(this.describe()) };
       const name = this.#state.name;
       if (path === JOIN_PATH && !config.join) return undefined;
       // For the others, a member that has withdrawn is down.
@@ -134,8 +141,27 @@ export class MemberRunner {
     const onApplying = (endpoint: JoinEndpoint): void => {
       this.#endpoint = endpoint;
     };
-    return new HealCommand({ ...this.#deps, operator, onApplying }).run();
+    const { openPorts, log } = this.#deps;
+    let hasOpened = false;
+    const setState: LoopDeps["setState"] = (name, reason) => {
+      this.#setState(name, reason);
+      // While the command waits, the doctor must see its data. The healing itself needs no client port.
+      if (reason === undefined || hasOpened) return;
+      hasOpened = true;
+      void openPorts?.().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen for the doctor"));
+    };
+    return new HealCommand({ ...this.#deps, setState, operator, onApplying }).run();
   }
+
+  /** What this process has, for a survey. */
+  readonly describe = (): Description => {
+    const waiting = this.#waitingData?.source;
+    const awaitsRestore = this.#archived?.awaitsRestore;
+    return (
+      this.member?.describe() ??
+      (waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name })
+    );
+  };
 
   /** Undefined unless an incarnation runs. */
   get member(): Member | undefined {
@@ -452,6 +478,9 @@ export class MemberRunner {
   readonly #setState = (name: StateName, reason?: string): void => {
     const former = this.#state.name;
     if (former === "stopping") return;
+    // A member that stays in its state without a reason has begun to receive data.
+    if (!WAITING_STATES.includes(name) || (name === former && reason === undefined)) this.#waitingData = undefined;
+    else if (reason !== undefined) this.#waitingData ??= new WaitingData(this.#deps);
     // The probes of a member that heals without --join have a fixed text.
     this.#state.enter(name, name === "healing" && !this.#deps.config.join ? undefined : reason);
     if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");

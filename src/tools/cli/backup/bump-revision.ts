@@ -1,7 +1,9 @@
 /** Turns --bump-revision into the raise of a new cluster's revision. */
+
 import type { Bump } from "../../../server/datadir/recovery/new-member.ts";
 import { raisedByClock, raisedForRestore } from "../../../server/datadir/recovery/raised-revision.ts";
-import type { Arguments, SourceDeps } from "./make.ts";
+import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
+import type { Arguments } from "./make.ts";
 
 /** For a snapshot or etcd's data, which keep their revision by default. */
 export function bumpOfSnapshot({ config, bumpRevision }: Arguments, { progress }: SourceDeps): Bump {

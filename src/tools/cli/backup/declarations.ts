@@ -1,10 +1,17 @@
 /** The commands for backups that need no cluster. Their code is in local.js. */
-import { type ClientDeps, type Command, withStores } from "../command.ts";
-import { type Flag, flag } from "../flags.ts";
+import { type ClientDeps, type Command, type Form, withStores } from "../command.ts";
+import { type Flag, flag, isHelpFlag } from "../flags.ts";
 import { status } from "../repair/declarations.ts";
 import { jsonFlags, lockTimeoutFlag } from "../shared-flags.ts";
 import { pointInTimeFlags, timelineFlag } from "./archive-flags.ts";
-import { makeFlags } from "./make-flags.ts";
+import { makeFlags, newMemberFlags } from "./make-flags.ts";
+
+const sharedFlags: readonly Flag[] = [
+  flag("root-password-file", "for a data directory: enable authentication, with this password for root", "text"),
+  flag("yes", "for a data directory: do not ask before current data is given up"),
+  flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
+  flag("discard-own-data", "replace the data in --data-dir, which moves to DATA-DIR/before-restore-N"),
+];
 
 const restoreFlags: readonly Flag[] = [
   ...makeFlags,
@@ -13,16 +20,41 @@ const restoreFlags: readonly Flag[] = [
   flag("drill", "create a cluster of one that never uses other members or an archive, whatever its settings"),
   flag("before-entry", "restore a data directory to the state before the log entry with this index", "text"),
   flag("source-wal-dir", "for a data directory: the --wal-dir of that member, if it has one", "text"),
-  flag("root-password-file", "for a data directory: enable authentication, with this password for root", "text"),
-  flag("yes", "for a data directory: do not ask before current data is given up"),
-  flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
+  ...sharedFlags,
 ];
 
+const withoutSource: Form = {
+  flags: [
+    ...sharedFlags,
+    flag("confirm-lost", "members that do not answer will never start with their data"),
+    flag("even-if-alive", "continue although another cluster shows signs of life"),
+    flag("skip-archived-writes", "give up the writes that only the archive has"),
+  ],
+  takesMemberFlags: true,
+  run: withStores(async () => (await import("./restore-member.ts")).restoreWithSettings),
+};
+
+/** Whether the words have no source, and no flag that needs one. Any unknown flag is taken for a member's flag with a value. */
+function lacksSource(words: readonly string[]): boolean {
+  const flagOf = (word: string) =>
+    restoreFlags.find(({ name, alias }) => [name, alias].includes(/^--([^=]+)/.exec(word)?.[1]));
+  const needsSource = (own: Flag | undefined): boolean =>
+    own !== undefined && own.name !== "config-file" && ![...newMemberFlags, ...sharedFlags].includes(own);
+  const takesValue = (word = ""): boolean => /^-[^=]+$/.test(word) && word !== "--" && flagOf(word)?.kind !== "bool";
+  return words.every((word, at) =>
+    word.startsWith("-") ? !needsSource(flagOf(word)) && !isHelpFlag(word) : takesValue(words[at - 1]),
+  );
+}
+
 export const restore: Command = {
-  args: "FILE|URL|DATA-DIR --data-dir DIR",
-  about: "create a member's data from a backup or an archive",
+  args: "[FILE|URL|DATA-DIR] --data-dir DIR",
+  about: "continue from a member's data, an archive or a backup",
   notes: [
-    "The member belongs to a new cluster. FILE is from `etcdctl snapshot save`. For a cluster of several members, restore",
+    "Without a source, the command takes the settings of a stopped member. It compares that member's data with the other",
+    "members and the archive, shows its plan, and asks once. The member then continues alone, with a raised revision and",
+    "unchanged settings. Its former data moves aside. Without a terminal, the command prints the flags for its losses.",
+    "",
+    "With a source, the member belongs to a new cluster too. FILE is from `etcdctl snapshot save`. For several members, restore",
     "the same file for each, with the same --initial-cluster and the flags of that member. Then start all of them.",
     "If clients of the old cluster still run, their watches need --bump-revision=auto. Of several members, only the",
     "one with the lowest peer URL takes that value. It prints the flags for the others.",
@@ -32,14 +64,19 @@ export const restore: Command = {
     "",
     "The data directory of a stopped member, even a damaged one, restores the newest state that can be read in it, with a",
     "raised revision. The command says what is lost, and asks before it gives up current data. With --root-password-file,",
-    "it also sets a new password for root. The directory is not changed.",
+    "it also sets a new password for root. The directory is not changed, unless it is also the --data-dir.",
     "",
     "With --before-entry, the source is the data directory of a stopped member that dies while it applies that entry of",
     "its log. The new cluster lacks that entry and all later ones, and its revision is raised in the same way. The",
     "member's own data is not changed.",
   ],
   flags: restoreFlags,
-  examples: ["backup.db --data-dir restored", 's3://backups/prod --to-time "10m ago" --data-dir restored'],
+  formFor: (words) => (lacksSource(words) ? withoutSource : undefined),
+  examples: [
+    "--config-file /etc/quorate.yaml",
+    "backup.db --data-dir restored",
+    's3://backups/prod --to-time "10m ago" --data-dir restored',
+  ],
   run: withStores(async () => (await import("./restore.ts")).restore),
 };
 

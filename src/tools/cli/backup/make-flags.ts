@@ -17,3 +17,5 @@ export const makeFlags: readonly Flag[] = [
   flag("bump-revision", "raise the latest revision by this number; auto works out the number", "text", "0"),
   flag("mark-compacted", "compact up to the raised revision, so that clients notice; required with a number"),
 ];
+
+export const NO_SOURCE = "snapshot restore requires exactly one argument";

@@ -1,22 +1,28 @@
 /** The command line of the subcommands that create the data directory of a member: `restore` and `import`. */
 
 import { readFileSync } from "node:fs";
-import type { Disk } from "../../../../storage/disk/disk.ts";
+import { resolve } from "node:path";
 import { createProgress } from "../../../platform/logging/progress.ts";
+import type { AskOnce } from "../../../platform/loss.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../server/config/config.ts";
 import { ConfigError } from "../../../server/config/flag-values.ts";
 import { MARKS, setMark } from "../../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../../server/datadir/files/run-by-root.ts";
-import { type Made, type MakeDeps, refuseNonEmpty, resultOf } from "../../../server/datadir/recovery/new-member.ts";
+import type { DataDirs } from "../../../server/datadir/files/state-files.ts";
+import { type Made, refuseNonEmpty, resultOf } from "../../../server/datadir/recovery/new-member.ts";
 import { asInitialMember } from "../../../server/datadir/start/initial-members.ts";
+import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
+import { finishRestore, type InPlace, restoreInPlace } from "../../../server/recovery/restore-in-place.ts";
 import type { Invocation, RunWithStores } from "../command.ts";
 import { configOf } from "../data/member-config.ts";
-import type { SubcommandDeps } from "../deps.ts";
+import { refuseRunningMember } from "../data/stopped-member.ts";
+import type { SubcommandDeps, Terminal } from "../deps.ts";
 import { badArguments, CommandFailure, onlyArgument } from "../failure.ts";
 import { type Flags, wholeNumber } from "../flags.ts";
+import { askOnce } from "../terminal/ask-once.ts";
 import { newMemberFlags } from "./make-flags.ts";
 
-export interface Arguments {
+interface CommandLine {
   /** The path of the data to create the member from. */
   readonly source: string;
   /** The configuration of the new member. */
@@ -27,12 +33,16 @@ export interface Arguments {
   readonly flags: Flags;
 }
 
-export interface SourceDeps extends MakeDeps {
-  /** The disk with the data to read. It is not changed. */
-  readonly sourceDisk: Disk;
+export interface Arguments extends CommandLine {
+  /** Where the new data ends. A restore in place has other directories in `config`. */
+  readonly target: DataDirs;
+  readonly askOnce: AskOnce;
 }
 
 type Make = (args: Arguments, deps: SourceDeps) => Promise<Made>;
+
+export const FINISHED =
+  "An earlier restore was interrupted at its end, and is now complete. Start the member as usual.\n";
 
 /** `noSource` is the error if the command line does not name exactly one source. */
 export function makerCommand(noSource: string, make: Make): RunWithStores {
@@ -47,20 +57,49 @@ export function makerCommand(noSource: string, make: Make): RunWithStores {
   };
 }
 
-async function makeDirectory(args: Arguments, make: Make, deps: SubcommandDeps): Promise<void> {
+async function makeDirectory(line: CommandLine, make: Make, deps: SubcommandDeps): Promise<void> {
   const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
+  const { config: target, source, flags } = line;
   const progress = createProgress(deps.err, deps.now);
   const signal = deps.interruption();
-  // Checked early, because reading the source can take long.
-  await refuseNonEmpty(args.config, disk);
-  // The marker precedes the log, so no member can start with this data without it.
-  const marking = args.isDrill ? { confirm: () => setMark(disk, args.config, MARKS.drill) } : {};
-  const made = await createForOwner(args.config, progress.say, () =>
-    make(args, { disk, sourceDisk, openBackend, progress, signal, ...marking }),
-  );
-  const [result = "", ...warnings] = resultOf(made, args.config);
-  for (const warning of warnings) deps.err(`${warning}\n`);
-  deps.out(`${result}\n`);
+  const create = (config: Config): Promise<Made> => {
+    const args = { ...line, config, target, askOnce: askUnlessGiven(flags, deps, signal) };
+    // The marker precedes the log, so no member can start with this data without it.
+    const marking = line.isDrill ? { confirm: () => setMark(disk, config, MARKS.drill) } : {};
+    return createForOwner(config, progress.say, () =>
+      make(args, { disk, sourceDisk, openBackend, progress, signal, ...marking }),
+    );
+  };
+  const isOwnSource = flags.has("discard-own-data") && resolve(source) === resolve(target.dataDir);
+  if (!isOwnSource && !isOn(flags, "--discard-own-data")) {
+    // Checked early, because reading the source can take long.
+    await refuseNonEmpty(target, disk);
+    return printResult({ made: await create(target), formerData: undefined }, target, deps);
+  }
+  await refuseRunningMember(target, sourceDisk);
+  if ((await finishRestore(target, disk)) && isOwnSource) return deps.out(FINISHED);
+  const restored = await restoreInPlace(target, disk, async (staged) => {
+    const made = await create(staged);
+    await refuseRunningMember(target, sourceDisk);
+    return made;
+  });
+  printResult(restored, target, deps);
+}
+
+export function printResult({ made, formerData }: InPlace<Made>, config: Config, { out, err }: Terminal): void {
+  const [result = "", ...warnings] = resultOf(made, config);
+  for (const warning of warnings) err(`${warning}\n`);
+  if (formerData !== undefined)
+    err(`note: the former data is in ${formerData}. Delete it when you have checked the new\n`);
+  out(`${result}\n`);
+}
+
+const isOn = (flags: Flags, flag: string): boolean => flags.isGiven(flag.slice(2)) && flags.bool(flag.slice(2));
+
+/** Scripts for 0.6 answer through a pipe. */
+export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSignal): AskOnce {
+  const ask = askOnce(terminal, { question: "Restore this state?", readsPipe: true, signal });
+  return (losses) => ask(losses.filter(({ flag }) => !isOn(flags, flag)));
 }
 
 /** In the image, a relative data directory must be on the volume where the member will look for it. */
@@ -105,7 +144,7 @@ export function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<str
 }
 
 /** Throws ConfigError. */
-function argumentsOf({ args, flags, deps }: Invocation, noSource: string): Arguments {
+function argumentsOf({ args, flags, deps }: Invocation, noSource: string): CommandLine {
   const { given } = flags;
   const inFile = configInFile(given, deps.err);
   const isDrill = given.has("drill") && flags.bool("drill");
@@ -122,7 +161,7 @@ function argumentsOf({ args, flags, deps }: Invocation, noSource: string): Argum
   return { source, config, bumpRevision, isDrill, flags };
 }
 
-function bumpRevisionOf(text: string, isMarked: boolean): Arguments["bumpRevision"] {
+function bumpRevisionOf(text: string, isMarked: boolean): CommandLine["bumpRevision"] {
   if (text === "auto") return text;
   const amount = wholeNumber("bump-revision", text);
   if (amount > 0 && !isMarked) throw badArguments("--mark-compacted required if --bump-revision > 0");

@@ -9,13 +9,13 @@ import { applyWhole, finishCompaction } from "../../../server/datadir/recovery/a
 import { describeEntry } from "../../../server/datadir/recovery/entry-report.ts";
 import { type Made, makeMember, RestoreError } from "../../../server/datadir/recovery/new-member.ts";
 import { restoreMachine } from "../../../server/datadir/start/restored-machine.ts";
-import { descentText, parseDescent } from "../../../server/datadir/timeline/descent.ts";
-import { readTimelineFile, type Timeline } from "../../../server/datadir/timeline/timeline-file.ts";
+import { readTimelineFile } from "../../../server/datadir/timeline/timeline-file.ts";
+import { descentOf, type SourceDeps } from "../../../server/recovery/restore-directory.ts";
 import { storedPoint } from "../../../server/state/open-machine.ts";
 import { openStopped } from "../data/stopped-member.ts";
 import { wholeNumber } from "../flags.ts";
 import { bumpOfDirectory } from "./bump-revision.ts";
-import type { Arguments, SourceDeps } from "./make.ts";
+import type { Arguments } from "./make.ts";
 import { refusePointInTime } from "./point-in-time.ts";
 
 const LISTED_ENTRIES = 20;
@@ -68,13 +68,6 @@ export async function restoreBefore(args: Arguments, deps: SourceDeps): Promise<
       return history && descentOf(history, before - 1);
     }),
   );
-}
-
-/** In an archive, the new timeline replaces the former one, unless that has entries after `index`. */
-export function descentOf({ id, descent }: Timeline, index: number): string {
-  const parent = { history: id, index };
-  // The former timeline may not have reached the archive yet.
-  return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });
 }
 
 function linesOf(lost: Iterable<Entry>): string[] {

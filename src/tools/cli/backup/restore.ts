@@ -10,20 +10,22 @@ import { restoreArchive } from "../../../server/archive/restore.ts";
 import { isArchiveUrl } from "../../../server/config/archive.ts";
 import { type Made, makeMember, RestoreError } from "../../../server/datadir/recovery/new-member.ts";
 import { advisedBump } from "../../../server/datadir/recovery/raised-revision.ts";
+import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
 import { openSnapshotFile } from "../data/snapshot-file.ts";
 import { withArchive } from "./archive-access.ts";
 import { identityFlag } from "./archive-flags.ts";
 import { bumpOfSnapshot, givenAmount } from "./bump-revision.ts";
-import { type Arguments, makerCommand, type SourceDeps } from "./make.ts";
+import { type Arguments, makerCommand } from "./make.ts";
+import { NO_SOURCE } from "./make-flags.ts";
 import { pointInTimeOf, refusePointInTime } from "./point-in-time.ts";
 import { restoreBefore } from "./restore-before.ts";
-import { isDataDirectory, keepingDrill, restoreDirectory } from "./restore-directory.ts";
+import { isDataDirectory, keepingDrill, restoreNamedDirectory } from "./restore-directory.ts";
 
-export const restore = makerCommand("snapshot restore requires exactly one argument", async (args, deps) => {
+export const restore = makerCommand(NO_SOURCE, async (args, deps) => {
   const { source, flags } = args;
   const isDirectory = !isArchiveUrl(source) && (await isDataDirectory(source, deps.sourceDisk));
   if (isDirectory && !flags.isGiven("before-entry"))
-    return await restoreDirectory(args, await keepingDrill(args, deps));
+    return await restoreNamedDirectory(args, await keepingDrill(args, deps));
   for (const name of ["root-password-file", "without-auth"]) {
     if (flags.isGiven(name))
       throw new Error(`--${name} needs the data directory of a member as the source, and no --before-entry`);

@@ -8,7 +8,7 @@ import { TlsFiles } from "../../../platform/tls/tls-files.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { ReturnError, type Returned, returnToEtcd } from "../../../server/datadir/etcd/return-to-etcd.ts";
 import { memberDirOf } from "../../../server/datadir/files/state-files.ts";
-import { peerAccess } from "../../../server/node-host.ts";
+import { peerAccess } from "../../../server/peer-access.ts";
 import type { RunWithStores } from "../command.ts";
 import { clientFlagsOf, openSession } from "../connection/cluster-access.ts";
 import { whyUntimely } from "../connection/own-certificate.ts";

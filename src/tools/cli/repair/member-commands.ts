@@ -1,13 +1,16 @@
 /** Runs the commands that have the flags and the code of a member. */
+
 import { ConfigError } from "../../../server/config/flag-values.ts";
 import { readCommandLine } from "../../../server/config/sources.ts";
 import type { Invocation, Run } from "../command.ts";
 import type { MemberCode } from "../deps.ts";
 import { UsageError } from "../failure.ts";
 import type { Flags } from "../flags.ts";
+import { askOnce } from "../terminal/ask-once.ts";
 
-export const forceNewCluster = withMemberCode(({ commandPeers }, { args, flags }) =>
+export const forceNewCluster = withMemberCode(({ commandPeers }, { args, flags, deps }) =>
   commandPeers("force-new-cluster", args, {
+    askOnce: askOnce(deps),
     isLossConfirmed: flags.bool("confirm-lost"),
     keepsRevision: flags.bool("keep-revision"),
     overridesLife: flags.bool("even-if-alive"),

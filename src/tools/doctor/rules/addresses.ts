@@ -188,7 +188,7 @@ export const nothingChecked: Rule = ({ answering, survey }) => {
       title: "The members that answer have no leader",
       meaning: "They tell nothing else without a login, and a login needs a leader.",
       ifIgnored: "Writes, linearizable reads and logins fail at these members.",
-      nextStep: "Start the missing members, or repair the network. Do not restart a member that still answers.",
+      nextStep: "Start the missing members, or repair the network.",
       manual: "repair.md#find-out-why-there-is-no-leader",
     };
   }

@@ -70,7 +70,7 @@ export const noLeader: Rule = (evidence) => {
   } as const;
   const healing =
     commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
-  const start = `Start the missing members, or repair the network.${healing} Do not restart a member that still answers. ${lostMajorityAdvice(evidence)}`;
+  const start = `Start the missing members, or repair the network.${healing} ${lostMajorityAdvice(evidence)}`;
   if (!hasMajority) {
     const absent = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
     return {

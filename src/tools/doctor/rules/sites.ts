@@ -70,7 +70,7 @@ export const replicasLeftBehind: Rule = ({ answering, replicas, survey, hasLeade
     meaning:
       "The voters were restored or bootstrapped again. The replicas keep their data, which may have later writes.",
     ifIgnored: "These replicas get no writes, so they are no standby, and their clients read the former data.",
-    nextStep: `Stop ${listed(names)}, move the data directory of each away, and start them again. Keep those directories until you know that the cluster lacks none of their writes.`,
+    nextStep: `Stop ${listed(names)}, run \`quorate heal\` with the settings of each, and start them again. Keep their former data until you know that the cluster lacks none of its writes.`,
     manual: REPLICAS,
   };
 };
@@ -117,7 +117,7 @@ export const superseded: Rule = ({ survey, members, hasLeader }) => {
     severity: hasLeader ? "warning" : "critical",
     title: `The cluster has continued without ${listed(all)}`,
     meaning:
-      "An operator has promoted the replicas. The former voters have stopped, or the promoted members if the old site was never lost. A stopped member keeps its data, and serves only backups.",
+      "An operator has promoted the replicas. The former voters have stopped. They keep their data, and serve only backups.",
     ifIgnored: "Clients that have only the addresses of these members can neither read nor write.",
     nextStep: `Give the clients the addresses of the site that serves, and do not force another cluster. Then go to each stopped member. ${SUPERSEDED_ADVICE}.`,
     manual: "sites.md#when-the-old-site-returns",

@@ -245,6 +245,7 @@ export class Healing {
     const patchMs = env.now() - startedAt;
     if (damage === undefined) {
       this.#hasPatched = true;
+      this.#deps.setState(this.#deps.state.name);
       return void (await this.#examine());
     }
     if (urls.size === 0) return undefined;

@@ -33,6 +33,7 @@ export class ArchivedCluster {
   content: string | undefined;
   readonly #deps: LoopDeps & { readonly archive: Archive };
   #lookedAt = 0;
+  #hasData = false;
   #watch: LifeWatch | undefined;
   #life: Life = "silent";
   #doubt: string | undefined;
@@ -49,6 +50,12 @@ export class ArchivedCluster {
     return isRecent ? this.#doubt : await this.#read();
   }
 
+  /** Whether the archive has the data of a cluster that shows no life, and this member does not restore it by itself. */
+  get awaitsRestore(): boolean {
+    const needsOperator = !this.#deps.config.archive?.restores || this.#doubt !== undefined;
+    return this.#hasData && this.#life === "silent" && needsOperator;
+  }
+
   async #read(): Promise<string | undefined> {
     const { archive, config, env, log } = this.#deps;
     try {
@@ -62,7 +69,8 @@ export class ArchivedCluster {
       const open = openTimelines(overview.tips, overview.records);
       // The archive of a running cluster grows between the looks of two initial members.
       const ends = open.map(({ history, last }) => (isReadOnly ? history : `${history} up to entry ${last.index}`));
-      this.finding = overview.tips.length > 0 ? "used" : "empty";
+      this.#hasData = overview.tips.length > 0;
+      this.finding = this.#hasData ? "used" : "empty";
       // A running cluster may not have finished its first base.
       if (this.finding === "empty" && this.#life !== "silent") this.finding = "unknown";
       this.content =

@@ -117,6 +117,7 @@ export class Autopilot implements Part {
       lastIndex: this.#replicator.status().lastIndex,
       revision: machine.mvcc.currentRevision,
       commitIndex: commitIndex(raft),
+      appliedIndex: machine.appliedIndex,
       hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
       lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,

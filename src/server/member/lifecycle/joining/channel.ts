@@ -2,12 +2,15 @@
  * `POST /quorate/join` on the peer port. Both bodies are 64 hexadecimal digits of an HMAC-SHA256, followed by JSON. Its key is the join
  * token, which is never sent. The HMAC of a reply also covers that of its request, which has a random nonce, so a reply is fresh.
  */
+
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { Env } from "../../../../platform/env.ts";
 import { parseAddress } from "../../../../platform/network/address.ts";
 import { stateInResponse } from "../../../datadir/start/join.ts";
 import { JOIN_PATH } from "../../../peer/timeline-claim.ts";
 import { PeerCallError, type PeerHttpAnswer, type PeerResponse } from "../../../peer/transport.ts";
+import type { Source } from "../../../recovery/source.ts";
+import { sourceAt } from "../../../recovery/survey.ts";
 import type { Host } from "../host.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import {
@@ -61,6 +64,11 @@ export class Channel {
     if (stateInResponse(response) === "withdrawn") return new NoReply("withdrawn", "has withdrawn");
     const { status } = response;
     return new NoReply("unusable", STATUS_TEXTS[status] ?? `does not answer like a member (status ${status})`);
+  }
+
+  /** What the process there has. It needs no token, and a member of an earlier release does not tell it. */
+  describe(url: string, timeoutMs: number): Promise<Source | undefined> {
+    return sourceAt(url, timeoutMs, this.#host);
   }
 
   async survey(urls: Iterable<string>, timeoutMs = ASK_MS.other): Promise<Answers> {

@@ -31,6 +31,8 @@ export interface View {
   readonly lastIndex: number;
   /** Missing in the releases that cannot complete their log from the archive. */
   readonly commitIndex?: number | undefined;
+  /** Missing before 0.7. */
+  readonly appliedIndex?: number | undefined;
   /** An alarm names this member. */
   readonly hasAlarm?: boolean | undefined;
   /** Missing in the releases that cannot raise the revision of a forced cluster. */
@@ -211,6 +213,7 @@ const presence = shape<Presence>({
       lastIndex: count,
       revision: optional(count),
       commitIndex: optional(count),
+      appliedIndex: optional(count),
       hasAlarm: optional(flag),
       lagMs: optional(count),
       isCorrupt: optional(flag),

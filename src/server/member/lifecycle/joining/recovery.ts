@@ -1,33 +1,31 @@
 /** `quorate force-new-cluster`: after the loss of quorum, makes the running member with the latest log continue alone. */
-import { majority } from "../../../../../raft/quorum.ts";
+import type { AskOnce, Loss } from "../../../../platform/loss.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
+import { type Continuation, lossesOf, planRecovery } from "../../../recovery/plan.ts";
+import { CORRUPT_LACK, labelOfListed, type Source, sourceText } from "../../../recovery/source.ts";
 import { sleep } from "../../../replication/timers.ts";
 import { type ArchiveAccess, type ArchivePlan, planArchive } from "../sites/archive-plan.ts";
 import {
   ageText,
   areOnlyReplicasLeft,
-  bestSource,
   hasReplicas,
   newVoters,
   PARTITION_WARNING,
   removedReplicas,
-  silentReplicas,
   stalemateAdvice,
-  WITHOUT_ARCHIVED,
 } from "../sites/failover.ts";
 import { commandFor, setVoters } from "../sites/set-voters.ts";
 import type { Channel } from "./channel.ts";
-import { type Answers, NoReply, type View } from "./messages.ts";
+import { type Answers, isPresence, isSilent, NoReply, type Presence, type View } from "./messages.ts";
 import {
   answersText,
-  attendanceOf,
   isAt,
   isReplica,
   isSameCluster,
-  labelOf,
   presencesIn,
+  type Running,
   runningMembers,
   withdrawnAdvice,
 } from "./presences.ts";
@@ -54,21 +52,20 @@ export interface Recovery extends ArchiveAccess {
   readonly voters?: readonly string[] | undefined;
   /** --even-if-alive: signs of life of the former cluster do not stop the command. */
   readonly overridesLife?: boolean;
+  /** Gets the losses whose flags are missing. Without it, such a loss is a refusal. */
+  readonly askOnce?: AskOnce | undefined;
 }
-
-type Survivor = ReturnType<typeof chooseSurvivor>["chosen"];
 
 /** Throws ConfigError. */
 export async function recover(recovery: Recovery): Promise<void> {
-  const { isLossConfirmed, keepsRevision, say } = recovery;
+  const { keepsRevision, say } = recovery;
   const survey = (await surveyStandby(recovery)) ?? (await surveyPatiently(recovery));
   const { answers } = survey;
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
-  const { chosen, others } = chooseSurvivor(answers, recovery.voters);
+  const { chosen, others, continuation } = chooseSurvivor(answers, recovery.voters, survey.idle);
   const { name, view } = chosen;
-  const plan = await showPlan(recovery, survey, chosen);
-  refuseByArchive(recovery, plan, view);
+  const plan = await showPlan(recovery, survey, chosen, continuation);
   if (view.revision === undefined && !keepsRevision) {
     throw refusal(
       `${name} has the latest log, but runs a release that cannot raise the revision. Upgrade that member first. To continue ` +
@@ -78,8 +75,15 @@ export async function recover(recovery: Recovery): Promise<void> {
   const voters = newVoters(chosen, answers, recovery.voters);
   if (typeof voters === "string") throw refusal(voters);
   if (voters !== undefined) say(`New voters: ${voters.join(", ")}.`);
-  if (!isLossConfirmed) refuseSilentMembers(view, answers);
-  const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
+  await accept(recovery, [...lossesInArchive(plan), ...lossesOf(continuation)]);
+  if (plan.isLoss)
+    say(
+      `Warning: ${plan.writes}. \`quorate recover ${recovery.archive?.url} --timeline ${view.historyId}\` can read them.`,
+    );
+  const revisions = [
+    ...runningMembers(answers).map((survivor) => survivor.view.revision ?? 0),
+    ...survey.idle.map(({ extent }) => (extent ? extent.revision + extent.unapplied : 0)),
+  ];
   const knownRevision = Math.max(...revisions, plan.revision);
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
@@ -92,7 +96,8 @@ export async function recover(recovery: Recovery): Promise<void> {
   });
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   const leftOut = [...others, ...removedReplicas(forced, answers)];
-  if (leftOut.length > 0) say(`To let ${leftOut.join(", ")} join, restart each with an empty data directory.`);
+  if (leftOut.length > 0)
+    say(`To let ${leftOut.join(", ")} join, stop each, run \`quorate heal\` with its settings, and start it.`);
   // The new cluster calls only its members and the initial members, and all initial members may be at the lost site.
   const hasRemovedJoiner = view.records.some(
     (record) => !isAt(record, chosen.founders) && !forced.records.some(({ id }) => id === record.id),
@@ -104,37 +109,52 @@ export async function recover(recovery: Recovery): Promise<void> {
 }
 
 /** Says what the command would do, and what speaks against it. */
-async function showPlan(recovery: Recovery, { answers, askedAt }: Survey, chosen: Survivor): Promise<ArchivePlan> {
+async function showPlan(
+  recovery: Recovery,
+  { answers, askedAt, idle }: Survey,
+  chosen: Running,
+  { silent }: Continuation,
+): Promise<ArchivePlan> {
   const { env, overridesLife = false, say } = recovery;
   const { name, view } = chosen;
-  const mayLive = attendanceOf(view, answers).silent.length + silentReplicas(view, answers).length > 0;
+  const mayLive = silent.length > 0;
   const plan = await planArchive(recovery, chosen, mayLive && !overridesLife);
   const age = isReplica(chosen) ? ` ${ageText(chosen, answers, askedAt, env.wallClock())}` : "";
+  for (const source of idle) say(`Found: ${sourceText(source)}.`);
   say(`Source: ${name}, up to entry ${view.lastIndex}.${age}`);
   say(`Archive: ${plan.writes}.`);
   say(`Signs of life: ${mayLive ? plan.life : "none. All members answer, and none has a leader"}.`);
   if (hasReplicas(view)) say(`Warning: ${PARTITION_WARNING}.`);
-  for (const silent of silentReplicas(view, answers)) {
-    say(`Warning: the replica ${labelOf(silent)} does not answer, and may have later writes.`);
+  for (const replica of silent.filter(({ isVoter }) => !isVoter)) {
+    say(`Warning: the replica ${labelOfListed(replica)} does not answer, and may have later writes.`);
   }
   return plan;
 }
 
-function refuseByArchive({ archive, skipsArchived, say }: Recovery, plan: ArchivePlan, view: View): void {
-  if (plan.isAlive) {
-    throw refusal(
-      `the members that do not answer are alive: ${plan.life}. Repair the network, or stop them. If they have failed just now, ` +
-        "run this command again. To replace a cluster that runs, and to lose its further writes, add --even-if-alive",
-    );
-  }
-  if (!plan.isLoss) return;
-  if (!skipsArchived) throw refusal(`${plan.writes}. ${WITHOUT_ARCHIVED}`);
-  say(`Warning: ${plan.writes}. \`quorate recover ${archive?.url} --timeline ${view.historyId}\` can read them.`);
+function lossesInArchive({ isAlive, life, isLoss, writes }: ArchivePlan): Loss[] {
+  const alive =
+    `the members that do not answer are alive: ${life}. Repair the network, or stop them. If they have failed just now, run ` +
+    "this command again. Otherwise the new cluster replaces one that runs, and loses its further writes";
+  const archived = `${writes}. To keep the archived writes, remove that cause, or stop a member and run \`quorate restore\` with its settings`;
+  return [
+    ...(isAlive ? [{ text: alive, flag: "--even-if-alive" }] : []),
+    ...(isLoss ? [{ text: archived, flag: "--skip-archived-writes" }] : []),
+  ];
+}
+
+async function accept({ askOnce, isLossConfirmed, skipsArchived }: Recovery, losses: readonly Loss[]): Promise<void> {
+  const isAccepted: Record<string, boolean | undefined> = {
+    "--confirm-lost": isLossConfirmed,
+    "--skip-archived-writes": skipsArchived,
+  };
+  const open = losses.filter(({ flag }) => !isAccepted[flag]);
+  if (askOnce !== undefined) return await askOnce(open);
+  if (open.length > 0) throw refusal(open.map(({ text, flag }) => `${text}. To accept that, add ${flag}`).join(". "));
 }
 
 async function promoteReplicas(
   recovery: Recovery,
-  leader: Survivor,
+  leader: Running,
   wanted: readonly string[] | undefined,
 ): Promise<void> {
   const { say } = recovery;
@@ -142,7 +162,7 @@ async function promoteReplicas(
   if (view.promotion === undefined) {
     return say(
       `Warning: ${name} has another address than the member list had for it, so the other members take it for a copy. None of ` +
-        "them stops or follows by itself. Restart the replicas with empty data directories, and then run `quorate set-voters`.",
+        "them stops or follows by itself. Run `quorate heal` on the replicas, and then run `quorate set-voters`.",
     );
   }
   say(
@@ -171,29 +191,54 @@ function reportRaise({ say }: Recovery, name: string, { revision = 0 }: View, kn
   say(`The revision is now ${revision}, and all former ones are compacted. Watchers must read their keys again.`);
 }
 
-/** `askedAt` is a time of the wall clock before the first answer. */
-type Survey = { readonly answers: Answers; readonly askedAt: number };
-
-const openingIn = (answers: Answers) =>
-  presencesIn(answers).find(({ phase, view }) => phase === "starting" && view === undefined);
-
-/** A lost site does not even refuse connections. So if the operator has confirmed the loss, only the replicas are awaited. */
-async function surveyStandby({ env, channel, urls, isLossConfirmed }: Recovery): Promise<Survey | undefined> {
-  if (!isLossConfirmed) return undefined;
-  const askedAt = env.wallClock();
-  const answers = await channel.surveyAll(urls, STANDBY_ANSWER_MS);
-  return areOnlyReplicasLeft(answers) && openingIn(answers) === undefined ? { answers, askedAt } : undefined;
+interface Survey {
+  readonly answers: Answers;
+  /** What the processes that take no part in Raft have. */
+  readonly idle: readonly Source[];
+  /** A time of the wall clock before the first answer. */
+  readonly askedAt: number;
 }
 
-/** Waits for members that are still reading their data, because one of them may have the latest log. */
-async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<Survey> {
+async function surveyOnce({ env, channel, urls }: Recovery, timeoutMs: number): Promise<Survey> {
+  const askedAt = env.wallClock();
+  const answers = await channel.surveyAll(urls, timeoutMs);
+  const running = runningMembers(answers).map(({ url }) => url);
+  const others = [...answers].filter(([url, answer]) => !running.includes(url) && !isSilent(answer));
+  const described = await Promise.all(others.map(([url]) => channel.describe(url, timeoutMs)));
+  // A member that has begun to run since is not in the answers, and a process with another token is no member.
+  const idle = described.filter((source, at) => {
+    const answer = others[at]?.[1];
+    return source?.kind !== "running" && (isPresence(answer) || answer?.kind === "withdrawn");
+  });
+  return { answers, askedAt, idle: idle.flatMap((source) => source ?? []) };
+}
+
+/** Returns the name of a member that is still reading its data, and may have the latest log. */
+function openingIn({ answers, idle }: Survey): string | undefined {
+  const kindOf = (name: string) => idle.find((source) => source.name === name)?.kind;
+  const isOpening = ({ name, phase, view, application }: Presence): boolean => {
+    const kind = kindOf(name) ?? "unknown";
+    if (view !== undefined || (kind !== "unknown" && kind !== "busy")) return false;
+    return phase === "starting" || (kind === "busy" && application?.memberId !== undefined);
+  };
+  return presencesIn(answers).find(isOpening)?.name;
+}
+
+/** A lost site does not even refuse connections. So if the operator has confirmed the loss, only the replicas are awaited. */
+async function surveyStandby(recovery: Recovery): Promise<Survey | undefined> {
+  if (!recovery.isLossConfirmed) return undefined;
+  const survey = await surveyOnce(recovery, STANDBY_ANSWER_MS);
+  return areOnlyReplicasLeft(survey.answers) && openingIn(survey) === undefined ? survey : undefined;
+}
+
+async function surveyPatiently(recovery: Recovery): Promise<Survey> {
+  const { env, say } = recovery;
   const end = env.now() + OPENING_MS;
   for (let round = 0; ; round++) {
-    const askedAt = env.wallClock();
-    const answers = await channel.surveyAll(urls, ANSWER_MS);
-    const opening = openingIn(answers);
-    if (opening === undefined || env.now() >= end) return { answers, askedAt };
-    if (round === 0) say(`Waiting for ${opening.name}, which is starting.`);
+    const survey = await surveyOnce(recovery, ANSWER_MS);
+    const opening = openingIn(survey);
+    if (opening === undefined || env.now() >= end) return survey;
+    if (round === 0) say(`Waiting for ${opening}, which is starting.`);
     await sleep(env, POLL_MS);
   }
 }
@@ -201,7 +246,7 @@ async function surveyPatiently({ env, channel, urls, say }: Recovery): Promise<S
 /** Returns the view of the survivor when it leads the forced cluster. */
 async function restartAlone(
   { env, channel, say }: Recovery,
-  survivor: Survivor,
+  survivor: Running,
   answers: Answers,
   order: ForceOrder,
 ): Promise<View> {
@@ -244,52 +289,65 @@ async function restartAlone(
 
 const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing was changed`);
 
-export function refuseSilentMembers(view: View, answers: Answers): void {
-  const { silent } = attendanceOf(view, answers);
-  if (silent.length > 0) {
-    throw refusal(
-      `${silent.map(labelOf).join(", ")} may still have data, or run behind a broken network. Start them, or make sure that ` +
-        "they never start with their data again and add --confirm-lost",
-    );
+/** `idle` are the sources of the processes that take no part in Raft, as far as they tell them. */
+export function chooseSurvivor(answers: Answers, voters: readonly string[] = [], idle: readonly Source[] = []) {
+  const survivors = new Map(runningMembers(answers).map((member) => [sourceOf(member), member]));
+  const told = idle.filter(({ kind }) => kind !== "busy" && kind !== "unknown");
+  const empty = presencesIn(answers)
+    .filter(({ name, phase }) => ["empty", "waiting"].includes(phase) && !told.some((source) => source.name === name))
+    .map(({ name }): Source => ({ kind: "empty", name }));
+  const members = [...survivors.values()];
+  refuseLed(members);
+  const preferred = voters.filter((name) => members.some((member) => member.name === name));
+  const plan = planRecovery([...survivors.keys(), ...told, ...empty], preferred);
+  if (plan.kind === "no data" || plan.kind === "serving")
+    throw refusal(`no member with data answers (${answersText(answers)}): start one, or run \`quorate restore\``);
+  const chosen = survivors.get(plan.source);
+  if (plan.kind === "quorum") {
+    const names = plan.voters.map(({ name }) => name).sort();
+    const advice = chosen ? stalemateAdvice(chosen, answers) : "";
+    throw refusal(`the majority is not lost: ${names.join(", ")} have their data, and must reach each other${advice}`);
   }
-  const replicas = silentReplicas(view, answers).map(labelOf).join(", ");
-  if (replicas !== "") {
-    throw refusal(
-      `these replicas do not answer, and may have later writes: ${replicas}. Start them, or add --confirm-lost`,
-    );
-  }
-}
-
-export function chooseSurvivor(answers: Answers, voters: readonly string[] = []) {
-  const survivors = runningMembers(answers);
-  const chosen = bestSource(survivors, voters);
   if (chosen === undefined) {
-    throw refusal(`no member with data answers (${answersText(answers)}): start one, or restore a backup`);
+    const { name } = plan.source;
+    throw refusal(
+      `${sourceText(plan.source)}, and no running member has as much. Stop ${name}, run \`quorate restore\` with its settings, and start it`,
+    );
   }
-  const led = survivors.find(({ view }) => view.leaderId !== undefined);
-  if (led !== undefined) {
-    const advice = hasReplicas(led.view) ? ". To make replicas voters, run `quorate set-voters`" : "";
-    const hasLeaderAnswered = survivors.some(({ view }) => view.memberId === led.view.leaderId);
-    const doubt = hasLeaderAnswered
-      ? ""
-      : ". That leader does not answer: if it has just failed, run this command again in a few seconds";
-    throw refusal(`the majority is not lost: ${led.name} has a leader${advice}${doubt}`);
-  }
-  const rival = survivors.find(({ view }) => !isSameCluster(view, chosen.view));
+  const rival = members.find(({ view }) => !isSameCluster(view, chosen.view));
   if (rival !== undefined)
     throw refusal(`${chosen.name} and ${rival.name} have different timelines: stop the unwanted one`);
-  const { running, lost, silent } = attendanceOf(chosen.view, answers);
-  if (running.length >= majority(running.length + lost.length + silent.length)) {
-    throw refusal(
-      `the majority is not lost: ${running.map(labelOf).join(", ")} have their data, and must reach each other` +
-        stalemateAdvice(chosen, answers),
-    );
-  }
-  if (chosen.view.isCorrupt && survivors.some(({ view }) => !view.isCorrupt)) {
-    throw refusal(
-      `${chosen.name} has the latest log, but also the alarm CORRUPT: stop it, so that another member is chosen`,
-    );
-  }
-  const leftOut = survivors.filter((each) => each.name !== chosen.name && !isReplica(each));
-  return { chosen, others: [...new Set(leftOut.map(({ name }) => name))] };
+  const leftOut = [...members.filter((each) => !isReplica(each)), ...told.filter(({ extent }) => extent)];
+  const others = new Set(leftOut.map(({ name }) => name).filter((name) => name !== chosen.name));
+  return { chosen, others: [...others], continuation: plan };
+}
+
+function refuseLed(members: readonly Running[]): void {
+  const led = members.find(({ view }) => view.leaderId !== undefined);
+  if (led === undefined) return;
+  const advice = hasReplicas(led.view) ? ". To make replicas voters, run `quorate set-voters`" : "";
+  const hasLeaderAnswered = members.some(({ view }) => view.memberId === led.view.leaderId);
+  const doubt = hasLeaderAnswered
+    ? ""
+    : ". That leader does not answer: if it has just failed, run this command again in a few seconds";
+  throw refusal(`the majority is not lost: ${led.name} has a leader${advice}${doubt}`);
+}
+
+/** All releases answer with a view, and it is signed with the token. */
+function sourceOf({ name, view }: Running): Source {
+  const { revision = 0, lastTerm: term, lastIndex: index, clusterId, memberId, historyId, hasAlarm } = view;
+  const unapplied = Math.max(0, index - (view.appliedIndex ?? 0));
+  return {
+    kind: "running",
+    name,
+    extent: { revision, term, index, unapplied, lacks: view.isCorrupt ? [CORRUPT_LACK] : [] },
+    clusterId,
+    memberId,
+    timeline: historyId === undefined ? undefined : { id: historyId },
+    members: view.records
+      .filter(({ role }) => role !== "learner")
+      .map(({ id, name, urls, role }) => ({ id, name, urls, isVoter: role === "voter" })),
+    hasAlarm,
+    joins: true,
+  };
 }

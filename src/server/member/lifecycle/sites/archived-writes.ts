@@ -19,7 +19,10 @@ import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { membersAfter } from "../../../datadir/start/members-ahead.ts";
 import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
 import type { LoopDeps } from "../host.ts";
-import { WITHOUT_ARCHIVED } from "./failover.ts";
+
+const WITHOUT_ARCHIVED =
+  "To keep the archived writes, remove that cause, or stop a member and run `quorate restore` with its settings. To continue " +
+  "without them, add --skip-archived-writes";
 
 /** `data` is outdated afterwards, also after a failure, and must be opened again. Throws ConfigError if the entries cannot be used. */
 export async function appendArchived(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {

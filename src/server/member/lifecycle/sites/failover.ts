@@ -15,26 +15,6 @@ export const PARTITION_WARNING =
   "If the old site is only partitioned, it goes on serving its clients, and its writes and locks conflict with those of the new " +
   "cluster. The old site will stop when it reaches the new cluster, which will not have those writes";
 
-export const WITHOUT_ARCHIVED =
-  "To keep the archived writes, remove that cause, or move the data of the remaining members away and restore the archive. To " +
-  "continue without them, add --skip-archived-writes";
-
-/**
- * `survivors` begin with the latest log. Among equal logs, a member without an alarm is best, because the new cluster inherits the
- * alarm. A future voter comes next, because all other members have to fetch the state.
- */
-export function bestSource(survivors: readonly Running[], voters: readonly string[]): Running | undefined {
-  const latest = survivors[0]?.view;
-  let best = survivors.filter(({ view }) => view.lastTerm === latest?.lastTerm && view.lastIndex === latest.lastIndex);
-  const prefer = (isBetter: (member: Running) => boolean): void => {
-    if (best.some(isBetter)) best = best.filter(isBetter);
-  };
-  prefer(({ view }) => !view.isCorrupt);
-  prefer(({ view }) => !view.hasAlarm);
-  prefer(({ name }) => voters.includes(name));
-  return best[0];
-}
-
 export const hasReplicas = ({ records }: View): boolean => records.some((record) => record.role === "replica");
 
 /** The replicas that have not said whether they have data. One of them may have the latest log. */
@@ -93,14 +73,12 @@ export function removedReplicas({ promotion, records }: View, answers: Answers):
  * committed. They then elect no leader. The chosen member has the latest log, so the others can be stopped. But one survey may
  * have met an ordinary election, after which they acknowledge further writes.
  */
-export function stalemateAdvice({ name, view }: Running, answers: Answers): string {
+export function stalemateAdvice({ view }: Running, answers: Answers): string {
   const { running, lost, silent } = attendanceOf(view, answers);
   const others = running.filter(({ id }) => id !== view.memberId).map(labelOf);
   const hasMoved = view.records.some(({ roleChanges }) => roleChanges);
   if (!hasMoved || others.length === 0 || lost.length + silent.length === 0) return "";
-  const steps = view.isCorrupt
-    ? `stop ${name}, which has the alarm CORRUPT, and run this command again`
-    : `stop ${others.join(", ")}, run this command again, and after its success move their data directories away and start them`;
+  const steps = `stop ${others.join(", ")}, run this command again, and after its success run \`quorate heal\` on each and start it`;
   return `. If a site was lost during \`quorate set-voters\`, the remaining voters reach each other, and a second run of this command also finds no leader: ${steps}`;
 }
 

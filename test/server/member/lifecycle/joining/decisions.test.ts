@@ -21,12 +21,9 @@ import {
   hasReplaced,
   isNameInUse,
 } from "../../../../../src/server/member/lifecycle/joining/presences.ts";
-import {
-  chooseSurvivor,
-  recover,
-  refuseSilentMembers,
-} from "../../../../../src/server/member/lifecycle/joining/recovery.ts";
+import { chooseSurvivor, recover } from "../../../../../src/server/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../../src/server/member/lifecycle/joining/shrinking.ts";
+import { lossesOf } from "../../../../../src/server/recovery/plan.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
 const record = (n: number, more: Partial<MemberRecord> = {}): MemberRecord => ({
@@ -195,16 +192,18 @@ test("a recovery prefers the later term to the longer log, and refuses while a m
   ];
   expect(chooseSurvivor(answersOf(...survivors, empty(3), empty(4), empty(5))).chosen.name).toBe("m2");
   expect(() => chooseSurvivor(answersOf(member(1), member(2), empty(3)))).toThrow("the majority is not lost");
-  expect(() =>
-    refuseSilentMembers(member(1).view as View, answersOf(member(1), empty(2), empty(3, { phase: "starting" }))),
-  ).toThrow("--confirm-lost");
+  const { continuation } = chooseSurvivor(answersOf(member(1), empty(2), empty(3, { phase: "starting" })));
+  expect(lossesOf(continuation)).toEqual([
+    { text: expect.stringMatching(/^m3 may still have data/), flag: "--confirm-lost" },
+  ]);
 });
 
 test.for([member(1), empty(1)])(
   "force-new-cluster names a withdrawn member beside one that is $phase",
   async (first) => {
     const lines: string[] = [];
-    const channel = { surveyAll: async () => answersOf(first, new NoReply("withdrawn", "has withdrawn"), empty(3)) };
+    const surveyAll = async () => answersOf(first, new NoReply("withdrawn", "has withdrawn"), empty(3));
+    const channel = { surveyAll, describe: async () => undefined };
     const env = { now: () => 0, wallClock: () => 0 };
     const recovery = { env, channel, urls: [], isLossConfirmed: false, say: (line: string) => lines.push(line) };
     await expect(recover(recovery as never)).rejects.toThrow("nothing was changed");
@@ -235,7 +234,9 @@ test("a recovery continues with a corrupt replica only if no other member has da
   const listed = [record(1), ...[2, 3].map((n) => record(n, { role: "replica" }))];
   const corrupt = member(2, { records: listed, lastIndex: 99, isCorrupt: true });
   const intact = member(3, { records: listed });
-  expect(() => chooseSurvivor(answersOf(empty(1), corrupt, intact))).toThrow("also the alarm CORRUPT");
+  const { chosen, continuation } = chooseSurvivor(answersOf(empty(1), corrupt, intact));
+  expect(chosen.name).toBe("m3");
+  expect(lossesOf(continuation)).toEqual([{ text: expect.stringMatching(/^m2 .*CORRUPT/), flag: "--confirm-lost" }]);
   expect(chooseSurvivor(answersOf(empty(1), corrupt, empty(3))).chosen.name).toBe("m2");
 });
 
@@ -245,5 +246,5 @@ test("a recovery during a move never advises to stop intact voters in favour of 
   const choose = (isCorrupt: boolean) => () =>
     chooseSurvivor(answersOf(empty(1), ...voters, member(4, { records, lastIndex: 99, isCorrupt })));
   expect(choose(false)).toThrow("also finds no leader: stop m2, m3, run");
-  expect(choose(true)).toThrow("also finds no leader: stop m4, which has the alarm CORRUPT");
+  expect(choose(true)).toThrow("also finds no leader: stop m3, run");
 });

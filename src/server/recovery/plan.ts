@@ -1,0 +1,184 @@
+/** Chooses the source from which a cluster continues. Pure. The commands, the doctor and the advice in the log all use it. */
+import { majority } from "../../../raft/quorum.ts";
+import type { Loss } from "../../platform/loss.ts";
+import { type Extent, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
+
+export type Holder = Source & { readonly extent: Extent };
+
+interface Surveyed {
+  /** The members of the cluster that have not told what they have. */
+  readonly silent: readonly ListedMember[];
+}
+
+/** The cluster has lost its quorum, unless its silent members return. */
+export interface Continuation extends Surveyed {
+  readonly kind: "continue";
+  readonly source: Holder;
+  /** The member that continues alone. If the source is the archive, it is the best member, or any. */
+  readonly member: Source | undefined;
+  /** `force-new-cluster` needs a running member with --join. */
+  readonly command: "force-new-cluster" | "restore";
+  /** The sources that may have later writes, but cannot give a whole state. */
+  readonly later: readonly Holder[];
+  /** The sources of other timelines. */
+  readonly rivals: readonly Holder[];
+}
+
+export type Plan =
+  /** `leftOut` do not return to that cluster by themselves. */
+  | (Surveyed & { readonly kind: "serving"; readonly cluster: Source; readonly leftOut: readonly Source[] })
+  /** A majority of the voters run with their data, but have no leader. */
+  | (Surveyed & { readonly kind: "quorum"; readonly source: Holder; readonly voters: readonly Source[] })
+  | (Surveyed & { readonly kind: "no data" })
+  | Continuation;
+
+/** Among equal sources, the plan takes one of the `preferred` names. */
+export function planRecovery(sources: readonly Source[], preferred: readonly string[] = []): Plan {
+  const processes = sources.filter(({ kind }) => kind !== "archive");
+  const holders = sources.filter(isHolder);
+  const isMistake = (source: Source): boolean => holders.some((other) => isMistakenBootstrap(source, other));
+  const cluster = largest(processes.filter((source) => source.hasLeader && !isMistake(source)));
+  if (cluster !== undefined) {
+    const leftOut = processes.filter((source) => isLeftOut(source, cluster));
+    return { kind: "serving", cluster, leftOut, silent: silentIn(cluster.members, processes) };
+  }
+
+  const usable = holders.filter((holder) => !holder.hasLostFiles && !isMistake(holder));
+  const family = sourcesOfNewestTimeline(usable);
+  const source = bestOf(family, preferred);
+  const bestMember = bestOf(family.filter(isMember), preferred);
+  const members = bestMember?.members ?? [...family, ...processes].find((each) => each.members)?.members;
+  const silent = silentIn(members, processes);
+  if (source === undefined) return { kind: "no data", silent };
+
+  const voterIds = members?.filter(({ isVoter }) => isVoter).map(({ id }) => id) ?? [];
+  const isRunningVoter = ({ kind, memberId = "" }: Source) => kind === "running" && voterIds.includes(memberId);
+  const voters = family.filter(isRunningVoter);
+  if (new Set(voters.map(({ memberId }) => memberId)).size >= majority(voterIds.length))
+    return { kind: "quorum", source: bestMember ?? source, voters, silent };
+
+  const related = (holder: Holder): boolean => holder === source || isSameTimeline(holder, source);
+  const isBranch = (holder: Holder): boolean => holder !== source && !isMember(holder) && !isMember(source);
+  const canForce = bestMember?.kind === "running" && bestMember.joins && related(bestMember);
+  return {
+    kind: "continue",
+    source,
+    member: bestMember ?? processes[0],
+    command: canForce ? "force-new-cluster" : "restore",
+    later: holders.filter((holder) => related(holder) && byExtent(holder, source) < 0),
+    rivals: holders.filter((holder) => !related(holder) || isBranch(holder)),
+    silent,
+  };
+}
+
+/** What the cluster gives up with this plan, beside what its source lacks. */
+export function lossesOf({ later, silent }: Continuation): Loss[] {
+  const voters = silent.filter(({ isVoter }) => isVoter).map(labelOfListed);
+  const replicas = silent.filter(({ isVoter }) => !isVoter).map(labelOfListed);
+  const texts = [
+    voters.length > 0 &&
+      `${voters.join(", ")} may still have data, or run behind a broken network. Start them, or make sure that they never ` +
+        "start with their data again",
+    replicas.length > 0 && `these replicas do not answer, and may have later writes: ${replicas.join(", ")}`,
+  ];
+  const ofLater = later.map((holder) => `${sourceText(holder)}. The new cluster will not have those later writes`);
+  return [...texts, ...ofLater].flatMap((text) => (text ? { text, flag: "--confirm-lost" } : []));
+}
+
+const isHolder = (source: Source): source is Holder => source.extent !== undefined;
+const isMember = ({ kind }: Source): boolean => kind !== "archive";
+
+/** An unknown id fits any other. */
+export function isSameTimeline(one: Source, other: Source): boolean {
+  const agree = (a: string | undefined, b: string | undefined): boolean =>
+    a === undefined || b === undefined || a === b;
+  return agree(one.clusterId, other.clusterId) && agree(one.timeline?.id, other.timeline?.id);
+}
+
+/**
+ * With etcd's flags, members that have lost their disks bootstrap a new cluster. It has a leader, but must not replace the data:
+ * that has a higher revision, and is older than this cluster, or was recovered from another one.
+ */
+function isMistakenBootstrap(source: Source, other: Holder): boolean {
+  const { timeline, extent } = source;
+  if (source.joins || timeline?.origin !== "founded" || extent === undefined || isSameTimeline(source, other))
+    return false;
+  const { since, parent } = other.timeline ?? {};
+  const isOlder = since !== undefined && timeline.since !== undefined && since <= timeline.since;
+  return other.extent.revision > extent.revision && (isOlder || (parent !== undefined && parent !== timeline.id));
+}
+
+/** Returns a member of the cluster that has most of these members. Among equal ones, the highest revision wins. */
+function largest(led: readonly Source[]): Source | undefined {
+  const sizeOf = (source: Source): number => led.filter((other) => isSameTimeline(source, other)).length;
+  const revisionOf = ({ extent }: Source): number => extent?.revision ?? 0;
+  return led.toSorted((a, b) => sizeOf(b) - sizeOf(a) || revisionOf(b) - revisionOf(a))[0];
+}
+
+function isLeftOut(source: Source, cluster: Source): boolean {
+  if (source.kind === "busy" || source.kind === "unknown") return false;
+  if (source.kind === "withdrawn" || !isSameTimeline(source, cluster)) return true;
+  return !source.joins && source.kind !== "running" && !cluster.members?.some((member) => isAnswerOf(member, source));
+}
+
+function isAnswerOf({ id, name }: ListedMember, source: Source): boolean {
+  return source.memberId === id || (name !== "" && source.name === name);
+}
+
+function silentIn(members: readonly ListedMember[] = [], processes: readonly Source[]): ListedMember[] {
+  const told = processes.filter(({ kind }) => kind !== "busy" && kind !== "unknown");
+  // An initial member has no name in the list until it has announced itself.
+  let unlisted = told.filter((source) => !members.some((member) => isAnswerOf(member, source))).length;
+  return members.filter((member) => {
+    if (told.some((source) => isAnswerOf(member, source))) return false;
+    return member.name !== "" || unlisted-- <= 0;
+  });
+}
+
+/**
+ * A recovery raises the revision, so the members with the highest revision have the newest timeline. The archive may also have
+ * timelines of other clusters, so one of those counts only if the members have no data, or if theirs was replaced.
+ */
+function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
+  const newestOf = (candidates: readonly Holder[]): Holder | undefined =>
+    candidates.toSorted(
+      (a, b) =>
+        Number(a.isSuperseded === true) - Number(b.isSuperseded === true) ||
+        Number(a.timeline === undefined) - Number(b.timeline === undefined) ||
+        b.extent.revision - a.extent.revision,
+    )[0];
+  const member = newestOf(holders.filter(isMember));
+  const successors = holders.filter(
+    (holder) => !isMember(holder) && (member === undefined || holder.replaced?.includes(member.timeline?.id ?? "")),
+  );
+  const successor = newestOf(successors);
+  if (successor !== undefined) return [successor];
+  return holders.filter((holder) => member !== undefined && isSameTimeline(holder, member));
+}
+
+/**
+ * A whole state is better than a later one with gaps. Among equal logs, a member without an alarm is best, because the new
+ * cluster inherits the alarm.
+ */
+function bestOf(holders: readonly Holder[], preferred: readonly string[]): Holder | undefined {
+  const by =
+    (isBetter: (holder: Holder) => boolean) =>
+    (a: Holder, b: Holder): number =>
+      Number(isBetter(b)) - Number(isBetter(a));
+  const criteria = [
+    by(({ extent }) => extent.lacks.length === 0),
+    byExtent,
+    by(isMember),
+    by(({ hasAlarm }) => !hasAlarm),
+    by(({ name }) => preferred.includes(name)),
+    by(({ kind }) => kind === "running"),
+  ];
+  return holders.toSorted((a, b) => criteria.reduce((order, criterion) => order || criterion(a, b), 0))[0];
+}
+
+/** Negative if `a` has later writes. Damaged data may know its last entry only roughly, so a clear lead in revisions comes first. */
+function byExtent({ extent: a }: Holder, { extent: b }: Holder): number {
+  if (a.revision > b.revision + b.unapplied) return -1;
+  if (b.revision > a.revision + a.unapplied) return 1;
+  return (a.term !== undefined && b.term !== undefined && b.term - a.term) || b.index - a.index;
+}

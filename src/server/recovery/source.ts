@@ -1,0 +1,111 @@
+/** What one place has of the data of a cluster. Each process tells this about itself as JSON, in every state. */
+import { count, flag, list, optional, shape, text } from "../../platform/json-shape.ts";
+
+/** On the client port, for the doctor. The answer there has no URLs. */
+export const SOURCE_PAGE = "/metrics/source";
+
+const KINDS = ["running", "withdrawn", "offline", "empty", "busy", "archive", "unknown"] as const;
+
+/**
+ * - `running`: a member that takes part in Raft.
+ * - `withdrawn`: a member that has left Raft, because it may have the only copy of some writes.
+ * - `offline`: data with which no member runs. It is damaged or outdated, or its member is stopped.
+ * - `empty`: a process without data.
+ * - `busy`: a process that reads or receives data, and can say more later.
+ * - `archive`: one timeline in the archive.
+ * - `unknown`: a member of etcd or of a release before 0.7, which tells only its member list.
+ */
+export type SourceKind = (typeof KINDS)[number];
+
+export const CORRUPT_LACK = "a store that agrees with the others (alarm CORRUPT)";
+
+/** How far the data of a source goes. */
+export interface Extent {
+  readonly revision: number;
+  /** The last log entry whose effect the source has, or can apply. An archive does not tell the term. */
+  readonly index: number;
+  readonly term?: number | undefined;
+  /** The log entries after `revision`. Each raises the revision by at most one. */
+  readonly unapplied: number;
+  /** Such as "the values of some keys". Empty if the state is whole. */
+  readonly lacks: readonly string[];
+}
+
+export interface ListedMember {
+  /** Empty until the member has started. */
+  readonly name: string;
+  readonly id: string;
+  readonly isVoter: boolean;
+  readonly urls: readonly string[];
+}
+
+export interface SourceTimeline {
+  readonly id: string;
+  readonly origin?: string | undefined;
+  readonly since?: string | undefined;
+  /** The id of the timeline whose data a recovery has used. */
+  readonly parent?: string | undefined;
+}
+
+/** A field is missing if its value is unknown. Ids are hexadecimal. */
+export interface Source {
+  readonly kind: SourceKind;
+  /** Of the member. For an archive, its URL. */
+  readonly name: string;
+  readonly extent?: Extent | undefined;
+  readonly clusterId?: string | undefined;
+  readonly memberId?: string | undefined;
+  readonly timeline?: SourceTimeline | undefined;
+  readonly members?: readonly ListedMember[] | undefined;
+  readonly hasLeader?: boolean | undefined;
+  readonly hasAlarm?: boolean | undefined;
+  /** The member has --join. */
+  readonly joins?: boolean | undefined;
+  /** Promoted replicas have continued without this member. */
+  readonly isSuperseded?: boolean | undefined;
+  /** The files were deleted, so the data ends with the process. */
+  readonly hasLostFiles?: boolean | undefined;
+  /** Of an empty member: its archive has data, and only an operator restores that. */
+  readonly awaitsRestore?: boolean | undefined;
+  /** Of an archive: the timelines that others have replaced there. */
+  readonly replaced?: readonly string[] | undefined;
+}
+
+export const isSource = shape<Source>({
+  kind: (value) => KINDS.some((kind) => kind === value),
+  name: text,
+  extent: optional(
+    shape<Extent>({ revision: count, index: count, term: optional(count), unapplied: count, lacks: list(text) }),
+  ),
+  clusterId: optional(text),
+  memberId: optional(text),
+  timeline: optional(
+    shape<SourceTimeline>({ id: text, origin: optional(text), since: optional(text), parent: optional(text) }),
+  ),
+  members: optional(list(shape<ListedMember>({ name: text, id: text, isVoter: flag, urls: list(text) }))),
+  hasLeader: optional(flag),
+  hasAlarm: optional(flag),
+  joins: optional(flag),
+  isSuperseded: optional(flag),
+  hasLostFiles: optional(flag),
+  awaitsRestore: optional(flag),
+  replaced: optional(list(text)),
+});
+
+export function withoutUrls(source: Source): Source {
+  return { ...source, members: source.members?.map((member) => ({ ...member, urls: [] })) };
+}
+
+export const labelOfListed = ({ name, urls, id }: ListedMember): string => name || urls.join() || id;
+
+/** Such as "m2 (out of service) has revision 31, but lacks the values of some keys". */
+export function sourceText({ kind, name, extent, isSuperseded }: Source): string {
+  if (kind === "empty") return `${name} has no data`;
+  if (kind === "busy") return `${name} is reading or receiving data`;
+  if (extent === undefined) return `${name} does not tell what it has`;
+  const state = isSuperseded ? "superseded" : kind === "offline" ? "out of service" : kind;
+  const subject = kind === "archive" ? `the archive ${name}` : `${name} (${state})`;
+  const entries = extent.unapplied > 0 ? ` and ${extent.unapplied} more in its log` : "";
+  const lacks = extent.lacks.length > 0 ? `, but lacks ${extent.lacks.join(" and ")}` : "";
+  return `${subject} has revision ${extent.revision}${entries}${lacks}`;
+}

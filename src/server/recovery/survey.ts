@@ -1,0 +1,122 @@
+/** Lists the sources of a cluster: the processes at its peer ports, the data on this machine, and the archive. */
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { MemberRecord } from "../../../storage/stored-json.ts";
+import { hexId } from "../../api/ids.ts";
+import { parseAs } from "../../platform/json-shape.ts";
+import { parseAddress } from "../../platform/network/address.ts";
+import { isLost } from "../archive/lineage.ts";
+import { timelineIdOf } from "../archive/objects.ts";
+import { type Overview, openTimelines } from "../archive/overview.ts";
+import type { Config } from "../config/config.ts";
+import { hasMark, supersededMark } from "../datadir/files/markers.ts";
+import { appraise } from "../datadir/salvage/appraise.ts";
+import { askMembers, type JoinDeps } from "../datadir/start/join.ts";
+import { parseDescent } from "../datadir/timeline/descent.ts";
+import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
+import type { Timeline } from "../datadir/timeline/timeline-file.ts";
+import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
+import { isTimelineId, SOURCE_PATH } from "../peer/timeline-claim.ts";
+import { isSource, type ListedMember, type Source, type SourceTimeline } from "./source.ts";
+
+/** Peers may name any number of URLs. */
+const MAX_URLS = 128;
+
+const SOURCE: UntimedQuestion<Source> = {
+  method: "GET",
+  path: SOURCE_PATH,
+  read: ({ body }) => parseAs(isSource, body),
+};
+
+export type PeerAsker = Pick<JoinDeps, "askPeer">;
+
+/** Returns undefined if no member answers there. */
+export async function sourceAt(url: string, timeoutMs: number, { askPeer }: PeerAsker): Promise<Source | undefined> {
+  if (parseAddress(url) === undefined) return undefined;
+  const outcome = await outcomeOf(SOURCE, askPeer(url, SOURCE.path, timeoutMs));
+  if (outcome.kind === "answered" || outcome.kind === "silent") return answerIn(outcome);
+  const found = await askMembers(url, timeoutMs, { askPeer });
+  if ("error" in found) return undefined;
+  return {
+    kind: "unknown",
+    name: found.members.find(({ peerURLs }) => peerURLs.includes(url))?.name || url,
+    clusterId: hexId(found.clusterId),
+    timeline: isTimelineId(found.claim) ? { id: found.claim } : undefined,
+    members: listedMembers(found.members),
+  };
+}
+
+/** Asks the members in the settings and in `own`, and then those that their answers name. */
+export async function surveyPeers(config: Config, own: Source, timeoutMs: number, deps: PeerAsker): Promise<Source[]> {
+  const asked = new Set(config.advertisePeerUrls);
+  const ask = async (urls: readonly string[]): Promise<Source[]> => {
+    const fresh = [...new Set(urls)].filter((url) => !asked.has(url)).slice(0, MAX_URLS);
+    for (const url of fresh) asked.add(url);
+    return (await Promise.all(fresh.map((url) => sourceAt(url, timeoutMs, deps)))).flatMap((source) => source ?? []);
+  };
+  const urlsIn = ({ members = [] }: Source): string[] => members.flatMap(({ urls }) => urls);
+  const first = await ask([...configuredMembers(config).flatMap(({ urls }) => urls), ...urlsIn(own)]);
+  const all = [...first, ...(await ask(first.flatMap(urlsIn)))];
+  // A member may have several URLs.
+  return [...new Map(all.map((source) => [`${source.name} ${source.memberId}`, source])).values()];
+}
+
+/** Stands for the member list if no source has one. */
+export function configuredMembers({ join, initialCluster, name, advertisePeerUrls }: Config): ListedMember[] {
+  if (join === undefined) return initialCluster.map(({ name, urls }) => ({ name, id: "", isVoter: true, urls }));
+  const listed = (url: string, isVoter: boolean): ListedMember => ({
+    name: advertisePeerUrls.includes(url) ? name : "",
+    id: "",
+    isVoter,
+    urls: [url],
+  });
+  return [...join.founders.map((url) => listed(url, true)), ...join.standby.map((url) => listed(url, false))];
+}
+
+/** Reads all data of a member that does not run. */
+export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSignal): Promise<Source> {
+  const own = { name: config.name, joins: config.join !== undefined };
+  const appraisal = await appraise(config, { disk, ...(signal && { signal }) });
+  if (appraisal === undefined) return { kind: "empty", ...own };
+  const { clusterId, members, ...extent } = appraisal;
+  const { history } = await readOwnTimeline(disk, config);
+  return {
+    kind: extent.revision > 0 ? "offline" : "empty",
+    ...own,
+    extent: extent.revision > 0 ? extent : undefined,
+    clusterId: clusterId === undefined ? undefined : hexId(clusterId),
+    timeline: sourceTimeline(history),
+    members: members?.length ? listedMembers(members) : undefined,
+    isSuperseded: history && (await hasMark(disk, config, supersededMark(history.id))),
+  };
+}
+
+/** Returns the timelines that no other has replaced, each with the name of its folder. */
+export function sourcesInArchive(url: string, { tips, records }: Overview): Map<Source, string> {
+  const open = openTimelines(tips, records);
+  const openIds = open.map(({ history }) => timelineIdOf(history));
+  const replaced = tips.map(({ history }) => timelineIdOf(history)).filter((id) => !openIds.includes(id));
+  const sources = new Map<Source, string>();
+  for (const tip of open) {
+    if (tip.end === undefined || isLost(tip)) continue;
+    const extent = { revision: tip.end.revision, index: tip.end.index, unapplied: 0, lacks: [] };
+    sources.set(
+      { kind: "archive", name: url, extent, timeline: { id: timelineIdOf(tip.history) }, replaced },
+      tip.history,
+    );
+  }
+  return sources;
+}
+
+/** A learner that is no replica has no vote, and seldom any write that the voters lack. */
+export function listedMembers(members: readonly MemberRecord[]): ListedMember[] {
+  return members
+    .filter(({ role }) => role !== "learner")
+    .map(({ id, name, peerURLs: urls, role }) => ({ id: hexId(id), name, isVoter: role === "voter", urls }));
+}
+
+export function sourceTimeline(timeline: Timeline | undefined): SourceTimeline | undefined {
+  if (timeline === undefined) return undefined;
+  const { id, origin, since, descent } = timeline;
+  const parent = parseDescent(descent)?.parent.history;
+  return { id, origin, since, parent: parent && timelineIdOf(parent) };
+}

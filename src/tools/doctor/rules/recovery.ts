@@ -1,0 +1,73 @@
+/** Gives the problems of lost data and of a lost quorum their next step, from the plan that the commands follow too. */
+import { type NextStep, nextStep } from "../../../server/recovery/next-step.ts";
+import type { Problem } from "../diagnosis.ts";
+import type { Evidence } from "../evidence.ts";
+import type { FailureKind } from "../look.ts";
+
+const MANUAL = "disaster-recovery.md#disaster-recovery";
+const NO_PROCESS: readonly (FailureKind | undefined)[] = ["refused", "timeout", "no-route", "unknown-host"];
+/** A start of the missing members solves these problems. */
+const OF_MISSING =
+  /^(no-majority|no-leader|member-down|member-not-started|replica-down|unreachable-(refused|timeout|no-route))$/;
+/** The other symptoms of a member that needs a command. */
+const OF_STUCK =
+  /^(different-(histories|clusters)|member-(withdrawn|superseded|waiting|healing|removed)|replica-left-behind|unreachable-(waiting|starting))$/;
+
+/** The problems are sorted, and stay so. */
+export function withRecoveryStep(problems: readonly Problem[], evidence: Evidence): Problem[] {
+  const next = nextStepFor(evidence);
+  // A restart would destroy the last copy.
+  if (next === undefined || problems.some(({ kind }) => kind === "data-directory-lost")) return [...problems];
+  return next.step.run === undefined ? withStart(problems, next) : withCommand(problems, next, evidence);
+}
+
+function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
+  const isSilent = ({ failure, source }: (typeof looks)[number]) => !source && NO_PROCESS.includes(failure?.kind);
+  const asked = looks.filter(({ isGiven, source, failure }) => isGiven || source !== undefined || !failure?.isStranger);
+  // A member of etcd or of an earlier release, or one that refuses this program, may have any data.
+  if (asked.some((look) => look.source === undefined && !isSilent(look))) return undefined;
+  const sources = new Map(
+    asked.flatMap(({ source }) => (source ? [[`${source.name} ${source.memberId}`, source]] : [])),
+  );
+  const silent = asked.filter((look) => look.isGiven && isSilent(look)).map(({ url }) => url);
+  return nextStep([...sources.values()], silent);
+}
+
+function withStart(problems: readonly Problem[], { step, text, ifLost }: NextStep): Problem[] {
+  const first = problems.find(({ kind }) => OF_MISSING.test(kind));
+  const otherwise = ifLost
+    ? ` If they are lost for good, make sure that they never start with their data. ${ifLost.text}`
+    : "";
+  const start = `Start ${step.start.join(", ")}, or repair the network to them.`;
+  return problems.map((problem) => {
+    if (problem === first && ifLost)
+      return { ...problem, nextStep: `${start} ${text}${otherwise}`, manual: MANUAL, step, stepIfLost: ifLost.step };
+    if (problem === first) return { ...problem, nextStep: `${problem.nextStep} ${text}`, step };
+    const waitsForThem = ifLost !== undefined && first !== undefined && OF_STUCK.test(problem.kind);
+    return waitsForThem ? { ...problem, nextStep: `${start} Then run the doctor again.` } : problem;
+  });
+}
+
+function withCommand(problems: readonly Problem[], { step, text }: NextStep, { hasLeader }: Evidence): Problem[] {
+  const isSymptom = ({ kind }: Problem): boolean => OF_STUCK.test(kind) || (!hasLeader && OF_MISSING.test(kind));
+  const advice = { nextStep: text, manual: MANUAL, step };
+  const first = problems.find(isSymptom);
+  if (first === undefined) {
+    const leftOut: Problem = {
+      kind: "member-left-out",
+      severity: "warning",
+      title: `${step.run?.machine} runs outside the cluster`,
+      meaning: "Its data does not fit the cluster that serves, so it cannot join that by itself.",
+      ifIgnored: "The cluster has one member less than you expect.",
+      members: step.start,
+      ...advice,
+    };
+    return [...problems.filter(isCritical), leftOut, ...problems.filter((problem) => !isCritical(problem))];
+  }
+  const later = { nextStep: `First follow the step of "${first.title}". Then run the doctor again.`, manual: MANUAL };
+  return problems.map((problem) =>
+    isSymptom(problem) ? { ...problem, ...(problem === first ? advice : later) } : problem,
+  );
+}
+
+const isCritical = ({ severity }: Problem): boolean => severity === "critical";
