@@ -1,0 +1,107 @@
+import { describe, expect, test } from "vitest";
+import { nextStep } from "../../../src/server/recovery/next-step.ts";
+import { lossesOf, planRecovery } from "../../../src/server/recovery/plan.ts";
+import type { Extent, Source } from "../../../src/server/recovery/source.ts";
+
+const members = [1, 2, 3].map((n) => ({ name: `m${n}`, id: `${n}`, isVoter: true, urls: [] }));
+const timeline = { id: "a", origin: "founded", since: "2026-01-01T00:00:00Z" };
+const extent = (revision: number, more: Partial<Extent> = {}): Extent => ({
+  ...{ revision, index: revision + 5, term: 2, unapplied: 0, lacks: [] },
+  ...more,
+});
+const running = (n: number, revision: number, more: Partial<Source> = {}): Source => ({
+  ...{ kind: "running", name: `m${n}`, memberId: `${n}`, clusterId: "c", timeline, members, joins: true },
+  extent: extent(revision),
+  ...more,
+});
+const damaged = (n: number, revision: number, more: Partial<Source> = {}): Source =>
+  running(n, revision, { kind: "offline", memberId: undefined, ...more });
+const empty = (n: number): Source => ({ kind: "empty", name: `m${n}`, joins: true });
+const archive = (revision: number, id = "a", replaced: string[] = []): Source => ({
+  ...{ kind: "archive", name: `archive of ${id}`, timeline: { id }, replaced },
+  extent: extent(revision, { term: undefined }),
+});
+
+function choiceOf(...sources: Source[]) {
+  const plan = planRecovery(sources);
+  if (plan.kind !== "continue") return plan.kind;
+  return [plan.command, plan.source.name, ...lossesOf(plan).map(({ flag }) => flag)].join(" ");
+}
+
+describe("the plan", () => {
+  test("takes damaged data that has later writes than the running member", () => {
+    expect(choiceOf(damaged(1, 34), damaged(2, 33), running(3, 4))).toBe("restore m1");
+    expect(choiceOf(damaged(1, 4), damaged(2, 3), running(3, 4))).toBe("force-new-cluster m3");
+    expect(choiceOf(damaged(1, 4), damaged(2, 3), running(3, 4, { joins: false }))).toBe("restore m3");
+  });
+
+  test("counts the entries that a running member has not applied", () => {
+    const behind = running(3, 4, { extent: extent(4, { index: 45, unapplied: 36 }) });
+    expect(choiceOf(damaged(1, 34), empty(2), behind)).toBe("force-new-cluster m3");
+  });
+
+  test("prefers a whole state, and names the later one as a loss", () => {
+    const gaps = damaged(1, 34, { extent: extent(34, { lacks: ["the values of some keys"] }) });
+    expect(choiceOf(gaps, empty(2), running(3, 4))).toBe("force-new-cluster m3 --confirm-lost");
+    expect(choiceOf(gaps, empty(2), empty(3))).toBe("restore m1");
+  });
+
+  test("does not take a member that is silent, busy or of another release for empty", () => {
+    for (const third of [[], [{ kind: "busy", name: "m3" }], [{ kind: "unknown", name: "m3" }]] as Source[][])
+      expect(choiceOf(running(1, 4), empty(2), ...third)).toBe("force-new-cluster m1 --confirm-lost");
+  });
+
+  test("leaves a cluster alone that has a leader or a quorum", () => {
+    expect(choiceOf(damaged(1, 99), running(2, 4, { hasLeader: true }))).toBe("serving");
+    expect(choiceOf(damaged(1, 99), running(2, 4), running(3, 4))).toBe("quorum");
+    expect(choiceOf(empty(1), empty(2), empty(3))).toBe("no data");
+  });
+
+  test("takes a timeline in the archive only if it is the members' own, or has replaced that", () => {
+    const all = [damaged(1, 34), empty(2), empty(3)];
+    expect(choiceOf(...all, archive(34))).toBe("restore m1");
+    expect(choiceOf(...all, archive(35))).toBe("restore archive of a");
+    expect(choiceOf(...all, archive(2e9, "staging"))).toBe("restore m1");
+    expect(choiceOf(...all, archive(2e9, "b", ["a"]))).toBe("restore archive of b");
+  });
+
+  test("does not stop a member whose files were deleted", () => {
+    const last = running(1, 34, { kind: "withdrawn", hasLostFiles: true });
+    expect(choiceOf(last, empty(2), running(3, 4))).toBe("force-new-cluster m3 --confirm-lost");
+    expect(nextStep([last, running(2, 34, { hasLeader: true }), running(3, 34)], [])).toBeUndefined();
+  });
+});
+
+describe("the next step", () => {
+  test("starts the silent members before it gives them up", () => {
+    const next = nextStep([running(1, 4), empty(2)], ["http://m3"]);
+    expect(next?.step).toEqual({ stop: [], start: ["m3"] });
+    expect(next?.ifLost?.step.run).toEqual({ machine: "m1", command: "force-new-cluster" });
+  });
+
+  test("waits for a member that is reading its data", () => {
+    expect(nextStep([running(1, 4), empty(2), { kind: "busy", name: "m3" }], [])).toBeUndefined();
+  });
+
+  test("heals a member that the recovered cluster has left out", () => {
+    const recovered = running(1, 2e9, { hasLeader: true, timeline: { id: "b" }, members: members.slice(0, 1) });
+    expect(nextStep([recovered, empty(2), damaged(3, 4)], [])?.step).toEqual({
+      stop: ["m3"],
+      run: { machine: "m3", command: "heal" },
+      start: ["m3"],
+    });
+  });
+
+  test("keeps the data beside a cluster that empty members with etcd's flags have bootstrapped", () => {
+    const fresh = { joins: false, hasLeader: true, timeline: { ...timeline, id: "b", since: "2026-02-01T00:00:00Z" } };
+    const others = [running(2, 2, fresh), running(3, 2, fresh)];
+    expect(nextStep([running(1, 34, { joins: false }), ...others], [])?.step).toEqual({
+      stop: ["m1", "m2", "m3"],
+      run: { machine: "m1", command: "restore" },
+      start: ["m1"],
+    });
+    const restored = { id: "c", origin: "restored", since: "2026-03-01T00:00:00Z", parent: "a" };
+    const alone = running(1, 2e9, { joins: false, hasLeader: true, timeline: restored, members: members.slice(0, 1) });
+    expect(nextStep([alone, ...others], [])?.step).toMatchObject({ stop: ["m2", "m3"], run: { command: "heal" } });
+  });
+});
