@@ -192,7 +192,7 @@ test("the old site stops serving when it returns, and keeps its data", async () 
 test("the old site joins as replicas, and the cluster moves back", async () => {
   for (const name of SITE_A) {
     await member(name).kill("SIGTERM");
-    await rename(member(name).dataDir, join(sites.directory, `former-${name}`));
+    await sites.command(name, "quorate heal --discard-own-data --config-file /etc/quorate.yaml");
   }
   await cluster.start(SITE_A.map(member));
   await expectRoles(SITE_B, SITE_A);
