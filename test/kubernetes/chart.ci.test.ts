@@ -81,6 +81,18 @@ test("only a new cluster compacts before the quota without being asked, and an u
   expect((await environment("--set=settings.auto-compaction-before-quota=true"))[name]).toBe("true");
 }, 120_000);
 
+test("in maintenance, the pods have the volumes and variables of the members, but run none", async () => {
+  const podOf = async (...words: string[]) => (await render(...words)).StatefulSet.spec.template.spec;
+  const [usual, idle] = await Promise.all([podOf(), podOf("--set=maintenance=true,leaderPriorities={2}")]);
+  const { livenessProbe, readinessProbe, ...container } = usual.containers[0];
+  expect(idle).toEqual({
+    ...usual,
+    // `sleep` ignores SIGTERM as process 1.
+    terminationGracePeriodSeconds: 1,
+    containers: [{ ...container, command: ["sleep", "infinity"] }],
+  });
+});
+
 test("only members may reach the peer port", async () => {
   const { NetworkPolicy, StatefulSet } = await render("--set=networkPolicy.clientsFrom[0].podSelector.matchLabels.a=b");
   expect(NetworkPolicy.spec.podSelector).toEqual(StatefulSet.spec.selector);

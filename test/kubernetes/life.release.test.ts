@@ -117,11 +117,11 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
     const keys = () => space.sh("kubectl exec quorate-2 -- quorate get --user app:secret --prefix /app/ | cksum");
     const before = await keys();
     await space.type(block("kubectl cp quorate-0:"));
-    await space.sh(`kubectl exec quorate-0 -- quorate put /app/later v
-      helm get values quorate --output yaml >values.yaml; helm uninstall quorate; kubectl delete pvc --all
-      helm install quorate packaging/helm/quorate --values values.yaml --set replicaCount=1 --wait`);
+    await space.sh("kubectl exec quorate-0 -- quorate put /app/later v");
     await new Release(space, "https").step("restore", 3, () => space.type(block("kubectl cp backup.db")));
     expect(await keys()).toBe(before);
+    for (const n of [0, 1, 2])
+      await space.sh(`kubectl exec quorate-${n} -- sh -c 'ls /data/quorate/before-restore-*/member'`);
   });
 
   /** Checks that these pods run, but serve not even a read that needs no leader. */

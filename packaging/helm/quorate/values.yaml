@@ -8,6 +8,8 @@ leaderPriorities: []
 replicaOf: []
 # Allows an upgrade that removes half of the members or more, or that shrinks the cluster after `kubectl scale`.
 allowRiskyShrink: false
+# The pods run no members, so that commands such as `quorate restore` can work on their volumes. The cluster is down meanwhile.
+maintenance: false
 # A deleted pod keeps running for nearly this long if the majority needs it. Otherwise it stops within seconds. At least 45.
 terminationGracePeriodSeconds: 600
 

@@ -28,7 +28,7 @@ spec:
       automountServiceAccountToken: false
       # A service called "etcd" would add ETCD_* variables.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ include "quorate.graceSeconds" . }}
+      terminationGracePeriodSeconds: {{ if .Values.maintenance }}1{{ else }}{{ include "quorate.graceSeconds" . }}{{ end }}
       securityContext: {{- toYaml $podSecurity | nindent 8 }}
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
       {{- with get $.Values $key }}
@@ -63,14 +63,16 @@ spec:
         - name: quorate
           image: "{{ .Values.image.repository }}:{{ include "quorate.text" (.Values.image.tag | default .Chart.AppVersion) }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          {{- with .Values.leaderPriorities }}
+          {{- if .Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else if .Values.leaderPriorities }}
           # All pods have the same variables, so a shell chooses the priority by the number of the pod.
           command:
             - sh
             - -c
             - |
               case "$POD_NAME" in
-                {{- range $number, $priority := . }}
+                {{- range $number, $priority := .Values.leaderPriorities }}
                 *-{{ $number }}) export ETCD_LEADER_PRIORITY={{ int $priority }} ;;
                 {{- end }}
               esac
@@ -87,6 +89,7 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
+          {{- if not .Values.maintenance }}
           # A member also answers /livez while it reads its data or waits for others, so it needs no startup probe.
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
@@ -100,6 +103,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 3
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           {{- if semverCompare ">=1.33-0" .Capabilities.KubeVersion.Version }}
           # The size of the heap is fixed when the process starts.
