@@ -16,6 +16,15 @@ export const BUILD_OPTIONS = {
   logLevel: "silent",
 } as const;
 
+/** LevelDB finds its native module only from its own folder. Members import it to read damaged data. */
+const installedLevel: Plugin = {
+  name: "installed LevelDB",
+  setup(context) {
+    const path = join(ROOT, "node_modules", "classic-level");
+    context.onResolve({ filter: /^classic-level$/ }, () => ({ path, external: true }));
+  },
+};
+
 /** Returns the text of the file with the mistake. Throws unless the place exists exactly once. */
 export function plant({ name, from, to }: Omit<Mistake, "file">, text: string, file: string): string {
   const at = text.indexOf(from);
@@ -48,7 +57,7 @@ export async function bundle(entry: string, mutant: Mistake | undefined, outfile
     ...BUILD_OPTIONS,
     // Modules that are loaded when they are needed are found from here.
     define: { "import.meta.url": JSON.stringify(pathToFileURL(join(ROOT, "package.json")).href) },
-    plugins: [planting],
+    plugins: [planting, installedLevel],
   });
   if (mutant !== undefined && !planted) {
     await stat(join(ROOT, mutant.file));
