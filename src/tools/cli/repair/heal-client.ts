@@ -4,8 +4,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { Endpoint } from "../../../client/endpoint.ts";
 import { RequestError } from "../../../client/request-error.ts";
-import type { StateSource } from "../../../server/datadir/repair/rebuild.ts";
-import type { ClientTarget } from "../../../server/member/lifecycle/healing/operator.ts";
+import type { ChosenSource, ClientTarget } from "../../../server/member/lifecycle/healing/operator.ts";
 import { loginAdvice, openSession } from "../connection/cluster-access.ts";
 import type { Access, Session } from "../connection/session.ts";
 import type { Terminal } from "../deps.ts";
@@ -43,7 +42,8 @@ export class HealClient {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       const { code, reason, message } = error;
-      const failure = `${at.clientUrls.join()} has not added it as a learner (${message})`;
+      // All members give the same reason, which the log then has only once.
+      const failure = `${reason === undefined ? at.clientUrls.join() : "the cluster"} has not added it as a learner (${message})`;
       const isSecure = at.clientUrls.some((url) => url.startsWith("https:"));
       if (code === "Unavailable" && reason === undefined && isSecure) return failure + TLS_ADVICE;
       if (code === "Unavailable" || code === "DeadlineExceeded" || reason === "peerUrlExists") return failure;
@@ -51,7 +51,7 @@ export class HealClient {
         reason === "tooManyLearners"
           ? ". Start and promote the other learner first, and run this command again"
           : loginAdvice(message);
-      throw new Error(`the cluster does not list this member, and ${failure}${advice}. Nothing was changed`);
+      throw new Error(`this member is not in the member list, and ${failure}${advice}. Nothing was changed`);
     }
   }
 
@@ -60,7 +60,7 @@ export class HealClient {
     await this.#callAt(at, (connection, endpoint) => connection.callAt(endpoint, rpcs.MaintenanceAlarm, request));
   }
 
-  async openSources(endpoints: readonly string[], warn: (text: string) => void): Promise<StateSource[]> {
+  async openSources(endpoints: readonly string[], warn: (text: string) => void): Promise<ChosenSource[]> {
     const access = await this.#access;
     return await Promise.all(endpoints.map((endpoint) => openSource(this.#session, endpoint.trim(), access, warn)));
   }

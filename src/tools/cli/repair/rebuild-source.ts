@@ -1,16 +1,16 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
 import { REBUILD_METADATA } from "../../../api/rebuild-metadata.ts";
 import { isStuck, requestErrorOf } from "../../../client/request-error.ts";
-import type { StateSource } from "../../../server/datadir/repair/rebuild.ts";
+import type { ChosenSource } from "../../../server/member/lifecycle/healing/operator.ts";
 import type { Access, Session } from "../connection/session.ts";
 
-/** Returns the member at this address as a source for `rebuild`. It connects with its first call. */
+/** Returns the member at this address as a source for `heal` and `rebuild`. It connects with its first call. */
 export async function openSource(
   session: Session,
   address: string,
   access: Access,
   warn: (text: string) => void,
-): Promise<StateSource> {
+): Promise<ChosenSource> {
   let { connection, endpoint } = await session.openMember(address, access);
   const status = () => connection.callAt(endpoint, rpcs.MaintenanceStatus, {});
 
@@ -29,6 +29,11 @@ export async function openSource(
       const { header } = await status().catch(retryWithoutLogin);
       if (header === undefined) throw new Error("it does not say who it is");
       return header;
+    },
+
+    async peerUrls() {
+      const { header, members } = await connection.callAt(endpoint, rpcs.ClusterMemberList, {});
+      return members.find(({ ID }) => ID === header?.memberId)?.peerURLs ?? [];
     },
 
     /** A request for the list of alarms goes through the log, also in etcd. */

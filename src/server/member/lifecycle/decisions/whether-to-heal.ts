@@ -28,7 +28,7 @@ export function withDamage(situation: Situation, { cause, ids, formerCopies, isT
   if (isAlone && (join === undefined || isOnlyMember)) {
     return refuse(
       `this member cannot heal, because ${config.join ? "--join" : "--initial-cluster"} names no other member: add their peer ` +
-        `URLs, or restore a backup if there is none; nothing was changed. The reason to heal: ${cause}`,
+        `URLs, run quorate heal with the client URL of one in --endpoints, or restore a backup if there is none; nothing was changed. The reason to heal: ${cause}`,
     );
   }
   // No peer lists this member. So if a peer of its cluster has answered, the member was removed or has a new address.

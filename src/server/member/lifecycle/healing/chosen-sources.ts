@@ -2,50 +2,54 @@
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import { rebuildState, type StateSource } from "../../../datadir/repair/rebuild.ts";
+import { rebuildState } from "../../../datadir/repair/rebuild.ts";
 import type { LoopDeps } from "../host.ts";
 import type { Survey } from "../survey.ts";
-import { askAboutStore, type HealOperator } from "./operator.ts";
+import { askAboutStore, type ChosenSource, type HealOperator } from "./operator.ts";
 
-type Identity = Awaited<ReturnType<StateSource["identify"]>>;
+interface Identity {
+  readonly clusterId: bigint;
+  readonly peerUrls: readonly string[];
+}
 
 export class ChosenSources {
-  readonly #sources: readonly StateSource[];
+  readonly #sources: readonly ChosenSource[];
   readonly #identities: readonly Identity[];
 
-  private constructor(sources: readonly StateSource[], identities: readonly Identity[]) {
+  private constructor(sources: readonly ChosenSource[], identities: readonly Identity[]) {
     this.#sources = sources;
     this.#identities = identities;
   }
 
   /** Rejects if none answers. */
-  static async identify(sources: readonly StateSource[]): Promise<ChosenSources> {
-    const identify = (source: StateSource) =>
-      source.identify().catch((error: unknown) => `${source.endpoint}: ${messageOf(error)}`);
+  static async identify(sources: readonly ChosenSource[]): Promise<ChosenSources> {
+    const identify = async (source: ChosenSource): Promise<Identity | string> => {
+      try {
+        return { clusterId: (await source.identify()).clusterId, peerUrls: await source.peerUrls() };
+      } catch (error) {
+        return `${source.endpoint}: ${messageOf(error)}`;
+      }
+    };
     const answers = await Promise.all(sources.map(identify));
     const identities = answers.filter((answer) => typeof answer !== "string");
     if (identities.length > 0) return new ChosenSources(sources, identities);
-    throw new ConfigError(`no member of --endpoints answers (${answers.join("; ")}); nothing was changed`);
+    throw new ConfigError(`no member of --endpoints can be used (${answers.join("; ")}); nothing was changed`);
+  }
+
+  get peerUrls(): string[] {
+    return this.#identities.flatMap(({ peerUrls }) => peerUrls);
   }
 
   hasCluster(id: bigint | undefined): boolean {
     return this.#identities.some(({ clusterId }) => clusterId === id);
   }
 
-  /** Their peer URLs, as far as the survey shows them. */
-  urlsIn({ lists }: Survey): string[] {
-    return lists.flatMap(({ clusterId, members }) =>
-      members
-        .filter(({ id }) => this.#identities.some((each) => each.clusterId === clusterId && each.memberId === id))
-        .flatMap(({ peerURLs }) => peerURLs),
-    );
-  }
-
   /** Leaves out the lists of all other members. */
   narrow(survey: Survey): Survey {
-    const isChosen = (list: Survey["lists"][number]) => this.urlsIn({ ...survey, lists: [list] }).includes(list.url);
-    const others = survey.lists.filter((list) => !isChosen(list)).map(({ url }) => `${url}: it is not in --endpoints`);
-    return { ...survey, lists: survey.lists.filter(isChosen), failures: [...survey.failures, ...others] };
+    const lists = survey.lists.filter(({ url }) => this.peerUrls.includes(url));
+    const others = survey.lists.filter((list) => !lists.includes(list));
+    const failures = [...survey.failures, ...others.map(({ url }) => `${url}: it is not in --endpoints`)];
+    return { ...survey, lists, failures };
   }
 
   /** Takes the state as a client, which also works with an etcd, and with a member whose alarm CORRUPT is active. */

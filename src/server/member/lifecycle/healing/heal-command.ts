@@ -10,6 +10,7 @@ import { closing } from "../../../../../storage/disk/files.ts";
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
+import { hasMark, supersededMark } from "../../../datadir/files/markers.ts";
 import { hasStore, logFilesIn } from "../../../datadir/files/state-files.ts";
 import { type Inspected, inspectMember } from "../../../datadir/recovery/inspection.ts";
 import { nextAsideDirectories } from "../../../datadir/repair/damaged-data.ts";
@@ -59,6 +60,7 @@ export class HealCommand {
     const { config, disk, operator } = this.#deps;
     if (config.isDrill) throw new ConfigError(`${config.dataDir} has the data of a drill, which has no peers`);
     this.#chosen = operator.sources && (await ChosenSources.identify(operator.sources));
+    this.#surveyor.learn(config, this.#chosen?.peerUrls ?? []);
     const { conflict } = await readOwnTimeline(disk, config);
     const source = await (conflict === undefined ? this.#repair() : this.#findSource(conflict));
     if (source !== undefined) await this.#replace(source);
@@ -98,11 +100,8 @@ export class HealCommand {
   }
 
   async #survey(finding: Finding): Promise<Survey> {
-    const { config } = this.#deps;
-    const survey = await this.#surveyor.survey(config, { finding });
-    if (this.#chosen === undefined) return survey;
-    this.#surveyor.learn(config, this.#chosen.urlsIn(survey));
-    return this.#chosen.narrow(await this.#surveyor.survey(config, { finding }));
+    const survey = await this.#surveyor.survey(this.#deps.config, { finding });
+    return this.#chosen?.narrow(survey) ?? survey;
   }
 
   /** The alarm was about the former store. If the new one differs too, the next comparison raises it again. */
@@ -167,7 +166,8 @@ export class HealCommand {
       const finding = await healing.open();
       const own = await this.#inspectData();
       const aside = own === undefined ? [] : await nextAsideDirectories(disk, config, "removed");
-      const plan = { own, source: { ...source, url: donor }, report, failures, aside };
+      const isSuperseded = !!own?.history && (await hasMark(disk, config, supersededMark(own.history.id)));
+      const plan = { own, isSuperseded, source: { ...source, url: donor }, report, failures, aside };
       for (const line of planText(config, plan)) operator.say(line);
       if (!operator.discardsOwnData) await operator.ask(lossesOf(config, plan));
 

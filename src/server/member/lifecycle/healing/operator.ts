@@ -17,12 +17,17 @@ export function votersIn({ clusterId, members }: MemberList): ClientTarget[] {
   return voters.map(({ id, clientURLs }) => ({ clusterId, memberId: id, clientUrls: clientURLs }));
 }
 
+/** A member of --endpoints. The settings of the member to heal need not name it. */
+export interface ChosenSource extends StateSource {
+  peerUrls(): Promise<readonly string[]>;
+}
+
 /** What `quorate heal` needs beside the host: the operator's terminal, and the client API with the operator's credentials. */
 export interface HealOperator {
   /** --discard-own-data */
   readonly discardsOwnData: boolean;
   /** --endpoints: only these members give their data. */
-  readonly sources?: readonly StateSource[] | undefined;
+  readonly sources?: readonly ChosenSource[] | undefined;
   readonly say: (line: string) => void;
   readonly ask: AskOnce;
   /** Resolves with the reason if a later attempt may succeed. Rejects if the operator must act. */

@@ -11,6 +11,8 @@ import { DISCARD_FLAG } from "./operator.ts";
 export interface Replacement {
   /** Undefined if the member has neither a store nor a log. */
   readonly own: Inspected | undefined;
+  /** The member has met the promoted replicas of its cluster. */
+  readonly isSuperseded: boolean;
   readonly source: MemberList;
   readonly report: Report;
   /** Why other peers have not answered. */
@@ -19,16 +21,23 @@ export interface Replacement {
   readonly aside: readonly string[];
 }
 
-export function planText(config: Config, { own, source, report, failures, aside }: Replacement): string[] {
+const MERGE_ADVICE =
+  "  To merge its writes into that cluster later, first start it, and run `quorate snapshot save` at its URL.";
+
+export function planText(
+  config: Config,
+  { own, isSuperseded, source, report, failures, aside }: Replacement,
+): string[] {
   const name = source.members.find(({ peerURLs }) => peerURLs.includes(source.url))?.name || "the member";
-  const role = config.join ? "member" : "learner";
+  const addition = `  That cluster does not list ${config.name} at its peer URL yet${config.join ? "" : ", and adds it as a learner"}.`;
   return [
     `${config.name} takes the data of ${name} at ${source.url}, whose cluster has a leader.`,
     `  That cluster: ${hexId(source.clusterId)}, ${timelineText(report)}.`,
     `  This member: ${own === undefined ? "no data" : dataText(own)}.`,
     ...failures.map((failure) => `  Not used: ${failure}.`),
-    ...(source.own === undefined ? [`  The cluster does not list ${config.name}, and adds it as a ${role}.`] : []),
+    ...(source.own === undefined ? [addition] : []),
     ...(own === undefined ? [] : [`  The former data moves to ${aside.join(" and ")}, and is not deleted.`]),
+    ...(isSuperseded ? [MERGE_ADVICE] : []),
   ];
 }
 
@@ -37,7 +46,9 @@ function dataText({ clusterId, history, state, log, damage }: Inspected): string
   const later = log && state ? log.lastIndex - state.appliedIndex : 0;
   return [
     `${cluster}, ${timelineText({ history, ...state })}`,
-    later > 0 ? `, and ${later} later log ${later === 1 ? "entry" : "entries"}` : "",
+    later > 0
+      ? `, and ${later} later log ${later === 1 ? "entry, which may be a write" : "entries, which may be writes"}`
+      : "",
     damage.length > 0 ? ` (${damage.join("; ")})` : "",
   ].join("");
 }
