@@ -75,7 +75,7 @@ test("a recovery leaves out members that do not answer only if their loss is con
   const [a, b, c] = await startThree();
   await loseDisk(b, c);
   const force = (...flags: string[]) => run(quorate, ["force-new-cluster", ...joinFlags, ...flags]);
-  await until("the refusal", async () => (await force()).stderr.includes("add --confirm-lost"));
+  await until("the refusal", async () => (await force()).stderr.endsWith(" --confirm-lost\n"));
   expect(await force("--confirm-lost", "--keep-revision")).toMatchObject({ code: 0 });
   await expectKey(a);
   expect((await cluster.client(a).range({ key: "key" })).header?.revision).toBe(2);

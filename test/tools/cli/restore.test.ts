@@ -332,7 +332,7 @@ describe("the command line", () => {
     const [ofRestore, ofImport] = [await typed(["restore", "--help"]), await typed(["import", "-h"])];
     expect([ofRestore.code, ofImport.code]).toEqual([0, 0]);
     expect(ofRestore.out).toMatch(
-      /^Usage: quorate restore FILE\|URL\|DATA-DIR --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check /,
+      /^Usage: quorate restore \[FILE\|URL\|DATA-DIR\] --data-dir DIR \[flags\]\n[\s\S]*--skip-hash-check /,
     );
     expect(ofImport.out).toMatch(/^Usage: quorate import ETCD-DATA-DIR[\s\S]*--etcd-wal-dir /);
     expect(ofImport.out).not.toContain("--skip-hash-check");

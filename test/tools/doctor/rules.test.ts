@@ -168,7 +168,7 @@ test("a store is called wrong only if a majority of Quorate's members has other 
     const alarms = ids.map((memberId) => ({ type: "CORRUPT", memberId }));
     return diagnose({ all: { alarms, measured } }).problems[0]?.nextStep;
   };
-  expect(step(["b"])).toContain("rebuild its store");
+  expect(step(["b"])).toContain("run `quorate heal`");
   expect(step(["b", "c"])).toMatch(/^Do not delete or replace/);
   expect(step(["b"], { quorate: undefined })).toMatch(/^Do not delete or replace/);
 });

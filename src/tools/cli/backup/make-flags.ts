@@ -3,7 +3,7 @@ import { type Flag, flag } from "../flags.ts";
 
 /** The flags of `etcdutl snapshot restore` that a member has too, with the same defaults. */
 export const newMemberFlags: readonly Flag[] = [
-  flag("data-dir", "the directory to create; it must be missing or empty", "text"),
+  flag("data-dir", "the data directory of the new member", "text"),
   flag("wal-dir", "where this member keeps its log (default: DATA-DIR/member/wal)", "text"),
   flag("name", "name of this member", "text", "default"),
   flag("initial-cluster", "all members of the new cluster: n1=url,n2=url", "text", "default=http://localhost:2380"),
@@ -19,3 +19,4 @@ export const makeFlags: readonly Flag[] = [
 ];
 
 export const NO_SOURCE = "snapshot restore requires exactly one argument";
+export const NO_DATA_DIR = 'required flag(s) "data-dir" not set';

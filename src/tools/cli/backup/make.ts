@@ -20,7 +20,7 @@ import type { SubcommandDeps, Terminal } from "../deps.ts";
 import { badArguments, CommandFailure, onlyArgument } from "../failure.ts";
 import { type Flags, wholeNumber } from "../flags.ts";
 import { askOnce } from "../terminal/ask-once.ts";
-import { newMemberFlags } from "./make-flags.ts";
+import { NO_DATA_DIR, newMemberFlags } from "./make-flags.ts";
 
 interface CommandLine {
   /** The path of the data to create the member from. */
@@ -150,7 +150,7 @@ function argumentsOf({ args, flags, deps }: Invocation, noSource: string): Comma
   const isDrill = given.has("drill") && flags.bool("drill");
   const ofFile = new Map(isDrill ? valuesOfDrill(inFile, given) : inFile && valuesOf(inFile));
   const value = (name: string): string => given.get(name) ?? ofFile.get(name) ?? flags.text(name);
-  if (value("data-dir") === "") throw new Error('required flag(s) "data-dir" not set');
+  if (value("data-dir") === "") throw new Error(NO_DATA_DIR);
   const source = onlyArgument(args, noSource);
   const bumpRevision = bumpRevisionOf(flags.text("bump-revision"), flags.bool("mark-compacted"));
   const own = configOf(Object.fromEntries(newMemberFlags.map(({ name }) => [name, value(name)])), imageEnvironment());

@@ -15,7 +15,7 @@ import type { RunWithStores } from "../command.ts";
 import { refuseRunningMember } from "../data/stopped-member.ts";
 import { badArguments } from "../failure.ts";
 import { askUnlessGiven, FINISHED, printResult } from "./make.ts";
-import { NO_SOURCE } from "./make-flags.ts";
+import { NO_DATA_DIR, NO_SOURCE } from "./make-flags.ts";
 import { rootHashOf } from "./restore-directory.ts";
 
 export const restoreWithSettings: RunWithStores = async ({ args, flags, deps }) => {
@@ -23,7 +23,10 @@ export const restoreWithSettings: RunWithStores = async ({ args, flags, deps }) 
   if (config === undefined) return Number(process.exitCode ?? 0);
   const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
   // A script whose variable for the source is empty must not restore anything else.
-  if (!hasOtherSources(config) && (await disk.list(config.dataDir)).length === 0) throw badArguments(NO_SOURCE);
+  if (!hasOtherSources(config) && (await disk.list(config.dataDir)).length === 0)
+    throw args.some((word) => /^--?(data-dir|config-file)/.test(word))
+      ? badArguments(NO_SOURCE)
+      : new Error(NO_DATA_DIR);
   if (config.isDrill) throw new Error(`${config.dataDir} has the data of a drill: restore a copy into a new directory`);
   const refuseRunning = () => refuseRunningMember(config, sourceDisk);
   await refuseRunning();

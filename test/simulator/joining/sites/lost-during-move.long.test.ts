@@ -50,7 +50,7 @@ async function recoverAt(stage: Stage, left: readonly Pod[]): Promise<boolean> {
   if (stopped.length > 0) output = await force();
   expect(output).toContain("The revision is now");
   const added = /add (\S+) to its --standby/.exec(output)?.[1];
-  for (const pod of [...stopped, ...namedBy(/To let (.*) join, restart each with an empty data directory/)]) {
+  for (const pod of [...stopped, ...namedBy(/To let (.*) join, stop each/)]) {
     if (added) pod.flags = { standby: added };
     fleet.loseDisk(pod);
     fleet.switchOn(pod);
