@@ -47,7 +47,13 @@ test("with etcd's flags, a member of the former timeline becomes a learner of th
 
   await cluster.start([member]);
   await until("the promotion", () => client.unary(rpcs.ClusterMemberPromote, { ID }).then(Boolean, () => false));
-  await cluster.client(member).login("root", "secret");
+  const login = () => cluster.client(member).login("root", "secret");
+  await until("it serves as a voter", () =>
+    login().then(
+      () => true,
+      () => false,
+    ),
+  );
   expect(await cluster.client(member).text("key")).toBe("shared");
 });
 
