@@ -7,8 +7,8 @@ import { firstLocked, type LockedFile } from "./kernel-locks.ts";
 
 export interface DiskUsage {
   /**
-   * Returns the first of these files that a process has locked, as a running etcd does with its files. Only Linux lists
-   * such locks. The process is unknown if it is in another container.
+   * Returns the first of these files that a process has locked, as a running etcd does with its files. Only Linux tells
+   * of such locks. The process is unknown if it is in another container.
    */
   lockedAmong(paths: readonly string[]): Promise<LockedFile | undefined>;
   /** Returns how many bytes this process can still write in the directory. */

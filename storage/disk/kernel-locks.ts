@@ -1,97 +1,111 @@
 /**
- * Finds files that another process has locked, in the lists of Linux.
+ * Finds files that a process has locked, on Linux.
  *
- * /proc/locks names a file by the device of its file system and its inode. `stat` usually reports the same device. On btrfs
- * it reports one for each subvolume, and on overlayfs one for each layer. There, several files can have the same name in
- * /proc/locks, such as a file and its copy in a snapshot. The open files of the processes then show which one is locked.
+ * /proc/locks names the process, but it omits the locks of other containers. On btrfs and overlayfs it also has another device than
+ * `stat`, and cannot tell a file from its copy in a snapshot. So the kernel is asked about each file that the list does not settle.
  */
-import { readdir, readFile, realpath, stat } from "node:fs/promises";
+import { open, readFile, stat } from "node:fs/promises";
+import { constants } from "node:os";
 import { ignoring } from "../is-error.ts";
+import { nativeModule } from "../native-module.ts";
 
 export interface LockedFile {
   readonly path: string;
+  /** Undefined if the process is in another container, or if the lock belongs to an open file description. */
   readonly pid: number | undefined;
 }
 
-interface Lock {
-  /** "MAJOR:MINOR:INODE". */
-  readonly file: string;
-  /** Undefined for the lock of an open file description, which belongs to no process. */
+interface ListedLock {
+  readonly major: bigint;
+  readonly minor: bigint;
+  readonly inode: bigint;
   readonly pid: number | undefined;
 }
 
-/** Returns the first of these files that has a write lock. Returns undefined if the system does not list its locks. */
-export async function firstLocked(paths: readonly string[], proc = "/proc"): Promise<LockedFile | undefined> {
-  const locks = locksIn(await textOf(`${proc}/locks`));
-  const locksOf = (name: string): Lock[] => locks.filter(({ file }) => file === name);
+/** Whether the open file has a write lock. Undefined if its file system does not tell. */
+type Probe = (descriptor: number) => boolean | undefined;
+
+/** Returns the first of these files that has a write lock. Returns undefined on other systems than Linux. */
+export async function firstLocked(
+  paths: readonly string[],
+  { proc = "/proc", probe = loadProbe() }: { readonly proc?: string; readonly probe?: Probe | undefined } = {},
+): Promise<LockedFile | undefined> {
+  const locks = locksIn((await ignoring(NOT_READABLE, readFile(`${proc}/locks`, "utf8"))) ?? "");
   for (const path of paths) {
-    const { dev, ino } = await stat(path, { bigint: true });
-    const [exact] = locksOf(`${deviceOfStat(dev)}:${ino}`);
+    const stats = await stat(path, { bigint: true });
+    // To open a named pipe would disturb its writer.
+    if (!stats.isFile()) continue;
+    const { major, minor } = deviceOf(stats.dev);
+    const sameInode = locks.filter(({ inode }) => inode === stats.ino);
+    const exact = sameInode.find((lock) => lock.major === major && lock.minor === minor);
     if (exact !== undefined) return { path, pid: exact.pid };
 
-    const name = `${await deviceOfMount(path, proc)}:${ino}`;
-    const possible = locksOf(name);
-    if (possible.length === 0) continue;
-    const holders = await holdersOf(name, proc);
-    const pid = holders.get(`${dev}:${ino}`);
-    if (pid !== undefined) return { path, pid };
-    // A process that is not visible may have locked this file.
-    const visible = new Set(holders.values());
-    const hidden = possible.find((lock) => lock.pid === undefined || !visible.has(lock.pid));
-    if (holders.size < possible.length) return { path, pid: hidden?.pid };
+    // The devices of btrfs and overlayfs have the major number 0.
+    const possible = sameInode.filter((lock) => lock.major === 0n);
+    // This process must not open a file that it has locked: closing any descriptor of the file would release the lock.
+    if (possible.some(({ pid }) => pid === process.pid)) return { path, pid: process.pid };
+    const isLocked = probe && (await ask(probe, path));
+    // Without an answer, a copy in a snapshot counts as locked too.
+    if (isLocked ?? possible.length > 0) return { path, pid: possible[0]?.pid };
   }
   return undefined;
+}
+
+async function ask(probe: Probe, path: string): Promise<boolean | undefined> {
+  const file = await ignoring(NOT_READABLE, open(path, "r"));
+  try {
+    return file && probe(file.fd);
+  } finally {
+    await file?.close();
+  }
+}
+
+const F_GETLK = 5;
+const F_UNLCK = 2;
+const LOCK_SH = 1;
+const LOCK_NB = 4;
+
+/** Returns undefined without the optional package for this system. */
+function loadProbe(): Probe | undefined {
+  if (process.platform !== "linux") return undefined;
+  let koffi: typeof import("koffi");
+  try {
+    koffi = nativeModule(`@koromix/koffi-linux-${process.arch}`);
+  } catch {
+    return undefined;
+  }
+  const libc = koffi.load(null);
+  const fcntl = libc.func("int fcntl(int descriptor, int command, ...)");
+  const flock = libc.func("int flock(int descriptor, int operation)");
+  return (descriptor) => {
+    // LevelDB and etcd's log use the locks of fcntl. On every processor, a `struct flock` of zeros asks for a read lock on the whole
+    // file, and its first field gets the answer.
+    const request = new Int16Array(32);
+    if (fcntl(descriptor, F_GETLK, "void *", request) !== 0) return undefined;
+    if (request[0] !== F_UNLCK) return true;
+    // etcd's database uses flock, which has no query. The shared lock ends when the file is closed, and a starting etcd waits for that.
+    if (flock(descriptor, LOCK_SH | LOCK_NB) === 0) return false;
+    return koffi.errno() === constants.errno.EWOULDBLOCK ? true : undefined;
+  };
 }
 
 /**
  * Reads lines such as "3: FLOCK  ADVISORY  WRITE 28510 fe:00:10052229 0 EOF". Lines of waiting processes have "->" before the
  * kind, and do not match.
  */
-function locksIn(text: string): Lock[] {
-  const lines = text.matchAll(/\d+: (?:FLOCK|OFDLCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+:[0-9a-f]+:\d+)\s/g);
-  return Array.from(lines, ([, pid, file = ""]) => ({ file, pid: Number(pid) > 0 ? Number(pid) : undefined }));
+function locksIn(text: string): ListedLock[] {
+  const lines = text.matchAll(/\d+: (?:FLOCK|OFDLCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+):([0-9a-f]+):(\d+)\s/g);
+  return Array.from(lines, ([, pid, major, minor, inode = ""]) => ({
+    major: BigInt(`0x${major}`),
+    minor: BigInt(`0x${minor}`),
+    inode: BigInt(inode),
+    pid: Number(pid) > 0 ? Number(pid) : undefined,
+  }));
 }
 
-/** Returns the visible processes that have locked a file of this name, by the "DEVICE:INODE" that `stat` reports. */
-async function holdersOf(name: string, proc: string): Promise<ReadonlyMap<string, number>> {
-  const holders = new Map<string, number>();
-  for (const pid of (await readdir(proc)).filter((entry) => /^\d+$/.test(entry))) {
-    for (const fd of (await ignoring(NOT_VISIBLE, readdir(`${proc}/${pid}/fdinfo`))) ?? []) {
-      if (!locksIn(await textOf(`${proc}/${pid}/fdinfo/${fd}`)).some(({ file }) => file === name)) continue;
-      const found = await ignoring(NOT_VISIBLE, stat(`${proc}/${pid}/fd/${fd}`, { bigint: true }));
-      if (found !== undefined) holders.set(`${found.dev}:${found.ino}`, Number(pid));
-    }
-  }
-  return holders;
+function deviceOf(dev: bigint): Pick<ListedLock, "major" | "minor"> {
+  return { major: ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn), minor: (dev & 0xffn) | ((dev >> 12n) & ~0xffn) };
 }
 
-/** Returns the device of the innermost mount that contains the file. */
-async function deviceOfMount(path: string, proc: string): Promise<string> {
-  const real = `${await realpath(path)}/`;
-  let found = { point: "", device: "" };
-  // An example: "36 32 0:47 /data /var/lib/my\040etcd rw,relatime - btrfs /dev/sda1 rw".
-  const mounts = (await textOf(`${proc}/self/mountinfo`)).matchAll(/^\d+ \d+ (\d+):(\d+) \S+ ([^ ]+) /gm);
-  for (const [, major = "", minor = "", escaped = ""] of mounts) {
-    const plain = escaped.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)));
-    const point = plain === "/" ? plain : `${plain}/`;
-    if (!real.startsWith(point) || point.length < found.point.length) continue;
-    found = { point, device: device(BigInt(major), BigInt(minor)) };
-  }
-  return found.device;
-}
-
-function deviceOfStat(dev: bigint): string {
-  return device(((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn), (dev & 0xffn) | ((dev >> 12n) & ~0xffn));
-}
-
-/** Formats a device like /proc/locks. */
-function device(major: bigint, minor: bigint): string {
-  return [major, minor].map((number) => number.toString(16).padStart(2, "0")).join(":");
-}
-
-async function textOf(path: string): Promise<string> {
-  return (await ignoring(NOT_VISIBLE, readFile(path, "utf8"))) ?? "";
-}
-
-/** The system is not Linux, the process has ended, or it belongs to another user. */
-const NOT_VISIBLE = ["ENOENT", "ESRCH", "EACCES", "EPERM"];
+/** The system is not Linux, or the file belongs to another user. */
+const NOT_READABLE = ["ENOENT", "EACCES", "EPERM"];

@@ -1,78 +1,81 @@
-import { mkdir, mkdtemp, realpath, rm, stat, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { firstLocked } from "../../storage/disk/kernel-locks.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
+import { directoryForTest } from "../support/fixtures.ts";
 
-let directory: string;
+let [directory, path, proc] = ["", "", ""];
 
 beforeEach(async () => {
-  directory = await realpath(await mkdtemp(join(tmpdir(), "quorate-locks-")));
-});
-afterEach(() => rm(directory, { recursive: true, force: true }));
-
-test.skipIf(process.platform !== "linux")("a lock of the kernel is found while it is held", async () => {
-  const [other, path] = [join(directory, "state", "CURRENT"), join(directory, "state", "table", "LOCK")];
-  const backend = await openLevelBackend(join(directory, "state"));
-  expect(await firstLocked([other, path])).toEqual({ path, pid: process.pid });
-  await backend.close();
-  expect(await firstLocked([other, path])).toBeUndefined();
+  directory = directoryForTest();
+  [path, proc] = [join(directory, "db"), join(directory, "proc")];
+  await writeFile(path, "");
+  await mkdir(proc);
 });
 
-test("no file is locked on a system without /proc", async () => {
-  expect(await firstLocked([directory], join(directory, "proc"))).toBeUndefined();
+/** Each call takes a write lock on the descriptor `fd`. A `struct flock` begins with its type, and F_WRLCK is 1. */
+const KINDS = {
+  POSIX: 'libc.func("int fcntl(int, int, ...)")(fd, 6, "void *", Int16Array.of(1, ...Array(31).fill(0)))',
+  OFDLCK: 'libc.func("int fcntl(int, int, ...)")(fd, 37, "void *", Int16Array.of(1, ...Array(31).fill(0)))',
+  FLOCK: 'libc.func("int flock(int, int)")(fd, 2)',
+};
+
+async function lockInChild(call: string) {
+  const script = `const libc = require("koffi").load(null), fd = fs.openSync(process.argv[1], "r+");
+    console.log(String(${call})); process.stdin.resume();`;
+  const child = spawn(process.execPath, ["-e", script, path], { stdio: ["pipe", "pipe", "inherit"] });
+  onTestFinished(() => void child.kill());
+  expect(String(await once(child.stdout, "data"))).toBe("0\n");
+  return child;
+}
+
+/** Writes the list as it is on btrfs, which only root can mount: it has the file's inode, but another device than `stat`. */
+async function listAsOnBtrfs(pid: number, file = path): Promise<void> {
+  const { ino } = await stat(file, { bigint: true });
+  await writeFile(join(proc, "locks"), `1: FLOCK  ADVISORY  WRITE ${pid} 00:fab:${ino} 0 EOF\n`);
+}
+
+describe.skipIf(process.platform !== "linux")("on Linux", () => {
+  test.each(Object.entries(KINDS))("a lock of the kind %s is found while it is held", async (kind, call) => {
+    const child = await lockInChild(call);
+    expect(await firstLocked([path])).toEqual({ path, pid: kind === "OFDLCK" ? undefined : child.pid });
+    // In another container, the list is empty.
+    expect(await firstLocked([path], { proc })).toEqual({ path, pid: undefined });
+    await listAsOnBtrfs(17);
+    expect(await firstLocked([path], { proc })).toEqual({ path, pid: 17 });
+    child.stdin.end();
+    await once(child, "exit");
+    expect(await firstLocked([path])).toBeUndefined();
+  });
+
+  test("a lock of this process is found, and is not released by that", async () => {
+    const [other, lock] = [join(directory, "state", "CURRENT"), join(directory, "state", "table", "LOCK")];
+    const backend = await openLevelBackend(join(directory, "state"));
+    await listAsOnBtrfs(process.pid, lock);
+    for (const options of [{}, { proc }, {}]) {
+      expect(await firstLocked([other, lock], options)).toEqual({ path: lock, pid: process.pid });
+    }
+    await backend.close();
+    expect(await firstLocked([other, lock])).toBeUndefined();
+  });
+
+  test("the copy in a snapshot, which has the same inode, is not locked", async () => {
+    await listAsOnBtrfs(17);
+    expect(await firstLocked([path], { proc })).toBeUndefined();
+  });
+
+  test("a named pipe is not opened", async () => {
+    execFileSync("mkfifo", [join(directory, "pipe")]);
+    expect(await firstLocked([join(directory, "pipe")])).toBeUndefined();
+  });
 });
 
-// Only root can mount btrfs. So these tests write the lists of the kernel, in the form that they have there.
-describe.each([
-  ["FLOCK", 17],
-  ["OFDLCK", -1],
-])("on btrfs, where stat reports another device, a lock of the kind %s", (kind, listedPid) => {
-  let proc: string;
-  let path: string;
-
-  beforeEach(async () => {
-    [proc, path] = [join(directory, "proc"), join(directory, "my data", "db")];
-    await mkdir(join(directory, "my data"));
-    await mkdir(join(proc, "self"), { recursive: true });
-    await writeFile(path, "");
-    const mounts = [
-      `40 32 0:4011 /@data ${directory}/my\\040data rw,relatime - btrfs /dev/sdb rw`,
-      `41 32 0:4012 / ${directory}/my rw,relatime - btrfs /dev/sdc rw`,
-      "32 2 0:4010 / / rw,relatime - btrfs /dev/sda rw",
-    ];
-    await writeFile(join(proc, "self", "mountinfo"), `${mounts.join("\n")}\n`);
-  });
-
-  /** Lists a lock with the inode of `path`. Process 17 holds it on `opened`; without that, the process is not visible. */
-  async function lock(device: string, opened?: string): Promise<void> {
-    const line = `1: ${kind}  ADVISORY  WRITE ${listedPid} ${device}:${(await stat(path, { bigint: true })).ino} 0 EOF\n`;
-    await writeFile(join(proc, "locks"), line);
-    if (opened === undefined) return;
-    for (const folder of ["fd", "fdinfo"]) await mkdir(join(proc, "17", folder), { recursive: true });
-    await writeFile(join(proc, "17", "fdinfo", "8"), `pos:\t0\nflags:\t02100002\nlock:\t${line}`);
-    await symlink(opened, join(proc, "17", "fd", "8"));
-  }
-
-  test("is found, with its process", async () => {
-    await lock("00:fab", path);
-    expect(await firstLocked([path], proc)).toEqual({ path, pid: 17 });
-  });
-
-  test("counts if its process is not visible", async () => {
-    await lock("00:fab");
-    expect(await firstLocked([path], proc)).toEqual({ path, pid: listedPid > 0 ? listedPid : undefined });
-  });
-
-  test("does not count for the copy in a snapshot, which has the same inode", async () => {
-    await writeFile(join(directory, "original"), "");
-    await lock("00:fab", join(directory, "original"));
-    expect(await firstLocked([path], proc)).toBeUndefined();
-  });
-
-  test("does not count for another file system", async () => {
-    await lock("00:fac");
-    expect(await firstLocked([path], proc)).toBeUndefined();
-  });
+test("the list decides if the kernel gives no answer", async () => {
+  const options = { proc, probe: () => undefined };
+  expect(await firstLocked([path], options)).toBeUndefined();
+  await listAsOnBtrfs(17);
+  expect(await firstLocked([path], options)).toEqual({ path, pid: 17 });
 });
