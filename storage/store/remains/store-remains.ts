@@ -2,40 +2,30 @@
 import { must } from "../../../raft/assert.ts";
 import type { RowSource, Rows } from "../../backend.ts";
 import type { Disk } from "../../disk/disk.ts";
-import { revisionKey, tombstoneKey } from "../../schema.ts";
+import { mainOf, revisionKey, tombstoneKey } from "../../schema.ts";
 import { readDirectory, valuesOf } from "../block.ts";
-import { chained } from "../block-index.ts";
 import { TABLE } from "../level-backend.ts";
 import { RowSet } from "../row-index.ts";
 import { bytesOfRecord, RECORD_BYTES } from "../segment.ts";
 import { RECORDS } from "../segment-set.ts";
 import { type KnownBlock, piecesOf } from "./blocks.ts";
-import type { Holes } from "./holes.ts";
+import { Holes } from "./holes.ts";
+import { continues, hasRows, numberOf, type OnRead, type SegmentRemains, surveySegment } from "./segment-remains.ts";
 import { earlierTable, type TableRemains, tableRemains } from "./table-remains.ts";
 
-/** A rewrite never has this name. */
-const FIRST_NAME = "000001.seg";
 const SLICE_BYTES = 256 << 10;
-const NO_ROW = { main: Number.POSITIVE_INFINITY, change: 0 };
-
-interface SegmentRemains {
-  readonly name: string;
-  /** Undefined unless a whole table lists the segment. */
-  readonly record: Buffer | undefined;
-  /** Of all known blocks, also those after the committed length. Without any, they are NO_ROW and 0. */
-  readonly first: { readonly main: number; readonly change: number };
-  readonly lastRevision: number;
-  /** The last revision within the committed length, or 0. */
-  readonly committedRevision: number;
-  /** The first damage within the committed length, or anywhere if there is no record. */
-  readonly damage: string | undefined;
-  /** The offset of the first damage that includes rows which were not deleted. */
-  readonly lostAt: number | undefined;
-}
 
 type Row = readonly [key: string, value: Uint8Array];
-/** Called with the number of bytes since the last call. It may throw. */
-type OnRead = (bytes: number) => void;
+
+/** How far the segments go on from their start without a missing row. */
+export interface Unbroken {
+  /** The revision of the last such row, or 0. Further rows of this revision may be missing. */
+  readonly lastRevision: number;
+  /** The revision before that, or 0. */
+  readonly wholeRevision: number;
+  /** False if some file has readable rows of later revisions. */
+  readonly isAll: boolean;
+}
 
 export class StoreRemains {
   readonly table: TableRemains;
@@ -69,13 +59,16 @@ export class StoreRemains {
     );
   }
 
-  /** The store as it was before the flush that wrote the first lost row, as far as its table can go back. */
+  /** The store after the last flush of which no row is lost, as far as its table can go back. */
   async beforeLoss(onRead: OnRead): Promise<StoreRemains> {
-    const lostAt = new Map(this.#listed.map(({ name, lostAt }) => [RECORDS + name, lostAt]));
-    const table = await earlierTable(this.#disk, `${this.#directory}/${TABLE}`, (key, record) => {
-      const offset = lostAt.get(key);
-      return offset !== undefined && bytesOfRecord(record) > offset;
-    });
+    const usableBytes = ({ record, lostAt, intact }: SegmentRemains): number =>
+      record === undefined ? intact.bytes : (lostAt ?? Number.POSITIVE_INFINITY);
+    const usable = new Map(this.#segments.map((segment) => [RECORDS + segment.name, usableBytes(segment)]));
+    const table = await earlierTable(
+      this.#disk,
+      `${this.#directory}/${TABLE}`,
+      (key, record) => key.startsWith(RECORDS) && bytesOfRecord(record) > (usable.get(key) ?? 0),
+    );
     return await StoreRemains.#withTable(this.#disk, this.#directory, table, this.#listed, onRead);
   }
 
@@ -111,6 +104,61 @@ export class StoreRemains {
 
   get hasLostRows(): boolean {
     return this.#listed.some(({ lostAt }) => lostAt !== undefined);
+  }
+
+  /** Whether a segment has wrong bytes. In a copy of a running member, segments only end too early or are missing. */
+  get isCorrupt(): boolean {
+    return this.#segments.some(({ isCorrupt }) => isCorrupt);
+  }
+
+  /** Whether a listed segment is missing, and may have had earlier rows than the others. */
+  mayLackEarlyRows(hasCompacted: boolean): boolean {
+    const highest = Math.max(0, ...this.#segments.filter(hasRows).map(numberOf));
+    // After a compaction, a rewrite puts early rows into a file with a new number.
+    return this.#listed.some((segment) => !hasRows(segment) && (hasCompacted || numberOf(segment) < highest));
+  }
+
+  /** With `usesTable`, the listed segments count even if they are rewrites, because the table says which of their rows are deleted. */
+  unbroken(usesTable: boolean): Unbroken {
+    let [lastRevision, wholeRevision] = [0, 0];
+    for (const { intact } of this.#unbrokenSegments(usesTable)) {
+      if (intact.last.main <= lastRevision) continue;
+      [lastRevision, wholeRevision] = [intact.last.main, intact.previousRevision || lastRevision];
+    }
+    const isAll = this.#segments.every(({ intact }) => intact.last.main <= lastRevision);
+    return { lastRevision, wholeRevision, isAll };
+  }
+
+  #unbrokenSegments(usesTable: boolean): SegmentRemains[] {
+    const listed = usesTable && !this.isTableOutdated ? this.#listed.filter(hasRows) : [];
+    const short = listed.findIndex(({ damage }) => damage !== undefined);
+    if (short >= 0) return listed.slice(0, short + 1);
+    const found = [...listed];
+    // A rewrite may lack rows. It repeats earlier rows, or its originals leave a gap in the numbers. The first file is never one.
+    for (let number = Math.max(0, ...listed.map(numberOf)) + 1; ; number++) {
+      const [last, next] = [found.at(-1), this.#segments.find((segment) => numberOf(segment) === number)];
+      if (next === undefined || (last !== undefined && !continues(next, last))) return found;
+      found.push(next);
+    }
+  }
+
+  /** Yields the rows above a revision, up to `wholeRevision` of `unbroken`. */
+  wholeRowsAfter(revision: number, usesTable: boolean): AsyncIterable<Rows> {
+    return inSlices(this.#wholeBlocksAfter(revision, usesTable));
+  }
+
+  async *#wholeBlocksAfter(revision: number, usesTable: boolean): AsyncGenerator<Row[], void, undefined> {
+    const { wholeRevision } = this.unbroken(usesTable);
+    const copier = new RowCopier(new Holes(), revision);
+    for (const { name, record, intact } of this.#unbrokenSegments(usesTable)) {
+      if (intact.last.main <= revision) continue;
+      const dropped = new RowSet(usesTable && !this.isTableOutdated ? record?.subarray(RECORD_BYTES) : undefined);
+      let row = 0;
+      for await (const piece of piecesOf(this.#disk, `${this.#directory}/${name}`)) {
+        if (piece.kind === "gap" || piece.offset >= intact.bytes) break;
+        yield copier.rowsOf(piece, () => dropped.has(row++)).filter(([key]) => mainOf(key) <= wholeRevision);
+      }
+    }
   }
 
   /** The highest revision that any file shows, or 0. */
@@ -172,10 +220,12 @@ export class StoreRemains {
 
   async *#blocksAfter(revision: number, continuesTable: boolean, holes: Holes): AsyncGenerator<Row[], void, undefined> {
     const copier = new RowCopier(holes, revision);
-    for (const { name, record, first, lastRevision } of this.#segments) {
+    const unbroken = this.#unbrokenSegments(continuesTable);
+    for (const segment of this.#segments) {
+      const { name, record, first, lastRevision } = segment;
       if (lastRevision <= revision) continue;
       // A rewrite drops the tombstone of a deleted key together with the puts in the same file. Earlier files may still have a put.
-      const mayBeRewritten = name !== FIRST_NAME && !(continuesTable && record !== undefined);
+      const mayBeRewritten = !unbroken.includes(segment) && !(continuesTable && record !== undefined);
       if (mayBeRewritten) holes.noteCompactedBelow(Math.max(revision + 1, first.main));
       for await (const piece of piecesOf(this.#disk, `${this.#directory}/${name}`)) {
         if (piece.kind === "gap") holes.noteGap();
@@ -183,53 +233,6 @@ export class StoreRemains {
       }
     }
   }
-}
-
-const hasRows = ({ lastRevision }: SegmentRemains): boolean => lastRevision > 0;
-
-async function surveySegment(
-  disk: Disk,
-  directory: string,
-  name: string,
-  record: Buffer | undefined,
-  onRead: OnRead,
-): Promise<SegmentRemains> {
-  const path = `${directory}/${name}`;
-  const bytes = record === undefined ? Number.POSITIVE_INFINITY : bytesOfRecord(record);
-  const dropped = new RowSet(record?.subarray(RECORD_BYTES));
-  let first: SegmentRemains["first"] | undefined;
-  let [lastRevision, committedRevision, row, end, checksum] = [0, 0, 0, 0, 0];
-  let damagedAt: number | undefined;
-  let lostAt: number | undefined;
-  for await (const piece of piecesOf(disk, path)) {
-    onRead(piece.end - piece.offset);
-    end = piece.end;
-    const isCommitted = piece.offset < bytes;
-    const isDamaged = isCommitted && (piece.kind === "gap" || piece.bytes === undefined);
-    if (isDamaged) damagedAt ??= piece.offset;
-    if (piece.kind === "gap") {
-      if (isDamaged) lostAt ??= piece.offset;
-      continue;
-    }
-    if (isCommitted) checksum = chained(checksum, piece.checksum);
-    readDirectory(piece.directory, (main, change) => {
-      first ??= { main, change };
-      lastRevision = Math.max(lastRevision, main);
-      if (isDamaged && !dropped.has(row)) lostAt ??= piece.offset;
-      row++;
-    });
-    if (isCommitted) committedRevision = lastRevision;
-  }
-  if (record !== undefined && end < bytes) {
-    damagedAt ??= end;
-    lostAt ??= end;
-  }
-  if (record !== undefined && damagedAt === undefined && checksum !== record.readUInt32LE(4)) {
-    const damage = `${path}: not the file that this store has written`;
-    return { name, record, first: NO_ROW, lastRevision: 0, committedRevision: 0, damage, lostAt: 0 };
-  }
-  const damage = damagedAt === undefined ? undefined : `${path}: damaged or missing at offset ${damagedAt}`;
-  return { name, record, first: first ?? NO_ROW, lastRevision, committedRevision, damage, lostAt };
 }
 
 /** Turns blocks into rows, and reports to `holes` what it cannot copy. Skips rows that do not ascend, because files may overlap. */

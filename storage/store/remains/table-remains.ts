@@ -5,7 +5,7 @@ import type { Disk } from "../../disk/disk.ts";
 import { isUnreadable } from "../../disk/unreadable.ts";
 import { messageOf } from "../../is-error.ts";
 import type { LevelFiles } from "../../leveldb/manifest.ts";
-import { damageOfTable, type RowVersion } from "../../leveldb/tables.ts";
+import { damageOfTable, type RowVersion, rowsOfTable } from "../../leveldb/tables.ts";
 import { newestRows, versionsInLog } from "../../leveldb/versions.ts";
 import { DamageError } from "../errors.ts";
 import { readLevelTable } from "../level-table.ts";
@@ -36,22 +36,28 @@ export async function tableRemains(disk: Disk, path: string): Promise<TableRemai
 }
 
 /**
- * Returns the table as it was before the first flush that has written a row for which `isTooLate` is true. LevelDB keeps the
- * recent flushes in its log. If that flush is older, the result is the table before all of those.
+ * Returns the table after the last flush at which `isTooLate` was true for none of its rows. LevelDB keeps the earlier versions of
+ * rows until it merges its files. The result is not whole if it has merged that flush with later ones.
  */
 export async function earlierTable(
   disk: Disk,
   path: string,
   isTooLate: (key: string, value: Buffer) => boolean,
 ): Promise<TableRemains> {
-  const files = await readableFiles(disk, path);
-  const rows = await rowsIn(path, { ...files, logs: [] });
+  const { tables, logs } = await readableFiles(disk, path);
   const versions: RowVersion[][] = [];
-  for (const name of files.logs) versions.push(versionsInLog(await readFile(join(path, name))));
+  for (const { name } of tables) versions.push([...rowsOfTable(await readFile(join(path, name)))]);
+  for (const name of logs) versions.push(versionsInLog(await readFile(join(path, name))));
   const changes = versions.flat().sort((a, b) => a.sequence - b.sequence);
-  const late = changes.findIndex(({ key, value }) => value !== undefined && isTooLate(key, value));
-  // The seal is the last row of each flush.
-  const end = changes.findLastIndex(({ key }, at) => key === SEAL && at < late) + 1;
+  const late = new Set<string>();
+  let end = 0;
+  for (const [at, { key, value }] of changes.entries()) {
+    if (value !== undefined && isTooLate(key, value)) late.add(key);
+    else late.delete(key);
+    // The seal is the last row of each flush.
+    if (key === SEAL && late.size === 0) end = at + 1;
+  }
+  const rows = new Map<string, string>();
   for (const { key, value } of changes.slice(0, end)) {
     if (value === undefined) rows.delete(key);
     else rows.set(key, value.toString("latin1"));

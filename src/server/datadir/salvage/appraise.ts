@@ -8,7 +8,8 @@ import type { StoreRemains } from "../../../../storage/store/remains/store-remai
 import { type MemberRecord, parseMemberJson } from "../../../../storage/stored-json.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import type { DataDirs } from "../files/state-files.ts";
-import { compactRevisionOf, isRaisedBetween, pointOf, type Remains, readRemains } from "./remains.ts";
+import { isRaisedBetween, pointOf, revisionOf } from "./base.ts";
+import { type Remains, readRemains } from "./remains.ts";
 
 const SLICE_ROWS = 1_000;
 
@@ -21,7 +22,7 @@ export interface Appraisal {
    */
   readonly term: number;
   readonly index: number;
-  /** The log entries that a restore applies on top of `revision`. With damaged data, they may be fewer. */
+  /** The log entries that a restore applies on top of `revision`. With a damaged store, this is an upper bound. */
   readonly unapplied: number;
   /**
    * Empty if the state is whole. A lost end of the log alone is no lack. Only the restore finds out whether later writes have replaced
@@ -65,36 +66,38 @@ export async function appraise(place: DataDirs, { disk, signal }: AppraisalDeps)
 }
 
 function extentOf(remains: Remains, stored: Stored): Appraisal {
-  const { log, store, base } = remains;
+  const { log, store, base, wholeRevision } = remains;
   const start = base === "store" ? stored : NOTHING;
-  const hasLostRows = base === "store" && store?.hasLostRows === true;
   const mayReplay = remains.continuesWithLog && !isRaisedBetween(start.revision, remains.lastKnownRevision);
   const reach = mayReplay ? log.unmixedReachFrom(start.index) : start.index;
-  // The restore passes through the stored state, even if it begins with an empty one.
-  const recorded = reach >= stored.index ? stored : start;
-  const revision = Math.max(recorded.revision, store?.lastRevision ?? 0);
-  const laterRevisions = isRaisedBetween(recorded.revision, revision) ? 0 : revision - recorded.revision;
-  const storedIndex = recorded.index + laterRevisions;
+  // The log leads through the stored state, even if the restore begins with an empty one.
+  const passed = reach >= stored.index ? stored : start;
+  const revision = Math.max(passed.revision, wholeRevision ?? store?.lastRevision ?? 0);
+  const laterRevisions = isRaisedBetween(start.revision, revision) ? 0 : revision - start.revision;
+  const storedIndex = start.index + laterRevisions;
+
+  const hasLostRows = base === "store" && store?.hasLostRows === true;
+  const isLogShort = !mayReplay || storedIndex > reach || reach < log.lastKnown || log.isEndDamaged;
+  const isBeyondLog = revision > passed.revision && isLogShort;
+  const areLaterRowsWhole = wholeRevision !== undefined || store?.unbroken(base === "store").lastRevision === revision;
   // The first entry that depends on a lost row ends the replay.
   const sureReach = hasLostRows ? start.index : reach;
-  const lacks: string[] = [];
-  const isBeyondLog = storedIndex > reach || (!mayReplay && revision > recorded.revision);
-  if (hasLostRows || (isBeyondLog && base !== "store")) lacks.push("the values of some keys");
-  if (isBeyondLog) lacks.push("the latest changes of leases, users and roles");
   return {
     revision,
-    term: Math.max(recorded.term, log.termAt(sureReach) ?? 0),
+    term: Math.max(passed.term, log.termAt(sureReach) ?? 0),
     index: Math.max(storedIndex, sureReach),
-    unapplied: Math.max(0, log.reachFrom(start.index) - storedIndex) * Number(mayReplay),
-    lacks,
+    unapplied: mayReplay ? Math.max(0, log.reachFrom(start.index) - storedIndex) : 0,
+    lacks: [
+      ...(hasLostRows || (isBeyondLog && !areLaterRowsWhole) ? ["the values of some keys"] : []),
+      ...(isBeyondLog || base === "users" ? ["the latest changes of leases, users and roles"] : []),
+    ],
   };
 }
 
 async function storedIn(store: StoreRemains): Promise<Stored> {
   const rows = await store.table.whole?.range("members/", "", undefined, Number.POSITIVE_INFINITY);
   if (rows === undefined || rows.length === 0) return NOTHING;
-  const revision = Math.max(1, store.committedRevision, compactRevisionOf(store));
-  return { ...pointOf(store), revision, members: rows.map(memberIn) };
+  return { ...pointOf(store), revision: revisionOf(store), members: rows.map(memberIn) };
 }
 
 async function storedInOlder(backend: Backend): Promise<Stored> {

@@ -38,7 +38,7 @@ export interface Mended {
 /** Writes the file `listPath` if there are lost or doubtful keys. */
 export async function mendKeys(
   backend: Backend,
-  { store }: Remains,
+  { latest }: Remains,
   salvaged: Salvaged,
   listPath: string,
   { disk, progress, signal }: SalvageDeps & { readonly disk: Disk },
@@ -69,7 +69,7 @@ export async function mendKeys(
   let newLeases = 0;
   for (const id of leased.values()) {
     if (backend.get("lease", leaseKey(id)) !== undefined) continue;
-    const stored = store?.table.rows.get(`lease/${leaseKey(id)}`);
+    const stored = latest?.table.rows.get(`lease/${leaseKey(id)}`);
     if (stored === undefined) newLeases++;
     const lease = Lease.create({ ID: id, TTL: NEW_LEASE_SECONDS });
     backend.put("lease", leaseKey(id), stored === undefined ? encode(Lease, lease) : Buffer.from(stored, "latin1"));

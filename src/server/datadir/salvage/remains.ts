@@ -1,13 +1,6 @@
-/** Checks all files of a data directory, and chooses the base of a restore (salvage.ts). Only reads. */
+/** Checks all files of a data directory, for a restore (salvage.ts) or an appraisal. Only reads. */
 import type { Backend } from "../../../../storage/backend.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
-import {
-  CONSISTENT_INDEX,
-  decodeRevision,
-  decodeUint64,
-  SCHEDULED_COMPACT_REVISION,
-  TERM,
-} from "../../../../storage/schema.ts";
 import { isStoreDamage } from "../../../../storage/store/errors.ts";
 import { inspectLevelBackend, isFormat4 } from "../../../../storage/store/level-backend.ts";
 import { StoreRemains } from "../../../../storage/store/remains/store-remains.ts";
@@ -20,8 +13,8 @@ import { stateToSalvage } from "../files/install.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, memberDirOf } from "../files/state-files.ts";
 import { RestoreError } from "../recovery/new-member.ts";
-import { LEAST_RAISE } from "../recovery/raised-revision.ts";
 import { readOwnTimeline } from "../timeline/own-timeline.ts";
+import { type Base, chooseBase, lastKnownRevisionOf, pointOf } from "./base.ts";
 
 export interface SalvageDeps {
   readonly sourceDisk: Disk;
@@ -29,18 +22,16 @@ export interface SalvageDeps {
   readonly signal: AbortSignal;
 }
 
-export interface Remains {
+export interface Remains extends Base {
   readonly log: LogRemains;
-  /** Undefined for a store of format 4, which can only be read as a whole. `olderStore` is that store, if it is intact. */
-  readonly store: StoreRemains | undefined;
+  /** The store after its latest flush. Undefined for format 4, which can only be read as a whole. */
+  readonly latest: StoreRemains | undefined;
+  /** A store of format 4, if it is intact. */
   readonly olderStore: Backend | undefined;
   /** Whether no file shows that the member ever had an entry or a row. */
   readonly isEmpty: boolean;
   /** False if neither the store nor the log gives anything. */
   readonly hasState: boolean;
-  /** `users` is an empty state with the users and roles of an outdated table. */
-  readonly base: "store" | "empty" | "users";
-  readonly continuesWithLog: boolean;
   readonly isTableDamaged: boolean;
   /** The highest index that any file shows. */
   readonly lastKnownIndex: number;
@@ -54,10 +45,7 @@ export interface Remains {
 }
 
 /** Whether any file of the store shows a revision above this one. */
-export const hasLaterRows = ({ store }: Remains, revision: number): boolean => (store?.lastRevision ?? 0) > revision;
-
-/** Whether the raise of a forced cluster lies between two revisions. It is no log entry, so the log cannot lead across it. */
-export const isRaisedBetween = (earlier: number, later: number): boolean => later - earlier >= LEAST_RAISE;
+export const hasLaterRows = ({ latest }: Remains, revision: number): boolean => (latest?.lastRevision ?? 0) > revision;
 
 /** Returns a function that throws RestoreError before an index of this size makes V8 abort the process. */
 export function indexLimit(): (indexBytes: number) => void {
@@ -97,18 +85,22 @@ export async function readRemains(source: DataDirs, disk: Disk, onProgress: OnPr
     : await LogRemains.survey(disk, source.walDir, counting("checking the log", onProgress));
   const hasMarker = (name: (typeof MARKS)[keyof typeof MARKS]) => hasMark(disk, source, name);
   const isMarked = (await hasMarker(MARKS.lostEntries)) || (await hasMarker(MARKS.damagedLog));
-  // A store from another member may differ from the result of this member's log.
-  const reachOfLog = (await hasMarker(MARKS.rebuilt)) ? 0 : log.reachFrom(0);
   const storePath = await stateToSalvage(disk, source);
   const { store: latest, olderStore, point, damage } = await surveyStore(disk, storePath, onProgress);
   const isStoreEmpty = point.index === 0 && (damage.length === 0 || (await disk.list(storePath)).length === 0);
   const isLogEmpty = log.lastKnown === 0 && log.damage.length === 0 && !hasOtherTimeline && !isMarked;
-  const store = latest && ((await rolledBack(latest, log, onProgress)) ?? latest);
-  const isWhole = point.index > 0 && (olderStore !== undefined || store?.table.whole !== undefined);
+  const isWhole = point.index > 0 && (olderStore !== undefined || latest?.table.whole !== undefined);
   const isForeign = isWhole && log.contradicts(point);
-  const isLogEnough = reachOfLog > 0 && !isForeign && (!isWhole || reachOfLog >= point.index);
-  const base = baseOf(isWhole, store, isLogEnough);
-  const hasState = base === "store" || isLogEnough || Boolean(store?.lastRevision);
+  const sources = {
+    latest,
+    point: isWhole ? point : undefined,
+    log,
+    isOwnLog: !isForeign,
+    hasLogEnd: log.exists && !isMarked && !log.isEndDamaged,
+    isOwnStore: !(await hasMarker(MARKS.rebuilt)),
+  };
+  const chosen = await chooseBase(sources, counting("checking an earlier state of the store", onProgress));
+  const hasState = chosen.base === "store" || chosen.continuesWithLog || Boolean(latest?.lastRevision);
   if (hasOtherTimeline) {
     damage.push(
       `${source.walDir}: the log is from another timeline, and is not used. If the member's own log is elsewhere, set --source-wal-dir`,
@@ -122,25 +114,20 @@ export async function readRemains(source: DataDirs, disk: Disk, onProgress: OnPr
   }
   if (isMarked) damage.push(`${memberDirOf(source)}: the member has noted that its log is damaged or lacks entries`);
   return {
+    ...chosen,
     log,
-    store,
+    latest,
     olderStore,
     isEmpty: !hasState && isStoreEmpty && isLogEmpty,
     hasState,
-    base,
-    continuesWithLog: base === "store" ? !isForeign : isLogEnough,
-    isTableDamaged: !isWhole || base === "users" || latest?.table.damage !== undefined,
+    isTableDamaged:
+      !isWhole || (chosen.base === "users" && latest?.isTableOutdated) || latest?.table.damage !== undefined,
     lastKnownIndex: Math.max(point.index, log.lastKnown),
-    lastKnownRevision: latest === undefined ? 0 : Math.max(latest.lastRevision, compactRevisionOf(latest)),
+    lastKnownRevision: latest === undefined ? 0 : lastKnownRevisionOf(latest),
     lacksLog: isMarked || isForeign || !log.exists,
     damage: [...damage, ...log.damage],
     close: async () => await olderStore?.close(),
   };
-}
-
-function baseOf(isWhole: boolean, store: StoreRemains | undefined, isLogEnough: boolean): Remains["base"] {
-  if (!isWhole || (isLogEnough && store?.hasLostRows)) return "empty";
-  return store?.isTableOutdated ? "users" : "store";
 }
 
 type Surveyed = Partial<Pick<Remains, "store" | "olderStore">> & { point: LogPoint; damage: string[] };
@@ -149,34 +136,6 @@ async function surveyStore(disk: Disk, path: string, onProgress: OnProgress): Pr
   if (await isFormat4(disk, path)) return await openOlderStore(path);
   const store = await StoreRemains.survey(disk, path, counting("checking the state store", onProgress));
   return { store, point: pointOf(store), damage: store.damage };
-}
-
-export function pointOf({ table }: StoreRemains): LogPoint {
-  const stored = (key: string): number => {
-    const value = table.rows.get(`meta/${key}`);
-    return value === undefined ? 0 : decodeUint64(Buffer.from(value, "latin1"));
-  };
-  return { index: stored(CONSISTENT_INDEX), term: stored(TERM) };
-}
-
-export function compactRevisionOf({ table }: StoreRemains): number {
-  const value = table.rows.get(`meta/${SCHEDULED_COMPACT_REVISION}`);
-  return value === undefined ? 0 : decodeRevision(Buffer.from(value, "latin1"));
-}
-
-/** A power cut damages the newest rows. Returns an earlier store without lost rows, if the log has all entries since then. */
-async function rolledBack(
-  store: StoreRemains,
-  log: LogRemains,
-  onProgress: OnProgress,
-): Promise<StoreRemains | undefined> {
-  if (!store.hasLostRows) return undefined;
-  const earlier = await store.beforeLoss(counting("checking an earlier state of the store", onProgress));
-  const [from, to] = [pointOf(earlier), pointOf(store)];
-  if (earlier.table.whole === undefined || earlier.hasLostRows || from.index === 0) return undefined;
-  // A raise marks its revision as compacted.
-  if (isRaisedBetween(compactRevisionOf(earlier), compactRevisionOf(store))) return undefined;
-  return log.reachFrom(from.index) >= to.index && !log.contradicts(from) && !log.contradicts(to) ? earlier : undefined;
 }
 
 async function openOlderStore(path: string): Promise<Surveyed> {

@@ -47,6 +47,12 @@ export function reportOf(outcome: Outcome): Report {
   if (losses.length === 0 && holes.some(({ isEmpty }) => !isEmpty)) {
     lines.push("lost: only history. Later writes have replaced or deleted all damaged values");
   }
+  if (remains.wholeRevision !== undefined && remains.lastKnownRevision > revision) {
+    lines.push(
+      `note: the files show revisions up to ${remains.lastKnownRevision}, but revision ${revision} is the last with whole keys. This ` +
+        "is usual for a copy of a running member",
+    );
+  }
   if (later === "possible") {
     lines.push(
       `warning: the state ends with revision ${revision}. If the member has acknowledged later writes, they are lost with the end of ` +
@@ -101,7 +107,9 @@ function laterLosses({ remains, revision, appliedRevision, appliedIndex }: Outco
     return [`lost: the writes after revision ${revision}, including changes of leases, users and roles (${extent})`];
   }
   return [
-    `lost: the writes after revision ${revision}, if there were any. That revision may lack a part of its request`,
+    remains.wholeRevision === undefined
+      ? `lost: the writes after revision ${revision}, if there were any. That revision may lack a part of its request`
+      : `lost: the writes after revision ${revision}`,
     appliedRevision > 1
       ? `lost: the changes of leases, users and roles after revision ${appliedRevision}`
       : "lost: leases, users and roles, or their latest changes",

@@ -1,8 +1,7 @@
 /**
  * Copies the newest state that a damaged data directory can give into an empty store. The directory is only read.
  *
- * 1. The base is the state store. If that has lost rows and the log reaches back far enough, the base is the store after an earlier
- *    flush, or an empty state.
+ * 1. The base is the state store, the store after an earlier flush, or an empty state (base.ts).
  * 2. The entries of the log follow, up to the first that is lost or depends on a lost row.
  * 3. If the segments have still later revisions, their rows follow. They have only keys, and no leases or users.
  */
@@ -13,14 +12,17 @@ import type { Mvcc } from "../../../../storage/mvcc/mvcc.ts";
 import { mainOf, parseMemberKey, revisionKey } from "../../../../storage/schema.ts";
 import { Holes, type RevisionRange } from "../../../../storage/store/remains/holes.ts";
 import type { Config } from "../../config/config.ts";
+import { ROOT } from "../../state/auth/auth-state.ts";
 import { decodeCommand } from "../../state/entry.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { applyWhole, finishCompaction } from "../recovery/apply-whole.ts";
 import { restoreMachine } from "../start/restored-machine.ts";
+import { isRaisedBetween, pointOf } from "./base.ts";
 import { doubtfulBelow, isOnlyHistory, ReplayGuard } from "./doubts.ts";
-import { hasLaterRows, indexLimit, isRaisedBetween, type Remains, type SalvageDeps } from "./remains.ts";
+import { hasLaterRows, indexLimit, type Remains, type SalvageDeps } from "./remains.ts";
 
 const MEMBER_ROWS = "members/";
+const ROOT_ROW = `authUsers/${ROOT}`;
 
 export interface Salvaged {
   /** The last entry whose whole effect the state has. */
@@ -29,7 +31,7 @@ export interface Salvaged {
   readonly appliedRevision: number;
   /** Whether the cluster has other members after that entry. Undefined if the damage hides that. */
   readonly hasOtherMembers: boolean | undefined;
-  /** Whether a readable entry after it shows that authentication was enabled. */
+  /** Whether a readable entry after it, or a later table, shows that authentication may have been enabled. */
   readonly hasLaterAuth: boolean;
   /** The holes of the base, and those of step 3. */
   readonly holes: readonly Holes[];
@@ -48,11 +50,15 @@ export async function salvage(
   deps: SalvageDeps,
 ): Promise<Salvaged> {
   const base = await copyAndReplay(remains, backend, config, deps);
-  const { store, base: source } = remains;
+  const { store, base: source, wholeRevision } = remains;
   if (store === undefined || !hasLaterRows(remains, base.appliedRevision)) return base;
   const holes = new Holes();
   let last = base.appliedRevision;
-  for await (const rows of store.rowsAfter(base.appliedRevision, source === "store", holes)) {
+  const later =
+    wholeRevision === undefined
+      ? store.rowsAfter(base.appliedRevision, source === "store", holes)
+      : store.wholeRowsAfter(base.appliedRevision, source !== "empty");
+  for await (const rows of later) {
     for (const [key, value] of rows) backend.put("key", key, value);
     last = mainOf(rows.at(-1)?.[0] as string);
     if (backend.stagedBytes >= config.limits.flushAtBytes) await backend.flush();
@@ -109,7 +115,7 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
     appliedIndex: machine.appliedIndex,
     appliedRevision: mvcc.currentRevision,
     hasOtherMembers: hasOtherMembers(remains, machine, hasLaterConfChange),
-    hasLaterAuth,
+    hasLaterAuth: hasLaterAuth || laterTableOf(remains, machine).has(ROOT_ROW),
     holes: [holes],
     lostWrites,
     doubtfulBelow: below,
@@ -117,15 +123,21 @@ async function copyAndReplay(remains: Remains, backend: Backend, config: Config,
   };
 }
 
+/** The rows of the latest table, if it is ahead of the state. */
+function laterTableOf({ latest }: Remains, { appliedIndex }: StateMachine): ReadonlyMap<string, string> {
+  return latest !== undefined && pointOf(latest).index > appliedIndex ? latest.table.rows : new Map();
+}
+
 /** Returns undefined if no file shows another member, but the damage may hide one. */
 function hasOtherMembers(remains: Remains, machine: StateMachine, hasLaterConfChange: boolean): boolean | undefined {
+  const { latest, isTableDamaged } = remains;
   const ids = new Set(machine.cluster.members().map(({ id }) => id));
-  const isTableLost = remains.isTableDamaged && machine.appliedIndex < remains.lastKnownIndex;
-  const isOutdated = ids.size === 0 || isTableLost || hasLaterRows(remains, machine.mvcc.currentRevision);
-  if (isOutdated) {
-    for (const key of remains.store?.table.rows.keys() ?? []) {
-      if (key.startsWith(MEMBER_ROWS)) ids.add(parseMemberKey(key.slice(MEMBER_ROWS.length)));
-    }
+  const laterTable = laterTableOf(remains, machine);
+  const isTableLost = isTableDamaged && machine.appliedIndex < remains.lastKnownIndex;
+  const knownRevision = Math.max(machine.mvcc.currentRevision, latest?.committedRevision ?? 0);
+  const isOutdated = ids.size + laterTable.size === 0 || isTableLost || hasLaterRows(remains, knownRevision);
+  for (const key of (isOutdated ? latest?.table.rows : laterTable)?.keys() ?? []) {
+    if (key.startsWith(MEMBER_ROWS)) ids.add(parseMemberKey(key.slice(MEMBER_ROWS.length)));
   }
   if (remains.log.memberId !== undefined) ids.add(remains.log.memberId);
   if (ids.size > 1) return true;

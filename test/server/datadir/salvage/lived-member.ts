@@ -47,7 +47,13 @@ export function pairsOf({ mvcc }: StateMachine): Map<string, Pair> {
   return pairs;
 }
 
-export function openData(dataDir: string, flags: Readonly<Record<string, string>> = {}): Promise<MemberData> {
+type Storage = Pick<Parameters<typeof startData>[1], "disk" | "openBackend">;
+
+export function openData(
+  dataDir: string,
+  flags: Readonly<Record<string, string>> = {},
+  storage?: Storage,
+): Promise<MemberData> {
   return startData(configOf({ "data-dir": dataDir, "wal-segment-bytes": `${LOG_FILE_BYTES}`, ...flags }), {
     env: new FakeEnv(),
     disk: quickDisk,
@@ -55,6 +61,7 @@ export function openData(dataDir: string, flags: Readonly<Record<string, string>
     openBackend: (path) => openLevelBackend(path, { disk: quickDisk, segmentBytes: 60_000 }),
     askPeer: () => Promise.reject(new Error("a single member has no peers")),
     resolveHost: async (host) => host,
+    ...storage,
   });
 }
 
@@ -83,8 +90,12 @@ export class LivedMember {
     this.#applyLog();
   }
 
-  static async found(dataDir: string, flags?: Readonly<Record<string, string>>): Promise<LivedMember> {
-    const open = () => openData(dataDir, flags);
+  static async found(
+    dataDir: string,
+    flags?: Readonly<Record<string, string>>,
+    storage?: Storage,
+  ): Promise<LivedMember> {
+    const open = () => openData(dataDir, flags, storage);
     return new LivedMember(open, await open());
   }
 
@@ -153,7 +164,7 @@ export async function live(dataDir: string, seed: number, life: Life): Promise<L
   return member;
 }
 
-function commandOf(random: Random, { mvcc, leases }: StateMachine, valueBytes: number): Command {
+export function commandOf(random: Random, { mvcc, leases }: StateMachine, valueBytes: number): Command {
   // Some keys are written seldom, so that old rows stay current.
   const keyOf = (): string => `k${random.below(random.chance(0.2) ? 5 * KEYS : KEYS)}`;
   const lease = BigInt(1 + random.below(4));

@@ -51,7 +51,7 @@ export function expectAgreement(
   const { revision, unapplied, index, lacks } = appraisal as Appraisal;
   const restored = revisionIn(report);
   expect(restored, context).toBeLessThanOrEqual(revision + unapplied);
-  if (lacks.length > 0) return;
+  if (lacks.includes("the values of some keys")) return;
   expect(restored, context).toBeGreaterThanOrEqual(revision);
   expect(index, context).toBeLessThanOrEqual(member.lastIndexes.get(restored) ?? 1);
   expect(report, context).not.toMatch(/^(doubtful|lost: (the values|writes in|the record))/m);

@@ -3,11 +3,13 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { ClassicLevel } from "classic-level";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as pb from "../../../../proto/generated/etcdserverpb.ts";
 import { isDamage, isRestorable } from "../../../../src/server/datadir/repair/damaged-data.ts";
 import { writeTimelineFile } from "../../../../src/server/datadir/timeline/timeline-file.ts";
 import { plainBcrypt } from "../../../../src/server/member/auth/bcrypt.ts";
+import { CONF_STATE } from "../../../../storage/schema.ts";
 import { noise } from "../../../storage/store-fixtures.ts";
 import { root as project } from "../../../support/cluster.ts";
 import { directoryForTest } from "../../../support/fixtures.ts";
@@ -122,6 +124,68 @@ describe("a damaged block", () => {
     damage();
     expect((await restore(source, target)).err).toContain("no current data is lost");
     expect((await contentOf(target)).pairs).toEqual(had);
+  });
+});
+
+test("a member of a larger cluster gives the entries that it did not know to be committed, also before a hole", async () => {
+  const member = await LivedMember.found(source);
+  member.data.backend.put("meta", CONF_STATE, Buffer.from('{"voters":[1,2,3]}'));
+  await member.data.backend.flush();
+  await member.write(put("a", "1"), put("hole", "1"), put("last", "1"));
+  await member.stop();
+  await restore(source, join(root, "intact"), "--yes");
+  expect(await valuesIn(join(root, "intact"))).toEqual({ a: "1", hole: "1", last: "1" });
+  const path = member.data.wal.written.paths[0] as string;
+  const log = readFileSync(path);
+  writeFileSync(path, log.fill(0xff, log.indexOf("hole"), log.indexOf("hole") + 4));
+  await restore(source, target, "--yes", "--without-auth");
+  expect(await valuesIn(target)).toEqual({ a: "1" });
+});
+
+describe("a copy whose table is later than its log and its segments", () => {
+  /** Copies the log and the segments with the values 1 and 2, and all other files after `meanwhile`. */
+  async function copyAround(meanwhile: (member: LivedMember) => Promise<void>): Promise<void> {
+    const live = join(root, "live");
+    const member = await LivedMember.found(live);
+    await outliveLog(member);
+    await member.write(put("busy", Buffer.from(noise(random, LARGE))), put("busy", "1"), put("other", "2"));
+    await member.data.backend.flush();
+    cpSync(live, source, { recursive: true, filter: (path) => !/table$|\.(idx|key)$/.test(path) });
+    await member.write(put("busy", Buffer.from(noise(random, LARGE))));
+    await meanwhile(member);
+    await member.data.backend.flush();
+    await member.stop();
+    cpSync(live, source, { recursive: true, force: false, filter: (path) => !path.endsWith(".wal") });
+  }
+
+  test("gives the state of the segments, and names the later writes", async () => {
+    await copyAround((member) => member.restart());
+    const { err } = await restore(source, target, "--yes", "--without-auth");
+    expect(err).toMatch(
+      /^damage: [\s\S]*lost: the writes after revision 4, .*\nnote: the files show revisions up to 5/,
+    );
+    expect(await valuesIn(target)).toEqual({ busy: "1", other: "2" });
+  });
+
+  test("gives whole keys after LevelDB has merged the table of that time", async () => {
+    await copyAround(async (member) => {
+      await member.data.backend.flush();
+      await member.stop();
+      const table = new ClassicLevel(join(root, "live/member/state/table"));
+      // A write gives LevelDB a second file to merge.
+      await table.put("~seal", (await table.get("~seal")) as string);
+      await table.compactRange("", "~~");
+      await table.close();
+      member.data = await openData(join(root, "live"));
+    });
+    const { err } = await restore(source, target, "--yes", "--without-auth");
+    expect(err).toContain("lost: the writes after revision 3\n");
+    expect(await valuesIn(target)).toEqual({ busy: "1" });
+  });
+
+  test("gives no open cluster if only that table has root", async () => {
+    await copyAround((member) => member.write(...ENABLE_AUTH));
+    expect((await restore(source, target, "--yes", "--without-auth")).err).toContain("needs a password for root");
   });
 });
 
@@ -265,7 +329,7 @@ describe("authentication", () => {
     cutTable();
     rmSync(join(source, "member/wal"), { recursive: true });
     const { code, err } = await restore(source, target, "--yes");
-    expect([code, err]).toEqual([1, expect.stringMatching(/may have enabled authentication[\s\S]*add --without-auth/)]);
+    expect([code, err]).toEqual([1, expect.stringMatching(/may have enabled authentication[\s\S]*--without-auth/)]);
     expect((await restore(source, target, "--without-auth", withPassword())).err).toContain("leave out either");
     expect((await restore(source, target, "--yes", withPassword())).code).toBe(0);
     await expectProtected();
