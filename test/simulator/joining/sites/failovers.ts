@@ -93,12 +93,12 @@ function updateJoinOfReplicas({ fleet }: Stage): boolean {
 /** The way back: the old voters join as replicas with empty disks, and become the voters again. */
 async function goBack(stage: Stage, voters: readonly Pod[]): Promise<void> {
   const { fleet, faults, setup } = stage;
+  if (updateJoinOfReplicas(stage)) await writeAt(stage, voters);
   for (const pod of fleet.pods) fleet.loseDisk(pod);
   for (const pod of fleet.wanted) pod.mayVote = false;
   // The members in --join keep their original settings.
   const further = fleet.wanted.filter((pod) => !fleet.initialMembers().includes(pod));
   for (const pod of further) pod.asReplica = true;
-  updateJoinOfReplicas(stage);
   // Without --standby and an archive, only the calls of the voters keep empty initial members from bootstrapping.
   if (!setup.namesStandby && !setup.archives) await writeAt(stage, fleet.initialMembers().slice(0, 1));
   faults.begin();
