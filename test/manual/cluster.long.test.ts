@@ -6,7 +6,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { type MemberProcess, root } from "../support/cluster.ts";
 import { typeSession } from "../support/example-session.ts";
 import { until } from "../support/until.ts";
-import { block, commandsOf, testThatBlocksRan } from "./blocks.ts";
+import { block, commandsOf, runRecorded, testThatBlocksRan } from "./blocks.ts";
 import { expectEqualHashes, flagsOf, Terminal } from "./terminal.ts";
 
 const PATIENT = { timeout: 60_000, interval: 200 };
@@ -24,6 +24,10 @@ afterAll(() => terminal.cluster.destroy());
 async function expectGreetingAt(member: MemberProcess): Promise<void> {
   await terminal.cluster.ready([member]);
   expect(await terminal.cluster.client(member).text("greeting")).toBe("hello");
+}
+
+function useSettings(flags: string): void {
+  terminal.write("/etc/quorate.yaml", flags.replaceAll(/--([\w-]+)=(\S+) ?/g, "$1: $2\n"));
 }
 
 /** The manual says to repeat a change that is refused because a member has only just connected. */
@@ -110,15 +114,12 @@ test("replace a member", async () => {
   await expectGreetingAt(first);
 });
 
-test.each([
-  ["heal", block("quorate heal")],
-  ["rebuild", block("quorate rebuild")],
-])("%s a member that has lost its state store", async (_, text) => {
-  terminal.write("/etc/quorate.yaml", flagsOf("quorate", 0).replaceAll(/--([\w-]+)=(\S+) ?/g, "$1: $2\n"));
+test("heal a member that has lost its state store", async () => {
+  useSettings(flagsOf("quorate", 0));
   await first.kill("SIGTERM");
   const store = terminal.path("data/quorate1/member/state");
   rmSync(store, { recursive: true });
-  await terminal.type(text);
+  await terminal.type(block("quorate heal"));
   expect(readdirSync(store)).not.toEqual([]);
   first.start();
   await expectGreetingAt(first);
@@ -138,17 +139,33 @@ test("lower the version", async () => {
   await expect.poll(version, PATIENT).toContain('"etcdcluster":"3.5.0"');
 });
 
-test("copy and inspect the survivors", async () => {
-  await first.kill("SIGTERM");
+test("continue alone after the loss of quorum", async () => {
   await terminal.type("etcdctl put later 1");
+  expect(await terminal.cluster.client(first).text("later")).toBe("1");
   await Promise.all(others.map((member) => member.kill()));
-  await terminal.type(block("cp -a data/quorate1"));
-  expect(await terminal.type("diff -r data/quorate1 data/quorate1.copy")).toBe("");
-  expect(await terminal.type(block("quorate inspect"))).toContain("data/quorate2 has the most recent data");
+  await first.kill("SIGTERM");
+  const restore = block("bin/quorate restore --config-file");
+  expect(await runRecorded(restore, () => terminal.type(`echo y | ${restore}`))).toContain("continues alone");
+  first.start();
+  await expectGreetingAt(first);
+  expect(await terminal.cluster.client(first).text("later")).toBe("1");
+  await first.kill("SIGTERM");
 });
 
-test("restore the backup", async () => {
-  for (const member of await terminal.serveRestored(block("quorate restore backup.db"))) await expectGreetingAt(member);
+test("restore the backup in place, and heal another member", async () => {
+  const flagsOfM1 = flagsOf("quorate", 0).replaceAll(/=quorate1\b/g, "=m1");
+  useSettings(flagsOfM1);
+  expect(await terminal.type(block("restore backup.db --config-file"))).toContain("(m1) of 1");
+  const alone = await terminal.serve(`bin/quorate ${flagsOfM1}`);
+  await expectGreetingAt(alone);
+  const healed = await terminal.type(`bin/quorate heal ${flagsOf("quorate", 1)} --discard-own-data`);
+  expect(healed).toContain("healed this member");
+  await alone.kill("SIGTERM");
+});
+
+test("restore the backup for each member", async () => {
+  const restored = await terminal.serveRestored(block("restore backup.db --data-dir data/new1"));
+  for (const member of restored) await expectGreetingAt(member);
   expect(await terminal.type("etcdctl get later")).toBe("");
 });
 

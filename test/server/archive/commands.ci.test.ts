@@ -55,7 +55,8 @@ export ETCDCTL_USER=root:secret`);
   writeFileSync(terminal.path("time"), new Date().toISOString());
   await nextSecond();
   await terminal.type("bin/quorate del --prefix /config/\nbin/quorate put /config/c 3\nbin/quorate compaction 5");
-  expect(await type(block("bin/quorate recover s3:"))).toContain("Recovered 2 keys");
+  const recover = block("bin/quorate recover s3:");
+  expect(await runRecorded(recover, () => type(`${recover} --yes`))).toContain("Recovered 2 keys");
   expect(await terminal.type("bin/quorate get --prefix /config/ --print-value-only")).toBe("1\n2\n3\n");
   await member.kill("SIGTERM");
   const listed = await type(block("bin/quorate archive list"));
@@ -65,6 +66,10 @@ export ETCDCTL_USER=root:secret`);
   const [timeline = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
   const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, timeline)));
   expect(chosen).toContain(`Restores now take timeline ${timeline}`);
+  terminal.write(
+    "/etc/quorate.yaml",
+    "name: m1\ndata-dir: default.etcd\ninitial-advertise-peer-urls: http://10.0.0.1:2380\n",
+  );
   expect(await type(block("bin/quorate restore s3:"))).toMatch(
     /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );

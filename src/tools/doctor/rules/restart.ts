@@ -146,7 +146,7 @@ export const damagedBlocks: Rule = ({ answering }) =>
         meaning: "The damage is in its write-ahead log, or in revisions that no other member has sent.",
         ifIgnored: "The member cannot start from this data. If the other copies are damaged too, the data is lost.",
         nextStep: `Read the log of ${name}. Stop it and run \`quorate heal\` with its flags. Check its disk.`,
-        manual: "repair.md#heal-a-member",
+        manual: "disaster-recovery.md#heal-a-member",
         members: [name],
       },
     ];

@@ -57,7 +57,7 @@ export const differentTimelines: Rule = ({ survey, members }) => {
     meaning: `${sides.map(({ text }) => text).join(" ")} The cluster was bootstrapped again on empty disks, restored or forced. Members of different timelines exchange no data.`,
     ifIgnored: "Clients do not see the data of a timeline without a majority, and its members may have the only copy.",
     nextStep: TIMELINE_ADVICE,
-    manual: "repair.md#choose-a-timeline",
+    manual: "disaster-recovery.md#choose-a-timeline",
     members: sides.flatMap(({ leftOut }) => leftOut),
   };
 };
