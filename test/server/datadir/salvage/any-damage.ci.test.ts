@@ -65,7 +65,7 @@ async function check(
   const before = fingerprintOf(source);
   const appraisal = await appraise({ dataDir: source, walDir: join(source, "member/wal") }, { disk: quickDisk });
   let result = await restore(source, target, "--yes");
-  if (result.err.includes("needs a password for root")) {
+  if (result.err.includes("--root-password-file")) {
     const answer = life.hasAuth ? `--root-password-file=${join(root, "password")}` : "--without-auth";
     result = await restore(source, target, "--yes", answer);
   }
