@@ -63,7 +63,9 @@ async function makeDirectory(line: CommandLine, make: Make, deps: SubcommandDeps
   const progress = createProgress(deps.err, deps.now);
   const signal = deps.interruption();
   const create = (config: Config): Promise<Made> => {
-    const args = { ...line, config, target, askOnce: askUnlessGiven(flags, deps, signal) };
+    // A script answers through a pipe, unless it has --yes.
+    const ask = askUnlessGiven(flags, deps, signal, !isOn(flags, "--yes"));
+    const args = { ...line, config, target, askOnce: ask };
     // The marker precedes the log, so no member can start with this data without it.
     const marking = line.isDrill ? { confirm: () => setMark(disk, config, MARKS.drill) } : {};
     return createForOwner(config, progress.say, () =>
@@ -96,9 +98,8 @@ export function printResult({ made, formerData }: InPlace<Made>, config: Config,
 
 const isOn = (flags: Flags, flag: string): boolean => flags.isGiven(flag.slice(2)) && flags.bool(flag.slice(2));
 
-/** Scripts for 0.6 answer through a pipe. */
-export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSignal): AskOnce {
-  const ask = askOnce(terminal, { question: "Restore this state?", readsPipe: true, signal });
+export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSignal, readsPipe = false): AskOnce {
+  const ask = askOnce(terminal, { question: "Restore this state?", readsPipe, signal });
   return (losses) => ask(losses.filter(({ flag }) => !isOn(flags, flag)));
 }
 
