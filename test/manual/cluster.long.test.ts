@@ -145,7 +145,9 @@ test("continue alone after the loss of quorum", async () => {
   await Promise.all(others.map((member) => member.kill()));
   await first.kill("SIGTERM");
   const restore = block("bin/quorate restore --config-file");
-  expect(await runRecorded(restore, () => terminal.type(`echo y | ${restore}`))).toContain("continues alone");
+  expect(
+    await runRecorded(restore, () => terminal.type(`${restore.trimEnd()} --discard-own-data --confirm-lost`)),
+  ).toContain("continues alone");
   first.start();
   await expectGreetingAt(first);
   expect(await terminal.cluster.client(first).text("later")).toBe("1");
@@ -155,7 +157,9 @@ test("continue alone after the loss of quorum", async () => {
 test("restore the backup in place, and heal another member", async () => {
   const flagsOfM1 = flagsOf("quorate", 0).replaceAll(/=quorate1\b/g, "=m1");
   useSettings(flagsOfM1);
-  expect(await terminal.type(block("restore backup.db --config-file"))).toContain("(m1) of 1");
+  expect(await terminal.type(`${block("restore backup.db --config-file").trimEnd()} --discard-own-data`)).toContain(
+    "(m1) of 1",
+  );
   const alone = await terminal.serve(`bin/quorate ${flagsOfM1}`);
   await expectGreetingAt(alone);
   const healed = await terminal.type(`bin/quorate heal ${flagsOf("quorate", 1)} --discard-own-data`);

@@ -14,7 +14,7 @@ import { authOf, mendKeys, setRootPassword } from "../datadir/salvage/mend.ts";
 import { surveyRemains } from "../datadir/salvage/remains.ts";
 import { lostAuth, type Outcome, reportOf } from "../datadir/salvage/report.ts";
 import { salvage } from "../datadir/salvage/salvage.ts";
-import { descentText, parseDescent, type TimelinePoint } from "../datadir/timeline/descent.ts";
+import { descentText, parseDescent } from "../datadir/timeline/descent.ts";
 import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
 import { ROOT } from "../state/auth/auth-state.ts";
@@ -41,8 +41,6 @@ export interface DirectoryRequest {
   readonly bump: (shown: () => number) => Bump;
   /** A bcrypt hash. It becomes the password of root, and enables authentication. */
   readonly rootHash?: string | undefined;
-  /** Further timelines in the archive that the new one replaces. */
-  readonly replaces?: readonly TimelinePoint[];
   /** The caller has surveyed the other members, and names their losses itself. */
   readonly hasSurveyed?: boolean;
   /** The data directory to which the new data moves afterwards. */
@@ -81,16 +79,15 @@ export async function restoreDirectory(request: DirectoryRequest, config: Config
       ...(isLossy ? [{ text: `the new cluster lacks ${what}`, flag: "--yes" }] : []),
       ...(isAuthUnknown ? [OPEN_CLUSTER] : []),
     ]);
-    return history && descentOf(history, outcome.appliedIndex, request.replaces);
+    return history && descentOf(history, outcome.appliedIndex);
   });
 }
 
-/** In an archive, the new timeline replaces the former one, unless that has entries after `index` and is not among `others`. */
-export function descentOf({ id, descent }: Timeline, index: number, others: readonly TimelinePoint[] = []): string {
+/** In an archive, the new timeline replaces the former one, unless that has entries after `index`. */
+export function descentOf({ id, descent }: Timeline, index: number): string {
   const parent = { history: id, index };
-  const own = others.some(({ history }) => history === id) ? [] : [parent];
   // The former timeline may not have reached the archive yet.
-  return descentText({ parent, replaces: [...own, ...others, ...(parseDescent(descent)?.replaces ?? [])] });
+  return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });
 }
 
 /** A member whose placeholder `snap/db` is damaged looks like an etcd with a damaged database. */

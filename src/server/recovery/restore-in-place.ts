@@ -10,10 +10,13 @@
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { REPAIRING_NAME } from "../../../storage/wal/wal-segment.ts";
 import type { Loss } from "../../platform/loss.ts";
+import { endOfTimeline } from "../archive/lineage.ts";
+import { type Overview, openTimelines } from "../archive/overview.ts";
 import type { Config } from "../config/config.ts";
 import { isLogApart } from "../datadir/etcd/etcd-refusal.ts";
 import { type DataDirs, hasStore, logFilesIn, memberDirOf, move } from "../datadir/files/state-files.ts";
-import { TIMELINE_FILE } from "../datadir/timeline/timeline-file.ts";
+import { descentText, parseDescent } from "../datadir/timeline/descent.ts";
+import { readTimelineFile, TIMELINE_FILE, writeTimelineFile } from "../datadir/timeline/timeline-file.ts";
 
 const INTENT = /^before-(restore-\d+)$/;
 
@@ -51,6 +54,24 @@ export async function finishRestore(dirs: DataDirs, disk: Disk): Promise<boolean
     return true;
   }
   return false;
+}
+
+export function alone(config: Config): Config {
+  const initialCluster = [{ name: config.name, urls: config.advertisePeerUrls }];
+  return { ...config, initialCluster, join: undefined, discovery: undefined };
+}
+
+/** The operator has chosen the staged data, so its timeline replaces all that the member's archive has now. */
+export async function chooseInArchive(disk: Disk, staged: DataDirs, { tips, records }: Overview): Promise<void> {
+  const open = openTimelines(tips, records).map(endOfTimeline);
+  if (open[0] === undefined) return;
+  const known = parseDescent((await readTimelineFile(disk, memberDirOf(staged))).descent);
+  const others = known?.replaces.filter(({ history }) => !open.some((each) => each.history === history)) ?? [];
+  // A snapshot file does not say from which entry it comes.
+  const parent = known?.parent ?? { history: open[0].history, index: 0 };
+  await writeTimelineFile(disk, memberDirOf(staged), {
+    descent: descentText({ parent, replaces: [...open, ...others] }),
+  });
 }
 
 export const replacementLoss = ({ dataDir }: DataDirs): Loss => ({

@@ -6,8 +6,8 @@ import type { Archive } from "../archive/archive.ts";
 import { NEWEST } from "../archive/catalog.ts";
 import { unlessSilent } from "../archive/later-entries.ts";
 import { LifeWatch } from "../archive/life.ts";
-import { endOfTimeline, highestRevision } from "../archive/lineage.ts";
-import { type Overview, openTimelines, readOverview } from "../archive/overview.ts";
+import { highestRevision } from "../archive/lineage.ts";
+import { type Overview, readOverview } from "../archive/overview.ts";
 import { restoreArchive } from "../archive/restore.ts";
 import type { Config } from "../config/config.ts";
 import { type Made, RestoreError } from "../datadir/recovery/new-member.ts";
@@ -15,7 +15,7 @@ import { raisedByClock } from "../datadir/recovery/raised-revision.ts";
 import { sleep } from "../replication/timers.ts";
 import { type Continuation, lossesOf, type Plan, planRecovery } from "./plan.ts";
 import { restoreDirectory, type SourceDeps } from "./restore-directory.ts";
-import { type InPlace, replacementLoss, restoreInPlace } from "./restore-in-place.ts";
+import { alone, chooseInArchive, type InPlace, replacementLoss, restoreInPlace } from "./restore-in-place.ts";
 import { type Source, sourceText } from "./source.ts";
 import { configuredMembers, type PeerAsker, sourceOnDisk, sourcesInArchive, surveyPeers } from "./survey.ts";
 
@@ -78,19 +78,19 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
   const create = async (staged: Config): Promise<Made> => {
     const history = archived.sources.get(plan.source);
     if (deps.archive === undefined || history === undefined) {
-      // The restored data is the operator's choice, so the archive needs no further one.
-      const replaces = config.archive?.isReadOnly ? [] : openTimelines(tips, records).map(endOfTimeline);
       const bump = (shown: () => number) => (latest: number) => raise(latest, shown());
       const request = {
         place: config,
         bump,
-        replaces,
         hasSurveyed: true,
         finalDataDir: config.dataDir,
         refuseRunning,
         accept,
       };
-      return await restoreDirectory({ ...request, rootHash: deps.rootHash }, staged, deps);
+      const { overview } = archived;
+      const confirm = async () =>
+        overview && !config.archive?.isReadOnly ? await chooseInArchive(deps.disk, staged, overview) : undefined;
+      return await restoreDirectory({ ...request, rootHash: deps.rootHash }, staged, { ...deps, confirm });
     }
     if (deps.rootHash !== undefined) throw refusal("--root-password-file does not work with the archive as the source");
     await accept();
@@ -102,11 +102,6 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
     await refuseRunning();
     return made;
   });
-}
-
-export function alone(config: Config): Config {
-  const initialCluster = [{ name: config.name, urls: config.advertisePeerUrls }];
-  return { ...config, initialCluster, join: undefined, discovery: undefined };
 }
 
 const refusal = (why: string): RestoreError => new RestoreError(`${why}; nothing was changed`);

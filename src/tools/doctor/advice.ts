@@ -50,6 +50,6 @@ export function corruptionAdvice(members: readonly Patient[], names: string): st
   const { heals } = commonSetup(members);
   if (heals)
     return `Healing is on, so wait for ${names} to repair the data and clear the alarm. If the alarm stays, the log says why.`;
-  const byHand = `${names}, run \`quorate heal\` with its settings, and start it. Only then clear the alarm with \`alarm disarm\`.`;
+  const byHand = `${names}, run \`quorate heal\` with its settings, and start it. The command clears the alarm.`;
   return heals === false ? `Stop ${byHand}` : `A member with --heal or --join repairs itself. Otherwise stop ${byHand}`;
 }

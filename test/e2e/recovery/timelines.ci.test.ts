@@ -44,8 +44,8 @@ test.each([true, false])(
     const fresh = cluster.member(1);
     await cluster.client(fresh).put("new", "1");
     const newId = await claimsOf(emptied);
-    const expectBoth = (text: string): void => {
-      for (const part of [oldText, `timeline ${newId} (founded`, "with 1 key", "Choose one timeline"]) {
+    const expectBoth = (text: string, advice = "Choose one timeline"): void => {
+      for (const part of [oldText, `timeline ${newId} (founded`, "with 1 key", advice]) {
         expect(text.replaceAll(/\s+/g, " ")).toContain(part);
       }
     };
@@ -54,8 +54,18 @@ test.each([true, false])(
     for (const member of [old, fresh]) {
       await member.logged(OTHER);
       expectBoth(member.log);
-      expectBoth((await run(quorate, ["doctor", `--endpoints=${member.endpoint}`])).stdout);
+      expectBoth((await run(quorate, ["doctor", `--endpoints=${member.endpoint}`])).stdout, "Next step");
     }
+    const { stdout } = await run(quorate, [
+      "doctor",
+      "-w",
+      "json",
+      `--endpoints=${cluster.members.map(({ endpoint }) => endpoint)}`,
+    ]);
+    // The cluster of the empty members must not replace the data.
+    expect(JSON.parse(stdout).problems[0].step?.run).toEqual(
+      hasId ? { machine: old.name, command: "restore" } : undefined,
+    );
     expect(await keysAt(cluster, fresh)).toEqual(["new"]);
     const read = await run(quorate, [
       "get",

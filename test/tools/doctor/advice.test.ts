@@ -10,7 +10,7 @@ const joining = (id: string, value: string) => `quorate_setting_info{member="${i
 test.each([
   ["quorate_heal_enabled 1", "healing is already on", /^Healing is on/],
   [joining("c", "http://a:1"), "healing is already on", /^Healing is on/],
-  ["quorate_heal_enabled 0", "restart m3 with --heal.", /^Keep the data/],
+  ["quorate_heal_enabled 0", "restart m3 with --heal.", /^Stop m3, run `quorate heal`/],
   [joining("c", "none"), "add --heal unless", /^A member with --heal/],
   [joining("a", "http://a:1"), "add --heal unless", /^A member with --heal/],
 ])("the advice to heal follows %s", (text, lost, corrupt) => {

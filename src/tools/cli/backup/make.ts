@@ -4,29 +4,43 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createProgress } from "../../../platform/logging/progress.ts";
 import type { AskOnce } from "../../../platform/loss.ts";
+import { createNodeEnv } from "../../../platform/node-env.ts";
+import { unlessSilent } from "../../../server/archive/later-entries.ts";
+import { readOverview } from "../../../server/archive/overview.ts";
+import { ThreadedArchive } from "../../../server/archive/thread/threaded-archive.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../server/config/config.ts";
 import { ConfigError } from "../../../server/config/flag-values.ts";
 import { MARKS, setMark } from "../../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../../server/datadir/files/run-by-root.ts";
-import type { DataDirs } from "../../../server/datadir/files/state-files.ts";
+import { type DataDirs, hasStore } from "../../../server/datadir/files/state-files.ts";
 import { type Made, refuseNonEmpty, resultOf } from "../../../server/datadir/recovery/new-member.ts";
 import { asInitialMember } from "../../../server/datadir/start/initial-members.ts";
 import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
-import { finishRestore, type InPlace, restoreInPlace } from "../../../server/recovery/restore-in-place.ts";
+import {
+  alone,
+  chooseInArchive,
+  finishRestore,
+  type InPlace,
+  replacementLoss,
+  restoreInPlace,
+} from "../../../server/recovery/restore-in-place.ts";
 import type { Invocation, RunWithStores } from "../command.ts";
 import { configOf } from "../data/member-config.ts";
 import { refuseRunningMember } from "../data/stopped-member.ts";
 import type { SubcommandDeps, Terminal } from "../deps.ts";
-import { badArguments, CommandFailure, onlyArgument } from "../failure.ts";
+import { badArguments, CommandFailure, Exit, messageOf, onlyArgument } from "../failure.ts";
 import { type Flags, wholeNumber } from "../flags.ts";
-import { askOnce } from "../terminal/ask-once.ts";
+import { askOnce, commandLineWith } from "../terminal/ask-once.ts";
 import { NO_DATA_DIR, newMemberFlags } from "./make-flags.ts";
+import { refuseSplitBrain } from "./split-brain.ts";
 
 interface CommandLine {
   /** The path of the data to create the member from. */
   readonly source: string;
   /** The configuration of the new member. */
   readonly config: Config;
+  /** The same with the TLS files and the archive of --config-file. */
+  readonly settings: Config;
   /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
   readonly bumpRevision: number | "auto";
   readonly isDrill: boolean;
@@ -48,7 +62,9 @@ export const FINISHED =
 export function makerCommand(noSource: string, make: Make): RunWithStores {
   return async (invocation) => {
     try {
-      await makeDirectory(argumentsOf(invocation, noSource), make, invocation.deps);
+      const line = argumentsOf(invocation, noSource);
+      const isInPlace = await isRestoreInPlace(line, invocation);
+      await (isInPlace ? makeInPlace : makeDirectory)(line, make, invocation.deps);
       return 0;
     } catch (error) {
       // An invalid setting has the same exit code as for a member.
@@ -57,35 +73,85 @@ export function makerCommand(noSource: string, make: Make): RunWithStores {
   };
 }
 
-async function makeDirectory(line: CommandLine, make: Make, deps: SubcommandDeps): Promise<void> {
-  const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
-  const { config: target, source, flags } = line;
-  const progress = createProgress(deps.err, deps.now);
-  const signal = deps.interruption();
-  const create = (config: Config): Promise<Made> => {
-    // A script answers through a pipe, unless it has --yes.
-    const ask = askUnlessGiven(flags, deps, signal, !isOn(flags, "--yes"));
-    const args = { ...line, config, target, askOnce: ask };
-    // The marker precedes the log, so no member can start with this data without it.
-    const marking = line.isDrill ? { confirm: () => setMark(disk, config, MARKS.drill) } : {};
-    return createForOwner(config, progress.say, () =>
-      make(args, { disk, sourceDisk, openBackend, progress, signal, ...marking }),
-    );
+const isOwnSource = ({ source, config }: CommandLine): boolean => resolve(source) === resolve(config.dataDir);
+
+/** Scripts rely on the refusal of a directory that is in use, so only a flag or a person can choose to replace its data. */
+async function isRestoreInPlace(line: CommandLine, { program, deps }: Invocation<SubcommandDeps>): Promise<boolean> {
+  const { flags, config, isDrill } = line;
+  if (!flags.has("discard-own-data")) return false;
+  if (isOn(flags, "--discard-own-data") || isOwnSource(line)) return true;
+  if (program !== "quorate" || isDrill || !(await hasStore(deps.disk, config))) return false;
+  if (process.stdin.isTTY) return true;
+  await refuseNonEmpty(config, deps.disk).catch((error: unknown) => {
+    const advice = `To replace that data, which then moves aside, run:\n  ${commandLineWith(["--discard-own-data"])}`;
+    throw new CommandFailure(Exit.failed, messageOf(error), advice);
+  });
+  return false;
+}
+
+function sourceDepsOf({ disk, readOnlyDisk, openBackend, err, now, interruption }: SubcommandDeps): SourceDeps {
+  return { disk, sourceDisk: readOnlyDisk, openBackend, progress: createProgress(err, now), signal: interruption() };
+}
+
+/** A script answers through a pipe, unless it has --yes. */
+const askerOf = ({ flags }: CommandLine, terminal: Terminal, { signal }: SourceDeps): AskOnce =>
+  askUnlessGiven(flags, terminal, signal, !isOn(flags, "--yes"));
+
+/** `beforeLog` is the last step before a member could start with the data. */
+function create(args: Arguments, make: Make, deps: SourceDeps, beforeLog?: () => Promise<void>): Promise<Made> {
+  const confirm = async (): Promise<void> => {
+    await beforeLog?.();
+    if (args.isDrill) await setMark(deps.disk, args.config, MARKS.drill);
   };
-  const isOwnSource = flags.has("discard-own-data") && resolve(source) === resolve(target.dataDir);
-  if (!isOwnSource && !isOn(flags, "--discard-own-data")) {
-    // Checked early, because reading the source can take long.
-    await refuseNonEmpty(target, disk);
-    return printResult({ made: await create(target), formerData: undefined }, target, deps);
-  }
-  await refuseRunningMember(target, sourceDisk);
-  if ((await finishRestore(target, disk)) && isOwnSource) return deps.out(FINISHED);
-  const restored = await restoreInPlace(target, disk, async (staged) => {
-    const made = await create(staged);
-    await refuseRunningMember(target, sourceDisk);
+  return createForOwner(args.config, deps.progress.say, () => make(args, { ...deps, confirm }));
+}
+
+async function makeDirectory(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
+  const deps = sourceDepsOf(terminal);
+  // Checked early, because reading the source can take long.
+  await refuseNonEmpty(line.config, deps.disk);
+  const made = await create({ ...line, target: line.config, askOnce: askerOf(line, terminal, deps) }, make, deps);
+  printResult({ made, formerData: undefined }, line.config, terminal);
+}
+
+/** By default, the member continues alone with a raised revision, and the others heal. */
+async function makeInPlace(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
+  const { flags, settings } = line;
+  const deps = sourceDepsOf(terminal);
+  const target = flags.isGiven("initial-cluster") ? line.config : alone(line.config);
+  await refuseRunningMember(target, deps.sourceDisk);
+  if ((await finishRestore(target, deps.disk)) && isOwnSource(line)) return terminal.out(FINISHED);
+  await refuseSplitBrain(settings, deps);
+  if (!flags.isGiven("bump-revision") && target.initialCluster.length === 1) flags.set("bump-revision", "auto");
+  const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
+
+  // A source that has losses of its own asks for this one too.
+  const unasked = isOwnSource(line) ? [] : [replacementLoss(target)];
+  const ask = askerOf(line, terminal, deps);
+  const askOnce: AskOnce = (losses) => ask([...unasked.splice(0), ...losses]);
+  const restored = await restoreInPlace(target, deps.disk, async (config) => {
+    const made = await create({ ...line, config, target, bumpRevision, askOnce }, make, deps, async () => {
+      await askOnce([]);
+      await chooseInOwnArchive(settings, config, deps);
+    });
+    await refuseRunningMember(target, deps.sourceDisk);
     return made;
   });
-  printResult(restored, target, deps);
+  printResult(restored, target, terminal);
+}
+
+async function chooseInOwnArchive({ archive }: Config, staged: Config, { disk, progress }: SourceDeps): Promise<void> {
+  if (archive === undefined || archive.isReadOnly) return;
+  const opened = new ThreadedArchive({ place: archive.place, recipients: [], identities: [] });
+  try {
+    await chooseInArchive(disk, staged, await unlessSilent(createNodeEnv(), readOverview(opened)));
+  } catch (error) {
+    progress.say(
+      `warning: the archive cannot be read (${messageOf(error)}), so the doctor may later ask you to choose its timeline`,
+    );
+  } finally {
+    opened.close();
+  }
 }
 
 export function printResult({ made, formerData }: InPlace<Made>, config: Config, { out, err }: Terminal): void {
@@ -159,7 +225,8 @@ function argumentsOf({ args, flags, deps }: Invocation, noSource: string): Comma
   const join = isDrill || given.has("initial-cluster") ? undefined : inFile?.join;
   // Each initial member would otherwise become a cluster of its own.
   const config = join ? asInitialMember({ ...own, join }) : own;
-  return { source, config, bumpRevision, isDrill, flags };
+  const settings = inFile && !isDrill ? { ...config, peerTls: inFile.peerTls, archive: inFile.archive } : config;
+  return { source, config, settings, bumpRevision, isDrill, flags };
 }
 
 function bumpRevisionOf(text: string, isMarked: boolean): CommandLine["bumpRevision"] {

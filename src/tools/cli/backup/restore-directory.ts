@@ -3,26 +3,19 @@
 import { resolve } from "node:path";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { ignoring } from "../../../../storage/is-error.ts";
-import { createNodeEnv } from "../../../platform/node-env.ts";
-import { TlsFiles } from "../../../platform/tls/tls-files.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { rootPasswordOf } from "../../../server/config/root-password.ts";
 import { isLogApart } from "../../../server/datadir/etcd/etcd-refusal.ts";
 import { hasMark, MARKS, setMark } from "../../../server/datadir/files/markers.ts";
-import { type Made, RestoreError } from "../../../server/datadir/recovery/new-member.ts";
+import type { Made } from "../../../server/datadir/recovery/new-member.ts";
 import { plainBcrypt } from "../../../server/member/auth/bcrypt.ts";
-import { peerAccess } from "../../../server/peer-access.ts";
-import { isSameTimeline, planRecovery } from "../../../server/recovery/plan.ts";
 import { restoreDirectory, type SourceDeps } from "../../../server/recovery/restore-directory.ts";
-import type { Source } from "../../../server/recovery/source.ts";
-import { sourceOnDisk, surveyPeers } from "../../../server/recovery/survey.ts";
 import { refuseRunningMember } from "../data/stopped-member.ts";
 import type { Flags } from "../flags.ts";
 import { bumpOfDirectory } from "./bump-revision.ts";
 import type { Arguments } from "./make.ts";
 import { refusePointInTime } from "./point-in-time.ts";
-
-const ANSWER_MS = 2_000;
+import { refuseSplitBrain } from "./split-brain.ts";
 
 export async function isDataDirectory(path: string, disk: Disk): Promise<boolean> {
   return (await ignoring(["ENOTDIR"], disk.list(path)))?.includes("member") === true;
@@ -37,7 +30,11 @@ export async function keepingDrill({ source, config }: Arguments, deps: SourceDe
     );
   }
   deps.progress.say(`note: ${source} has the data of a drill, so the new directory is a drill too`);
-  return { ...deps, confirm: () => setMark(deps.disk, config, MARKS.drill) };
+  const confirm = async (): Promise<void> => {
+    await deps.confirm?.();
+    await setMark(deps.disk, config, MARKS.drill);
+  };
+  return { ...deps, confirm };
 }
 
 export async function restoreNamedDirectory(args: Arguments, deps: SourceDeps): Promise<Made> {
@@ -49,25 +46,10 @@ export async function restoreNamedDirectory(args: Arguments, deps: SourceDeps): 
   const refuseRunning = () => refuseRunningMember(place, deps.sourceDisk);
   const bump = (shown: () => number) => bumpOfDirectory(args, shown);
   await refuseRunning();
-  if (!args.isDrill) await refuseSplitBrain({ ...config, ...place }, deps);
+  // A restore in place has checked that already.
+  if (!args.isDrill && config.dataDir === target.dataDir) await refuseSplitBrain({ ...args.settings, ...place }, deps);
   const request = { place, bump, rootHash, refuseRunning, accept: askOnce, finalDataDir: target.dataDir };
   return await restoreDirectory(request, config, deps);
-}
-
-/** Clients that have all endpoints of a cluster would write to two clusters. A copy at another address is no such danger. */
-async function refuseSplitBrain(config: Config, { sourceDisk, progress, signal }: SourceDeps): Promise<void> {
-  const own = await sourceOnDisk(config, sourceDisk, signal);
-  const listsAddress = ({ members = [] }: Source): boolean =>
-    members.some(({ urls }) => urls.some((url) => config.advertisePeerUrls.includes(url)));
-  if (!listsAddress(own)) return;
-  const access = peerAccess(config, createNodeEnv(), new TlsFiles(config.peerTls, progress.log));
-  const peers = await surveyPeers(config, own, ANSWER_MS, access).finally(access.closeConnections);
-  const plan = planRecovery(peers.filter((peer) => isSameTimeline(peer, own)));
-  if (plan.kind !== "serving") return;
-  throw new RestoreError(
-    `the cluster of this data still serves: ${plan.cluster.name} has a leader. A second cluster at this peer URL would be a split ` +
-      "brain. Run `quorate heal` with the settings of this member, or stop that cluster first; nothing was changed",
-  );
 }
 
 /** Reads --root-password-file. Throws ConfigError. */

@@ -36,7 +36,7 @@ export function askOnce({ err }: Pick<Terminal, "err">, options: Options = {}): 
 }
 
 /** The output may go to a log, so it hides the password of --user and --password. */
-function commandLineWith(flags: readonly string[]): string {
+export function commandLineWith(flags: readonly string[]): string {
   const given = process.argv.slice(2);
   const words = given.map((word, at) => {
     const [, flag = given[at - 1], value = word] = /^(--[\w-]+)=(.*)$/s.exec(word) ?? [];

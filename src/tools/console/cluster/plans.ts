@@ -262,7 +262,7 @@ function replace(state: ClusterState, old: MemberState, added: NewMember): Plan 
   if (isCorrupt(state, old)) throw new Refusal(corruptText(old));
   if (old.isReachable && (old.name === added.name || uses(old, added.peerUrl) || uses(old, added.clientUrl))) {
     throw new Refusal(
-      `${name} still runs. Give the new member another name and other addresses. To keep them, first stop ${name} and move its data directory away.`,
+      `${name} still runs. Give the new member another name and other addresses. To keep them, stop ${name}, and run quorate heal with its settings instead.`,
     );
   }
   const others = state.members.filter((member) => member !== old);

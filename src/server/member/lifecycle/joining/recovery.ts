@@ -120,7 +120,7 @@ async function showPlan(
   const mayLive = silent.length > 0;
   const plan = await planArchive(recovery, chosen, mayLive && !overridesLife);
   const age = isReplica(chosen) ? ` ${ageText(chosen, answers, askedAt, env.wallClock())}` : "";
-  for (const source of idle) say(`Found: ${sourceText(source)}.`);
+  for (const source of idle.filter(({ extent }) => extent)) say(`Found: ${sourceText(source)}.`);
   say(`Source: ${name}, up to entry ${view.lastIndex}.${age}`);
   say(`Archive: ${plan.writes}.`);
   say(`Signs of life: ${mayLive ? plan.life : "none. All members answer, and none has a leader"}.`);
