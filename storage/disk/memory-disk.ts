@@ -177,8 +177,9 @@ export class MemoryDisk implements Disk {
 
   async removeTree(path: string): Promise<void> {
     await this.#enter("removeTree", path);
+    if (this.#find(path) === undefined) return;
     const parent = this.#parent(path);
-    if (!parent.names.delete(posix.basename(path))) return;
+    parent.names.delete(posix.basename(path));
     parent.unsynced.push({ removed: posix.basename(path), set: undefined });
   }
 
