@@ -19,7 +19,9 @@ import { closing } from "../../../../storage/disk/files.ts";
 import { isError } from "../../../../storage/is-error.ts";
 import { memberKey, successor } from "../../../../storage/schema.ts";
 import { isStoreDamage } from "../../../../storage/store/errors.ts";
+import { TABLE } from "../../../../storage/store/level-backend.ts";
 import { LooseSegments } from "../../../../storage/store/loose-segments.ts";
+import { tableRemains } from "../../../../storage/store/remains/table-remains.ts";
 import type { MemberRecord } from "../../../../storage/stored-json.ts";
 import type { LogPoint, WalMetadata } from "../../../../storage/wal/wal.ts";
 import { digestOf } from "../../../../storage/wal/wal-digest.ts";
@@ -33,6 +35,7 @@ import { storedPoint } from "../../state/open-machine.ts";
 import { install, nameOf, restartAfter, settleState } from "../files/install.ts";
 import { hasMark, MARKS, settleDamagedLog } from "../files/markers.ts";
 import { hasStore, memberDirOf, move, stateFiles } from "../files/state-files.ts";
+import { pointOf } from "../salvage/base.ts";
 import { checkRowsBesideKeys, rowsBesideKeys } from "../start/restored-machine.ts";
 import { readOwnTimeline, refuseForeignLog } from "../timeline/own-timeline.ts";
 import type { Timeline, TimelineRecord } from "../timeline/timeline-file.ts";
@@ -124,9 +127,16 @@ export class Repair {
     if ((await hasMark(disk, places, MARKS.healing)) || (await hasMark(disk, places, MARKS.lostEntries))) return;
     this.isLogDamaged = look?.damage !== undefined || (await hasMark(disk, places, MARKS.damagedLog));
     if (log === undefined || this.isLogDamaged || !isTrustworthy(log)) return;
-    const mismatch = this.store && mismatchOf(log.index, storedPoint(this.store), 0);
+    const mismatch = mismatchOf(log.index, await this.#appliedPoint(), 0);
     this.#isStoreOutdated = mismatch?.isStoreLost === true;
     if (mismatch?.isStoreLost !== false) this.#keptLog = log;
+  }
+
+  /** The table of a store that cannot be opened may still show that the log has lost entries. The index is 0 if it shows nothing. */
+  async #appliedPoint(): Promise<LogPoint> {
+    if (this.store !== undefined) return storedPoint(this.store);
+    const { state } = stateFiles(memberDirOf(this.#places));
+    return pointOf({ table: await tableRemains(this.#deps.disk, `${state}/${TABLE}`) });
   }
 
   async #openStore(): Promise<void> {

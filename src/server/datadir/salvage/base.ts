@@ -119,7 +119,7 @@ function wholeRevisionOf(
   return isAll && (latest.hasLostRows || latest.lastRevision > lastRevision) ? wholeRevision : undefined;
 }
 
-export function pointOf({ table }: StoreRemains): LogPoint {
+export function pointOf({ table }: Pick<StoreRemains, "table">): LogPoint {
   const stored = (key: string): number => {
     const value = table.rows.get(`meta/${key}`);
     return value === undefined ? 0 : decodeUint64(Buffer.from(value, "latin1"));
