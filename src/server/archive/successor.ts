@@ -48,7 +48,7 @@ function predecessorsOf(records: Records, timelineId: string): Set<string> {
 }
 
 /** A writer begins with its member id. A bootstrap or restore computes that id from the peer URLs and --initial-cluster-token. */
-function hasOwnPeerUrls(records: Records, timeline: string, config: Config): boolean {
+export function hasOwnPeerUrls(records: Records, timeline: string, config: Config): boolean {
   const writerId = records.find((record) => record?.history === timeline)?.writer.split("-")[0];
   const initialMembers = config.join?.founders.map((url) => [url]) ?? config.initialCluster.map(({ urls }) => urls);
   const ownIds = [config.advertisePeerUrls, ...initialMembers].map((urls) =>

@@ -291,7 +291,10 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       if (!replicator.isLeader) await replicator.scope.sleep(AFTER_HANDOVER_MS);
     },
     withdraw: (reason, refusal) => replicator.withdraw(reason, refusal),
-    describe: () => sourceOfRunning(replicator, cluster.timeline.summary.history),
+    describe: () => ({
+      ...sourceOfRunning(replicator, cluster.timeline.summary.history),
+      archivedRival: archiver?.localRival,
+    }),
     stop: () => replicator.stop(),
   };
 }

@@ -1,6 +1,7 @@
 /** Chooses the source from which a cluster continues. Pure. The commands, the doctor and the advice in the log all use it. */
 import { majority } from "../../../raft/quorum.ts";
 import type { Loss } from "../../platform/loss.ts";
+import { LEAST_RAISE } from "../datadir/recovery/raised-revision.ts";
 import { type Extent, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
 
 export type Holder = Source & { readonly extent: Extent };
@@ -24,26 +25,35 @@ export interface Continuation extends Surveyed {
   readonly rivals: readonly Holder[];
 }
 
-export type Plan =
-  /** `leftOut` do not return to that cluster by themselves. */
-  | (Surveyed & { readonly kind: "serving"; readonly cluster: Source; readonly leftOut: readonly Source[] })
-  /** A majority of the voters run with their data, but have no leader. */
-  | (Surveyed & { readonly kind: "quorum"; readonly source: Holder; readonly voters: readonly Source[] })
-  | (Surveyed & { readonly kind: "no data" })
-  | Continuation;
+export interface Serving extends Surveyed {
+  readonly kind: "serving";
+  readonly cluster: Source;
+  /** These do not return to that cluster by themselves. */
+  readonly leftOut: readonly Source[];
+}
+
+/** A majority of the voters run with their data, but have no leader. */
+export interface Quorum extends Surveyed {
+  readonly kind: "quorum";
+  readonly source: Holder;
+  readonly voters: readonly Source[];
+}
+
+export type Plan = Serving | Quorum | (Surveyed & { readonly kind: "no data" }) | Continuation;
 
 /** Among equal sources, the plan takes one of the `preferred` names. */
 export function planRecovery(sources: readonly Source[], preferred: readonly string[] = []): Plan {
   const processes = sources.filter(({ kind }) => kind !== "archive");
   const holders = sources.filter(isHolder);
-  const isMistake = (source: Source): boolean => holders.some((other) => isMistakenBootstrap(source, other));
-  const cluster = largest(processes.filter((source) => source.hasLeader && !isMistake(source)));
+  const strays = sources.filter((source) => holders.some((other) => isStrayBeside(source, other)));
+  const isStray = ({ timeline }: Source): boolean => strays.some((stray) => stray.timeline?.id === timeline?.id);
+  const cluster = largest(processes.filter((source) => source.hasLeader && !isStray(source)));
   if (cluster !== undefined) {
     const leftOut = processes.filter((source) => isLeftOut(source, cluster));
     return { kind: "serving", cluster, leftOut, silent: silentIn(cluster.members, processes) };
   }
 
-  const usable = holders.filter((holder) => !holder.hasLostFiles && !isMistake(holder));
+  const usable = holders.filter((holder) => !holder.hasLostFiles && !isStray(holder));
   const family = sourcesOfNewestTimeline(usable);
   const source = bestOf(family, preferred);
   const bestMember = bestOf(family.filter(isMember), preferred);
@@ -96,16 +106,23 @@ export function isSameTimeline(one: Source, other: Source): boolean {
 }
 
 /**
- * With etcd's flags, members that have lost their disks bootstrap a new cluster. It has a leader, but must not replace the data:
- * that has a higher revision, and is older than this cluster, or was recovered from another one.
+ * Whether `source` is of a cluster that has begun beside the data of `other`, and lacks writes that clients have seen there. Empty
+ * members have bootstrapped it, or a member with older data has run with the flag --force-new-cluster. It may have a leader, but must
+ * not replace that data. A restored cluster is the operator's choice, and so is one whose revision was raised.
  */
-function isMistakenBootstrap(source: Source, other: Holder): boolean {
-  const { timeline, extent } = source;
-  if (source.joins || timeline?.origin !== "founded" || extent === undefined || isSameTimeline(source, other))
+export function isStrayBeside(source: Source, other: Source): boolean {
+  const { timeline, extent, name } = source;
+  if (timeline === undefined || extent === undefined || isSameTimeline(source, other) || other.isSuperseded)
     return false;
+  const isUnraised = timeline.origin === "founded" || (timeline.origin === "forced" && extent.revision < LEAST_RAISE);
+  if (!isUnraised || other.extent === undefined || other.extent.revision + other.extent.unapplied <= extent.revision)
+    return false;
+  if (!isMember(other)) return other.hasOwnPeerUrls === true && other.timeline?.parent !== timeline.id;
   const { since, parent } = other.timeline ?? {};
+  // A recovery from that data has continued with one member, and later than the stray cluster began.
+  if (parent !== undefined && other.extent.revision >= LEAST_RAISE) return parent !== timeline.id;
   const isOlder = since !== undefined && timeline.since !== undefined && since <= timeline.since;
-  return other.extent.revision > extent.revision && (isOlder || (parent !== undefined && parent !== timeline.id));
+  return isOlder && other.members?.some((member) => member.name === name) !== false;
 }
 
 /** Returns a member of the cluster that has most of these members. Among equal ones, the highest revision wins. */

@@ -52,7 +52,7 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
   const found = await sourceOnDisk(config, deps.sourceDisk, deps.signal);
   const own = { ...found, members: found.members ?? configuredMembers(config) };
   const peers = await surveyPatiently(config, own, deps);
-  const archived = await surveyArchive(deps);
+  const archived = await surveyArchive(config, deps);
   const sources = [own, ...peers, ...archived.sources.keys()];
   for (const source of sources) progress.say(`Found: ${sourceText(source)}.`);
   const usable = deps.skipsArchived ? [own, ...peers] : sources;
@@ -120,14 +120,14 @@ async function surveyPatiently(config: Config, own: Source, deps: RestoreDeps): 
   }
 }
 
-async function surveyArchive({ env, archive }: RestoreDeps): Promise<ArchiveSurvey> {
+async function surveyArchive(config: Config, { env, archive }: RestoreDeps): Promise<ArchiveSurvey> {
   if (archive === undefined) return { sources: new Map(), losses: [] };
   const unknown = (why: string): Loss[] => [
     { text: `the archive ${archive.url} ${why}, and may have later writes`, flag: "--skip-archived-writes" },
   ];
   try {
     const overview = await unlessSilent(env, readOverview(archive));
-    const sources = sourcesInArchive(archive.url, overview);
+    const sources = sourcesInArchive(archive.url, overview, config);
     return { overview, sources, losses: sources.size === 0 ? unknown("is empty, incomplete or not mounted") : [] };
   } catch (error) {
     return { sources: new Map(), losses: unknown(`cannot be read (${messageOf(error)})`) };

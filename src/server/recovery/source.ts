@@ -67,6 +67,12 @@ export interface Source {
   readonly hasLostFiles?: boolean | undefined;
   /** Of an empty member: its archive has data, and only an operator restores that. */
   readonly awaitsRestore?: boolean | undefined;
+  /** The process is `quorate heal`. */
+  readonly isHealCommand?: boolean | undefined;
+  /** Of a running member: another timeline in its archive that was written at the same peer URLs, and that nothing has replaced. */
+  readonly archivedRival?: { readonly timeline: string; readonly revision: number } | undefined;
+  /** Of an archive: the timeline was written at the peer URLs of this cluster. */
+  readonly hasOwnPeerUrls?: boolean | undefined;
   /** Of an archive: the timelines that others have replaced there. */
   readonly replaced?: readonly string[] | undefined;
 }
@@ -89,6 +95,9 @@ export const isSource = shape<Source>({
   isSuperseded: optional(flag),
   hasLostFiles: optional(flag),
   awaitsRestore: optional(flag),
+  isHealCommand: optional(flag),
+  archivedRival: optional(shape<NonNullable<Source["archivedRival"]>>({ timeline: text, revision: count })),
+  hasOwnPeerUrls: optional(flag),
   replaced: optional(list(text)),
 });
 

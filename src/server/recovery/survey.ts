@@ -7,6 +7,7 @@ import { parseAddress } from "../../platform/network/address.ts";
 import { isLost } from "../archive/lineage.ts";
 import { timelineIdOf } from "../archive/objects.ts";
 import { type Overview, openTimelines } from "../archive/overview.ts";
+import { hasOwnPeerUrls } from "../archive/successor.ts";
 import type { Config } from "../config/config.ts";
 import { hasMark, supersededMark } from "../datadir/files/markers.ts";
 import { appraise } from "../datadir/salvage/appraise.ts";
@@ -91,7 +92,7 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
 }
 
 /** Returns the timelines that no other has replaced, each with the name of its folder. */
-export function sourcesInArchive(url: string, { tips, records }: Overview): Map<Source, string> {
+export function sourcesInArchive(url: string, { tips, records }: Overview, config: Config): Map<Source, string> {
   const open = openTimelines(tips, records);
   const openIds = open.map(({ history }) => timelineIdOf(history));
   const replaced = tips.map(({ history }) => timelineIdOf(history)).filter((id) => !openIds.includes(id));
@@ -99,10 +100,11 @@ export function sourcesInArchive(url: string, { tips, records }: Overview): Map<
   for (const tip of open) {
     if (tip.end === undefined || isLost(tip)) continue;
     const extent = { revision: tip.end.revision, index: tip.end.index, unapplied: 0, lacks: [] };
-    sources.set(
-      { kind: "archive", name: url, extent, timeline: { id: timelineIdOf(tip.history) }, replaced },
-      tip.history,
-    );
+    const first = records.find((record) => record?.history === tip.history);
+    const parent = first?.parent && timelineIdOf(first.parent.history);
+    const timeline = { id: timelineIdOf(tip.history), origin: first?.event, parent };
+    const isOwn = hasOwnPeerUrls(records, tip.history, config);
+    sources.set({ kind: "archive", name: url, extent, timeline, hasOwnPeerUrls: isOwn, replaced }, tip.history);
   }
   return sources;
 }

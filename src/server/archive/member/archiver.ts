@@ -5,6 +5,7 @@ import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Applied } from "../../state/machine.ts";
 import { EffectHasher } from "../marks.ts";
+import { timelineIdOf } from "../objects.ts";
 import type { ArchiveStatus } from "../status.ts";
 import { CommitTimes } from "./commit-times.ts";
 import type { ArchiverDeps } from "./context.ts";
@@ -43,6 +44,13 @@ export class Archiver implements Part {
     this.checked = new Promise((resolve) => {
       this.#onChecked = resolve;
     });
+  }
+
+  /** For the plan of a recovery. A follower knows only from its leader that the rival was replaced. */
+  get localRival(): { readonly timeline: string; readonly revision: number } | undefined {
+    const { state, problems } = this.#tools;
+    const tip = problems.get("rival") === undefined ? undefined : state.localRival;
+    return tip && { timeline: timelineIdOf(tip.history), revision: tip.last.revision };
   }
 
   /** For operators. */

@@ -19,6 +19,8 @@ export interface State {
   hasSurveyed: boolean;
   /** The timelines that were already restored when this member first read a complete register. */
   restoredAtStart: readonly string[] | undefined;
+  /** As in `Decision`, from the last survey. */
+  localRival: Tip | undefined;
   /** The id that the archive had when this member first saw one. */
   archiveId: string | undefined;
   /** The archive has the log up to this entry. Undefined until a survey or the leader has told it. */
@@ -152,6 +154,7 @@ export function initialState(now: number): State {
     hasProbed: false,
     hasSurveyed: false,
     restoredAtStart: undefined,
+    localRival: undefined,
     archiveId: undefined,
     shipped: undefined,
     sealedAge: { ms: 0, learnedAt: now },

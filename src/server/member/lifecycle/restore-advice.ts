@@ -33,7 +33,10 @@ export async function restoreAdvice(
 ): Promise<RestoreAdvice | undefined> {
   const found = await sourceOnDisk(config, host.disk);
   const own = { ...found, members: found.members ?? configuredMembers(config) };
-  const [peers, archived] = await Promise.all([surveyPeers(config, own, ASK_MS.other, host), surveyArchive(host)]);
+  const [peers, archived] = await Promise.all([
+    surveyPeers(config, own, ASK_MS.other, host),
+    surveyArchive(config, host),
+  ]);
   const sources = [own, ...peers, ...archived.sources];
   const plan = planRecovery(sources, [own.name]);
   const advising = (...sentences: string[]): string =>
@@ -87,12 +90,12 @@ function commandFor(config: Config): string {
   return words.map(quoted).join(" ");
 }
 
-async function surveyArchive({ archive, env }: Host): Promise<{ sources: Source[]; doubts: string[] }> {
+async function surveyArchive(config: Config, { archive, env }: Host): Promise<{ sources: Source[]; doubts: string[] }> {
   if (archive === undefined) return { sources: [], doubts: [] };
   try {
     const timeout = new Error(`no answer within ${ARCHIVE_MS} ms`);
     const overview = await withTimeout(env, readOverview(archive), ARCHIVE_MS, timeout);
-    return { sources: [...sourcesInArchive(archive.url, overview).keys()], doubts: [] };
+    return { sources: [...sourcesInArchive(archive.url, overview, config).keys()], doubts: [] };
   } catch (error) {
     const doubt =
       `The archive may have more data, but cannot be read (${messageOf(error)}). When it can, \`quorate restore\` with the ` +

@@ -86,6 +86,7 @@ export class MemberRunner {
   #loop: Promise<void> | undefined;
   #onServing = (): void => undefined;
   #hasRestarted = false;
+  #isHealCommand = false;
   /** Undefined when the disk must be read, and while an incarnation has the data. */
   #inspection: Inspection | undefined;
   #healing: Healing | undefined;
@@ -142,6 +143,7 @@ export class MemberRunner {
       this.#endpoint = endpoint;
     };
     const { openPorts, log } = this.#deps;
+    this.#isHealCommand = true;
     let hasOpened = false;
     const setState: LoopDeps["setState"] = (name, reason) => {
       this.#setState(name, reason);
@@ -157,10 +159,8 @@ export class MemberRunner {
   readonly describe = (): Description => {
     const waiting = this.#waitingData?.source;
     const awaitsRestore = this.#archived?.awaitsRestore;
-    return (
-      this.member?.describe() ??
-      (waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name })
-    );
+    const idle: Description = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name };
+    return this.member?.describe() ?? { ...idle, isHealCommand: this.#isHealCommand };
   };
 
   /** Undefined unless an incarnation runs. */

@@ -35,9 +35,9 @@ function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
 
 function withStart(problems: readonly Problem[], { step, text, ifLost }: NextStep): Problem[] {
   const first = problems.find(({ kind }) => OF_MISSING.test(kind));
-  const otherwise = ifLost
-    ? ` If they are lost for good, make sure that they never start with their data. ${ifLost.text}`
-    : "";
+  const givesThemUp = !step.start.includes(ifLost?.step.run?.machine ?? "");
+  const condition = givesThemUp ? " If they are lost for good, make sure that they never start with their data." : "";
+  const otherwise = ifLost ? `${condition} ${ifLost.text}` : "";
   const start = `Start ${step.start.join(", ")}, or repair the network to them.`;
   return problems.map((problem) => {
     if (problem === first && ifLost)

@@ -13,7 +13,7 @@ import {
 } from "../../lineage.ts";
 import { timelineIdOf } from "../../objects.ts";
 import { type Overview, openTimelines, type Tip } from "../../overview.ts";
-import { isSuccessor } from "../../successor.ts";
+import { hasOwnPeerUrls, isSuccessor } from "../../successor.ts";
 import type { Ownership } from "../own-log.ts";
 import type { Place } from "../state.ts";
 
@@ -50,6 +50,8 @@ export interface Decision {
   /** The warning is not certain during this wait, because the rival may be the cluster's own timeline. */
   readonly waitsForPeers: boolean;
   readonly rivalWarning: string | undefined;
+  /** The rival with the highest revision among those that were written at the peer URLs of this cluster. */
+  readonly localRival: Tip | undefined;
 }
 
 type Choice = Omit<Place, "overview" | "obstacle"> & Partial<Pick<Decision, "abandoned">>;
@@ -70,7 +72,10 @@ export function whichTimelineToContinue(situation: Situation): Decision | Missin
   const open = openTimelines(tips, record ? [...records, record] : records, history);
   const rivals = open.filter((each) => each.history !== history);
   const place = { overview, history, tip, record, isUnsure, obstacle };
-  return { place, abandoned, waitsForPeers, rivalWarning: rivalText(situation, choice, rivals) };
+  const [localRival] = rivals
+    .filter((rival) => rival.end !== undefined && hasOwnPeerUrls(records, rival.history, config))
+    .sort((a, b) => b.last.revision - a.last.revision);
+  return { place, abandoned, waitsForPeers, localRival, rivalWarning: rivalText(situation, choice, rivals) };
 }
 
 /**

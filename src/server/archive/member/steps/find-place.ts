@@ -24,7 +24,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   checkArchiveId(tools, overview.ids);
   tools.stopIfOutdated?.(overview, own.id);
   noteEarlierRestores(tools, overview.records);
-  const { place, abandoned, waitsForPeers, rivalWarning } = await decide(tools, overview, own, unsureMs);
+  const { place, abandoned, waitsForPeers, rivalWarning, localRival } = await decide(tools, overview, own, unsureMs);
   if (abandoned !== undefined) {
     const advice = `\`quorate recover ${archive.url} --timeline ${abandoned.history}\` brings their keys back`;
     replicator.log.warn(
@@ -34,6 +34,7 @@ export async function findPlace(tools: Tools): Promise<Place> {
   }
   problems.set("recipient", place.obstacle === "no recipient" ? NO_RECIPIENT : undefined);
   if (!waitsForPeers) problems.set("rival", rivalWarning);
+  state.localRival = localRival;
   return place;
 }
 

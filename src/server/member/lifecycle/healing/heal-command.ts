@@ -15,6 +15,9 @@ import { hasStore, logFilesIn } from "../../../datadir/files/state-files.ts";
 import { type Inspected, inspectMember } from "../../../datadir/recovery/inspection.ts";
 import { nextAsideDirectories } from "../../../datadir/repair/damaged-data.ts";
 import { readOwnTimeline } from "../../../datadir/timeline/own-timeline.ts";
+import { isStrayBeside } from "../../../recovery/plan.ts";
+import { type Source as Description, sourceText } from "../../../recovery/source.ts";
+import { sourceAt, sourceOnDisk } from "../../../recovery/survey.ts";
 import type { Action } from "../decisions/actions.ts";
 import { assertInvariants } from "../decisions/invariants.ts";
 import { withDamage } from "../decisions/whether-to-heal.ts";
@@ -27,12 +30,13 @@ import { Admission, type AdmissionDeps } from "./admission.ts";
 import { ChosenSources } from "./chosen-sources.ts";
 import { Healing, type HealingDeps, type Outcome } from "./healing.ts";
 import { withLeader } from "./leader-check.ts";
-import { askAboutStore, votersIn } from "./operator.ts";
+import { askAboutStore, DISCARD_FLAG, votersIn } from "./operator.ts";
 import { lossesOf, planText } from "./replacement-plan.ts";
 
 const CAUSE = "quorate heal was called";
 /** In election timeouts. The repair of a log may wait for ten. */
 const OWN_TIMELINE_PATIENCE = 12;
+const ANSWER_MS = 15_000;
 
 /** A peer with a leader, whose cluster has no place for the member's data. */
 interface Source {
@@ -47,6 +51,7 @@ export class HealCommand {
   /** The operator has agreed to give up a store that differs, and to nothing else. */
   #hasAgreed = false;
   #hasWarned = false;
+  #own: Description | undefined;
   #chosen: ChosenSources | undefined;
 
   constructor(deps: Omit<AdmissionDeps, "waiting">) {
@@ -144,7 +149,8 @@ export class HealCommand {
       discardsOwnData: operator.discardsOwnData,
     });
     if (choice.kind === "refuse") throw refusal(choice.reason);
-    if (choice.kind === "replace") return { list: choice.source, failures };
+    if (choice.kind === "replace")
+      return (await this.#mustOutlive(choice.source)) ? undefined : { list: choice.source, failures };
     const other = led.find((list) => !witnesses.some((witness) => isOfSameCluster(witness, list)));
     if (other !== undefined && !this.#hasWarned) {
       this.#hasWarned = true;
@@ -152,6 +158,22 @@ export class HealCommand {
       log.warn({ url: other.url, advice }, "another cluster has a leader, but peers of this member's timeline run too");
     }
     return undefined;
+  }
+
+  /** The doctor sends the operator here for any member that exits. So the command must keep data that the plan would continue from. */
+  async #mustOutlive({ url }: MemberList): Promise<boolean> {
+    const { config, disk, log, operator, stopSignal } = this.#deps;
+    if (operator.discardsOwnData) return false;
+    const other = await sourceAt(url, ANSWER_MS, this.#deps);
+    this.#own ??= await sourceOnDisk(config, disk, stopSignal);
+    if (other === undefined || !isStrayBeside(other, this.#own)) return false;
+    if (!this.#hasWarned) {
+      this.#hasWarned = true;
+      const advice = `leave this command running: ${DOCTOR_ADVICE}. To give up the data of this member, add ${DISCARD_FLAG}`;
+      const fields = { own: sourceText(this.#own), other: sourceText(other), advice };
+      log.warn(fields, "the cluster that has a leader lacks the later writes of this member");
+    }
+    return true;
   }
 
   async #replace({ list: source, failures }: Source): Promise<void> {
