@@ -117,7 +117,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   runtimes: { tier: "release", files: ["client/runtimes.release"], tools: ["bun", "deno"], cores: 1 },
   programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
-  seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.3 },
+  seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.25 },
   "join-seeds": {
     tier: "soak",
     command: "npm run simulate -- --join --minutes MINUTES",
@@ -135,6 +135,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     command: "npm run simulate -- --sites --minutes MINUTES",
     cores: ALL_CORES,
     share: 0.1,
+  },
+  "disaster-seeds": {
+    tier: "soak",
+    command: "npm run simulate -- --disasters --minutes MINUTES",
+    cores: ALL_CORES,
+    share: 0.05,
   },
   "long-shapes": { tier: "soak", command: "node scripts/test/scale.mjs --minutes MINUTES", cores: 2, share: 0.2 },
   "fresh-situations": {

@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { exitCodeOf, runProgram, UsageError, wholeNumber, withFolder } from "../support/harness.ts";
 import { Campaign, type Seeds } from "./campaign.ts";
+import { EXPECTED_OF_DISASTERS } from "./disasters/expected.ts";
 import { EXPECTED_OF_CAMPAIGN, EXPECTED_OF_LASTING_FAULTS, EXPECTED_WITH_RELEASED } from "./expected-looks.ts";
 import { EXPECTED_WITH_ARCHIVE, EXPECTED_WITH_JOIN, EXPECTED_WITH_SITES } from "./joining/catalog.ts";
 import { bundle } from "./mutants/bundle.ts";
@@ -29,6 +30,7 @@ const MODES = {
   join: { flag: " --join", kinds: ["put"], looks: EXPECTED_WITH_JOIN },
   archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },
   sites: { flag: " --sites", kinds: ["put"], looks: EXPECTED_WITH_SITES },
+  disasters: { flag: " --disasters", kinds: ["put"], looks: EXPECTED_OF_DISASTERS },
 };
 const DEFAULT_SEEDS = 20;
 const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
@@ -50,6 +52,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --join            members with --join found, grow, shrink and heal a cluster
   --archive         like --join, but all seeds have an archive and its mistakes
   --sites           like --join, with replicas, priorities, moves and failovers
+  --disasters       a broken cluster, and an operator who follows the doctor
   --mutants [NAME]  plant the known mistakes one by one and look for each with its scenario;
                     with --seeds, --from or --record, search seeds for all of them instead;
                     --seeds: as many for one at most;
@@ -70,6 +73,7 @@ function parseOptions() {
     join: flag,
     archive: flag,
     sites: flag,
+    disasters: flag,
     lasting: flag,
     mutants: flag,
     record: flag,
@@ -108,6 +112,7 @@ async function main(ended: AbortSignal): Promise<number> {
     if (options.join) words.push("--join");
     if (options.archive) words.push("--archive");
     if (options.sites) words.push("--sites");
+    if (options.disasters) words.push("--disasters");
     if (options["check-replay"]) words.push("--twice");
     return await (options.trace ? trace : runSeeds)(words, options, ended);
   });
@@ -115,7 +120,10 @@ async function main(ended: AbortSignal): Promise<number> {
 
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
   const { flag, kinds, looks } =
-    MODES[(["sites", "archive", "join", "released", "lasting"] as const).find((mode) => options[mode]) ?? "plain"];
+    MODES[
+      (["disasters", "sites", "archive", "join", "released", "lasting"] as const).find((mode) => options[mode]) ??
+        "plain"
+    ];
   const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
   const campaign = new Campaign({
@@ -179,6 +187,7 @@ const CONTRADICTIONS = [
   ["sites", ["mutants", "released", "archive"]],
   ["join", ["mutants", "released"]],
   ["lasting", ["mutants", "released", "join", "archive", "sites"]],
+  ["disasters", ["mutants", "released", "join", "archive", "sites", "lasting"]],
 ] as const;
 
 /** The same if the report is a page. */
@@ -195,6 +204,7 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   if (options.seed === undefined) throw new UsageError(`--report ${file}: a page shows one seed, so it needs --seed`);
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
+  if (options.disasters) throw new UsageError(`--report ${file}: disasters have no page; use --seed S --trace`);
   if (options.join || options.archive || options.sites || joiningMutants.some(({ name }) => name === names[0])) {
     throw new UsageError(`--report ${file}: runs with --join have no page; use --join --seed S --trace`);
   }

@@ -57,6 +57,8 @@ export interface RunResult {
   readonly failure: Violation | undefined;
   readonly plan: string;
   readonly lastLines: readonly string[];
+  /** Of a disaster: the steps that the operator has needed. */
+  readonly steps?: number | undefined;
 }
 
 /** Faults begin when the cluster has had time to start. */

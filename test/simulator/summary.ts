@@ -37,6 +37,8 @@ export function createSummary() {
     faults: counts(),
     failures: [] as { readonly seed: string; readonly checker: string; readonly message: string }[],
     replayed: 0,
+    /** Of the disaster whose recovery has needed the most steps. */
+    mostSteps: undefined as { readonly steps: number; readonly seed: string } | undefined,
     /** The exclusive or of all trace hashes, which does not depend on the order of the seeds. */
     traceHash: "0".repeat(HASH_DIGITS),
   };
@@ -52,7 +54,8 @@ export function addTo(summary: Summary, { result, again }: Answer): void {
     const sums = summary[name];
     for (const [key, count] of Object.entries(result[name])) sums[key] = (sums[key] ?? 0) + count;
   }
-  const { seed, failure, traceHash } = result;
+  const { seed, failure, traceHash, steps } = result;
+  if (steps !== undefined && steps > (summary.mostSteps?.steps ?? -1)) summary.mostSteps = { steps, seed };
   const joined = BigInt(`0x${summary.traceHash}`) ^ BigInt(`0x${traceHash}`);
   summary.traceHash = joined.toString(16).padStart(HASH_DIGITS, "0");
   if (failure !== undefined) summary.failures.push({ seed, checker: failure.checker, message: failure.message });
@@ -75,7 +78,8 @@ export function shortfall(
   const total = sum(Object.values(summary.operations));
   if (summary.seeds === 0) return "no seed was run";
   if (summary.seeds < SEEDS_FOR_LOOKS) return total === 0 ? "no operation was answered" : undefined;
-  if (total < MIN_OPERATIONS_PER_SEED * summary.seeds) {
+  // A disaster has a fixed number of writes.
+  if (summary.mostSteps === undefined && total < MIN_OPERATIONS_PER_SEED * summary.seeds) {
     return `only ${total} operations were answered in ${summary.seeds} seeds`;
   }
   const isLong = summary.seeds >= SEEDS_FOR_EVERYTHING;
@@ -99,6 +103,7 @@ const MESSAGE_CHARS = 120;
 
 export function describe(summary: Summary, replay: (seed: string) => string): string {
   const { seeds, simulatedMs, faultyMs, events, cpuMs, operations, checked, faults, failures, replayed } = summary;
+  const { mostSteps } = summary;
   const each = (total: number): string => (total / Math.max(1, seeds)).toFixed(0);
   const share = simulatedMs === 0 ? 0 : (100 * faultyMs) / simulatedMs;
   const speed = cpuMs === 0 ? 0 : simulatedMs / cpuMs;
@@ -109,6 +114,7 @@ export function describe(summary: Summary, replay: (seed: string) => string): st
     row("events", `${events}, ${each(events)} a seed`),
     row("trace hash", summary.traceHash),
     row("speed", `${speed.toFixed(1)} simulated seconds a CPU second`),
+    ...(mostSteps ? [row("most steps of the operator", `${mostSteps.steps}, for seed ${mostSteps.seed}`)] : []),
     "",
     row("operations", `${sum(Object.values(operations))} succeeded, ${each(sum(Object.values(operations)))} a seed`),
     ...rows(operations),

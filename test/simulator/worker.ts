@@ -8,6 +8,7 @@
  *     --join           runs members with --join (joining/)
  *     --archive        the same, and all seeds have an archive
  *     --sites          the same, and all seeds have replicas
+ *     --disasters      runs the judge of recoveries (disasters/)
  *     --lasting        all seeds have lasting faults (lasting/)
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
@@ -17,6 +18,7 @@ import { writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { runDisaster } from "./disasters/run.ts";
 import { runJoining } from "./joining/run.ts";
 import { drawSites } from "./joining/scene.ts";
 import { sometimesWithLastingFaults, withLastingFaults } from "./lasting/plan.ts";
@@ -26,7 +28,7 @@ import { mutantNamed } from "./mutants/table.ts";
 import { planWithReleased } from "./program.ts";
 import { sometimesWithRareRequests } from "./rare-requests.ts";
 import { sometimesWithRoles } from "./roles.ts";
-import { type RunOptions, runPlan } from "./run.ts";
+import { type RunOptions, type RunResult, runPlan } from "./run.ts";
 import { reportOf } from "./seed-report.ts";
 import { sometimesSliced } from "./sliced-entries.ts";
 import { sometimesWithSlowLeaders } from "./slow-leader.ts";
@@ -43,6 +45,7 @@ const { values } = parseArgs({
     join: flag,
     archive: flag,
     sites: flag,
+    disasters: flag,
     lasting: flag,
     mutant: text,
     released: text,
@@ -55,9 +58,12 @@ const aim = values.archive
   : values.join || values.sites
     ? {}
     : aimed && { archives: false, ...aimed };
-const run: typeof runPlan = aim
-  ? ({ seed }, given) => runJoining(seed, given, { ...(values.sites && drawSites(seed)), ...aim })
-  : runPlan;
+
+function run(plan: Plan, given: RunOptions): Promise<RunResult> {
+  const { seed } = plan;
+  if (values.disasters) return runDisaster(seed, given);
+  return aim ? runJoining(seed, given, { ...(values.sites && drawSites(seed)), ...aim }) : runPlan(plan, given);
+}
 
 function planOf(seed: string): Plan {
   const plan = drawPlan(seed);

@@ -85,6 +85,10 @@ export class Process implements Owner {
     return `${hexId(this.#identity?.clusterId ?? 0n)}/${this.#identity?.timeline?.claim}`;
   }
 
+  describe() {
+    return this.#runner.describe();
+  }
+
   /** Like SIGTERM. */
   stop(): void {
     const { world } = this.#scene;

@@ -1,0 +1,7 @@
+/** More seeds than in judge.ci.test.ts. Real processes add TLS, LevelDB, the doctor's own rules and the command line. */
+import { test } from "vitest";
+import { judgeRealProcesses } from "./real-site.ts";
+
+test.each(["3", "7", "10", "14", "22", "28", "31", "38"])("seed %s", { timeout: 400_000 }, async (seed) => {
+  await judgeRealProcesses(seed);
+});

@@ -1,0 +1,76 @@
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { withFolder } from "../../support/harness.ts";
+import { passing, simulator } from "../bundled.ts";
+import { bundle } from "../mutants/bundle.ts";
+import type { Mistake } from "../mutants/mutant.ts";
+import { type Disaster, drawDisaster, type Victim } from "./disaster.ts";
+
+type Condition = Victim["condition"];
+
+/** A member whose name begins with r is a replica. */
+function disasterOf(members: Record<string, Condition | Partial<Victim>>, settings: Partial<Disaster> = {}): Disaster {
+  const usual = {
+    logDamage: "emptied",
+    storeDamage: "without table",
+    copyOrder: ["log", "segments", "table"],
+  } as const;
+  return {
+    ...{ joins: true, archives: false, restoresArchive: false, protection: "late", cutsLog: false },
+    ...{ isPowerCut: true, thinkMs: 1_000, ...settings },
+    members: Object.entries(members).map(([name, given]) => ({
+      ...{ name, isReplica: name.startsWith("r"), condition: "sound" as Condition, ...usual },
+      ...(typeof given === "string" ? { condition: given } : given),
+    })),
+  };
+}
+
+const ETCD = { joins: false };
+const STALE_SURVIVOR = disasterOf({ m1: "damaged log", m2: "damaged log", m3: "stale" }, { protection: "early" });
+
+test("drawn disasters pass, and a second run is the same", { timeout: 200_000 }, async () => {
+  for (let seed = 1; seed <= 12; seed++) passing(await simulator.runDisaster(`${seed}`));
+  const run = async () => (await simulator.runDisaster("9", {}, drawDisaster("9"))).traceHash;
+  expect(await run()).toBe(await run());
+});
+
+test.each<[string, Disaster]>([
+  ["the only member that runs is stale", STALE_SURVIVOR],
+  ["a forced member leads beside later data", disasterOf({ m1: "stopped", m2: "empty", m3: "forced" })],
+  ["a forced member keeps a majority from electing", disasterOf({ m1: "forced", m2: "stopped", m3: "stopped" }, ETCD)],
+  ["several foreign members lead", disasterOf({ m1: "foreign", m2: "foreign", m3: "damaged log" })],
+  [
+    "empty members bootstrap beside one that exits",
+    disasterOf({ m1: "empty", m2: "damaged store", m3: "empty" }, ETCD),
+  ],
+  ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
+  ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],
+  [
+    "damaged stores hide that the logs have lost entries",
+    disasterOf({ m1: "copied", m2: "stale", m3: "copied" }, { protection: "early" }),
+  ],
+  [
+    "empty members bootstrap beside their archive",
+    disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true }),
+  ],
+])("the operator recovers when %s", async (name, disaster) => {
+  const { steps } = passing(await simulator.runDisaster(name, {}, disaster));
+  expect(steps).toBeGreaterThan(0);
+});
+
+test.each<Mistake & { checker: string }>([
+  {
+    name: "the plan overlooks members that are out of service",
+    file: "src/server/recovery/plan.ts",
+    from: "const holders = sources.filter(isHolder);",
+    to: 'const holders = sources.filter(isHolder).filter(({ kind }) => kind !== "offline");',
+    checker: "durability",
+  },
+])("the verdict fails if $name", { timeout: 100_000 }, async (mistake) => {
+  const planted: typeof simulator = await withFolder(async (folder) => {
+    await bundle("test/simulator/exports.ts", mistake, join(folder, "planted.cjs"));
+    return createRequire(import.meta.url)(join(folder, "planted.cjs"));
+  });
+  expect((await planted.runDisaster("1", {}, STALE_SURVIVOR)).failure?.checker).toBe(mistake.checker);
+});

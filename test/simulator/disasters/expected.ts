@@ -1,0 +1,9 @@
+import { CONDITIONS } from "./disaster.ts";
+
+/** What a campaign must have judged, for each seed on average. */
+export const EXPECTED_OF_DISASTERS: Readonly<Record<string, number>> = Object.fromEntries(
+  [
+    ...CONDITIONS.map((condition) => `recovered with a member: ${condition}`),
+    ...["heal", "force-new-cluster", "restore"].map((command) => `recovered with ${command}`),
+  ].map((name) => [name, 0.01]),
+);

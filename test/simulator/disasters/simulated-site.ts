@@ -1,0 +1,314 @@
+/**
+ * The machines of the judge in the simulator. A wrong CA is modelled by its effect: no call between that machine and another one
+ * succeeds. The doctor is replaced by the function that chooses its step, and by its rules for learners and links.
+ */
+import { decode } from "../../../proto/codec.ts";
+import { DeleteRangeRequest, PutRequest, type PutResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { KeyValue } from "../../../proto/generated/mvccpb.ts";
+import { must } from "../../../raft/assert.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ApiError } from "../../../src/api/errors.ts";
+import { hexId } from "../../../src/api/ids.ts";
+import { createProgress } from "../../../src/platform/logging/progress.ts";
+import type { AskOnce } from "../../../src/platform/loss.ts";
+import { type Config, parseConfig } from "../../../src/server/config/config.ts";
+import { ConfigError } from "../../../src/server/config/flag-values.ts";
+import { RestoreError } from "../../../src/server/datadir/recovery/new-member.ts";
+import { isDamage } from "../../../src/server/datadir/repair/damaged-data.ts";
+import type { HealOperator } from "../../../src/server/member/lifecycle/healing/operator.ts";
+import type { Host } from "../../../src/server/member/lifecycle/host.ts";
+import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
+import { recover } from "../../../src/server/member/lifecycle/joining/recovery.ts";
+import type { Server } from "../../../src/server/member/server.ts";
+import { nextStep } from "../../../src/server/recovery/next-step.ts";
+import { restoreMember } from "../../../src/server/recovery/restore-member.ts";
+import { writeNewFile } from "../../../storage/disk/files.ts";
+import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
+import type { Pod } from "../joining/fleet.ts";
+import { JOIN_TOKEN, Process, type Task } from "../joining/process.ts";
+import type { Stage } from "../joining/stage.ts";
+import { ARCHIVE_URL } from "../sim-archive.ts";
+import { createSimEnv } from "../sim-env.ts";
+import { textOf } from "../supervisor.ts";
+import type { Files } from "./damage.ts";
+import type { Disaster } from "./disaster.ts";
+import { type Advice, type Command, type Flags, type Machine, type Site, settingsOf, wordsOf } from "./machines.ts";
+
+const DATA_DIR = "/data";
+const AS_ROOT = { ...PATIENT, certificateName: "root" };
+const CALL_MS = 5_000;
+
+type Say = (line: string) => void;
+
+export class SimulatedSite implements Site {
+  readonly machines: readonly SimulatedMachine[];
+  readonly stage: Stage;
+  readonly #pods: ReadonlyMap<string, Pod>;
+  readonly #disaster: Disaster;
+
+  /** The stage has one pod for each member of the disaster. */
+  constructor(stage: Stage, disaster: Disaster) {
+    this.stage = stage;
+    this.#disaster = disaster;
+    this.#pods = new Map(disaster.members.map(({ name }, at) => [name, must(stage.fleet.members[at], name)]));
+    this.machines = [...this.#pods].map(([name, pod]) => new SimulatedMachine(this, name, pod));
+  }
+
+  now(): number {
+    return this.stage.world.now;
+  }
+
+  sleep(milliseconds: number): Promise<void> {
+    return this.stage.sleep(milliseconds);
+  }
+
+  note(text: string): void {
+    this.stage.world.note("judge", "notes", text);
+  }
+
+  configOf(name: string, changes: Flags = {}): Config {
+    const peerUrlOf = (each: string): string => must(this.#pods.get(each), each).url;
+    const flags = {
+      ...settingsOf(this.#disaster, name, { peerUrlOf, archiveUrl: ARCHIVE_URL, tokenFile: "/token" }),
+      "data-dir": DATA_DIR,
+      "advertise-client-urls": `http://${name}:2379`,
+      // Simulated clients have the names of certificates without TLS.
+      "client-cert-auth": true,
+      ...changes,
+    };
+    const parsed = parseConfig(wordsOf(flags), {}, () => "");
+    if (parsed.kind !== "run") throw new Error("a configuration that does not run");
+    return { ...parsed.config, protectionGaps: [] };
+  }
+
+  async askDoctor(): Promise<Advice[]> {
+    const sources = this.machines.flatMap(({ process }) => process?.describe() ?? []);
+    const silent = this.machines.map(({ name }) => name).filter((name) => !sources.some((each) => each.name === name));
+    const next = nextStep(sources, silent);
+    const unlinked = this.machines.filter(({ hasWrongCa, isBusy }) => hasWrongCa && isBusy).map(({ name }) => name);
+    const learners = this.machines.flatMap(({ process }) => {
+      const server = process?.server;
+      return server?.state.cluster.member(server.memberId)?.role === "learner" ? hexId(server.memberId) : [];
+    });
+    return [
+      { title: next?.text ?? JSON.stringify(sources), step: next?.step, stepIfLost: next?.ifLost?.step },
+      ...learners.map((id) => ({ title: `a learner has caught up`, command: `member promote ${id}` })),
+      ...(unlinked.length > 0 ? [{ title: `${unlinked} cannot reach the other members`, unlinked }] : []),
+    ];
+  }
+
+  async runAdvised(command: string): Promise<void> {
+    const id = BigInt(`0x${command.split(" ").at(-1)}`);
+    const { process } = must(
+      this.machines.find(({ process }) => process?.server?.memberId === id),
+      command,
+    );
+    const leader = this.machines.find(
+      (machine) => machine.process?.server?.memberId === process?.server?.status().leader,
+    );
+    await leader?.call((server) => server.membership.promote(id, AS_ROOT));
+  }
+
+  /** The client API, as `quorate heal` calls it with the operator's credentials. */
+  readonly addLearner: HealOperator["addLearner"] = async ({ clusterId, memberId }, peerUrls) => {
+    const machine = this.machines.find(
+      ({ process }) => process?.server?.clusterId === clusterId && process.server.memberId === memberId,
+    );
+    const added = await machine?.call((server) => server.membership.add([...peerUrls], true, AS_ROOT));
+    return added === undefined ? "the cluster has not added it as a learner" : undefined;
+  };
+}
+
+class SimulatedMachine implements Machine {
+  readonly name: string;
+  /** The member, or a command that uses its data. */
+  process: Process | undefined;
+  hasWrongCa = false;
+  readonly #site: SimulatedSite;
+  readonly #pod: Pod;
+  #lastWords = "";
+  #runsCommand = false;
+  #ended = Promise.resolve();
+
+  constructor(site: SimulatedSite, name: string, pod: Pod) {
+    this.name = name;
+    this.#site = site;
+    this.#pod = pod;
+    pod.mayVote = true;
+  }
+
+  get isBusy(): boolean {
+    return this.process !== undefined;
+  }
+
+  get lastWords(): string {
+    return this.#lastWords;
+  }
+
+  start(changes?: Flags): void {
+    this.#launch(this.#site.configOf(this.name, changes));
+  }
+
+  async run({ command, flags }: Command, onLosses: (losses: readonly string[]) => void): Promise<boolean> {
+    const site = this.#site;
+    const ask: AskOnce = async (losses) => onLosses(losses.map(({ text }) => text));
+    const say = (line: string): void => site.note(`${command} on ${this.name} says: ${line}`);
+    const config = site.configOf(this.name);
+    if (command === "force-new-cluster") return await this.#forceNewCluster(config, flags, say, ask);
+    let hasSucceeded = false;
+    this.#launch(config, async (runner, host) => {
+      if (command === "heal") await runner.heal({ discardsOwnData: false, say, ask, addLearner: site.addLearner });
+      else await restore(config, host, say, ask);
+      hasSucceeded = true;
+    });
+    await this.#ended;
+    return hasSucceeded;
+  }
+
+  /** The command runs beside the member. */
+  async #forceNewCluster(config: Config, flags: Command["flags"], say: Say, askOnce: AskOnce): Promise<boolean> {
+    const { world, network, archive, random } = this.#site.stage;
+    const owner = { name: "command", dead: false, heldUntil: 0 };
+    const env = createSimEnv(world, owner, this.#pod.clock, random);
+    const askPeer: Host["askPeer"] = (...request) => network.ask(this.#pod.number, owner, ...request);
+    try {
+      await recover({
+        ...{ env, say, askOnce, isLossConfirmed: false },
+        voters: flags?.[0]?.replace("--voters=", "").split(","),
+        channel: new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined),
+        urls: [...must(config.join, "a member with --join").founders, ...config.advertisePeerUrls],
+        archive: config.archive && archive.seenBy(owner),
+        archiveIntervalMs: config.archive?.intervalMs,
+      });
+      return true;
+    } catch (error) {
+      this.#exits(error);
+      return false;
+    }
+  }
+
+  /** A process may only refuse its settings or its data. */
+  #exits(error: unknown): void {
+    this.#lastWords = String(error);
+    this.#site.note(`a process on ${this.name} exits: ${error}`);
+    if (error instanceof ConfigError || error instanceof RestoreError || isDamage(error)) return;
+    this.#site.stage.fail("member", `${this.name}: ${textOf(error)}`);
+  }
+
+  #launch(config: Config, task?: Task): void {
+    const { stage } = this.#site;
+    if (this.isBusy) stage.fail("steps", `the doctor has not told the operator to stop ${this.name} first`);
+    this.#runsCommand = task !== undefined;
+    this.#ended = new Promise((resolve) => {
+      const events = {
+        onLogged: ({ lastLogged }: Process) => {
+          this.#lastWords = lastLogged;
+        },
+        onFatal: (error: unknown) => this.#exits(error),
+        onEnded: () => {
+          this.process = undefined;
+          resolve();
+        },
+      };
+      this.process = new Process(stage, this.#pod, config, events, task);
+    });
+  }
+
+  stop(): Promise<void> {
+    if (this.#runsCommand) this.process?.end("kill");
+    else this.process?.stop();
+    return this.#ended;
+  }
+
+  async kill(): Promise<void> {
+    this.process?.end("power loss");
+  }
+
+  async readFiles(): Promise<Files> {
+    const { disk } = this.#pod;
+    return new Map(disk.paths().map((path) => [path.slice(DATA_DIR.length + 1), disk.peek(path)]));
+  }
+
+  async replaceFiles(files: Files): Promise<void> {
+    const disk = new MemoryDisk();
+    for (const [name, content] of files) {
+      const path = `${DATA_DIR}/${name}`;
+      await disk.makeDirectory(path.slice(0, path.lastIndexOf("/")));
+      await writeNewFile(disk, path, [content]);
+    }
+    this.#pod.disk = disk.crash((changes) => changes);
+  }
+
+  setCa(ca: "right" | "wrong"): void {
+    const { network, fleet } = this.#site.stage;
+    const { number: own } = this.#pod;
+    this.hasWrongCa = ca === "wrong";
+    for (const { number: other } of fleet.members.filter((pod) => pod !== this.#pod)) {
+      const change = this.hasWrongCa ? "cut" : "mend";
+      network[change](own, other);
+      network[change](other, own);
+    }
+  }
+
+  /** Returns undefined if the member does not serve, refuses the call, or does not answer in time. */
+  async call<T>(work: (server: Server) => Promise<T>): Promise<T | undefined> {
+    const server = this.process?.server;
+    if (server === undefined) return undefined;
+    try {
+      return await Promise.race([work(server), this.#site.sleep(CALL_MS).then(() => undefined)]);
+    } catch (error) {
+      if (error instanceof ApiError) return undefined;
+      throw error;
+    }
+  }
+
+  put(key: string, value: string): Promise<number | undefined> {
+    return this.call(async (server) => {
+      const put = PutRequest.create({ key, value: Buffer.from(value) });
+      return Number(((await server.propose({ put }, AS_ROOT)) as PutResponse).header?.revision);
+    });
+  }
+
+  async sync(): Promise<boolean> {
+    const deleteRange = DeleteRangeRequest.create({ key: "no key" });
+    return (await this.call((server) => server.propose({ deleteRange }, AS_ROOT))) !== undefined;
+  }
+
+  read() {
+    return this.call(async (server) => {
+      await server.readBarrier(PATIENT);
+      const { mvcc, cluster, auth } = server.state;
+      const values = new Map<string, string>();
+      mvcc.visit("\0", "\0", mvcc.currentRevision, (version) => {
+        const { key, value } = decode(KeyValue, mvcc.value(version));
+        values.set(key, Buffer.from(value).toString());
+        return true;
+      });
+      return {
+        clusterId: server.clusterId,
+        revision: mvcc.currentRevision,
+        values,
+        members: cluster.members().map(({ name, role }) => (role === "voter" ? name : `${name} (learner)`)),
+        isProtected: auth.isEnabled,
+      };
+    });
+  }
+
+  async enableAuthentication(): Promise<void> {
+    const server = must(this.process?.server, "a member that serves");
+    const root = { name: "root", password: "", hashedPassword: btoa("hash of root"), options: { noPassword: false } };
+    await server.propose({ authUserAdd: root }, AS_ROOT);
+    await server.propose({ authUserGrantRole: { user: "root", role: "root" } }, AS_ROOT);
+    await server.propose({ authEnable: {} }, AS_ROOT);
+  }
+
+  async hasArchivedAll(): Promise<boolean> {
+    const server = this.process?.server;
+    return server !== undefined && server.status().leader === server.memberId && server.measure().archive?.lagMs === 0;
+  }
+}
+
+async function restore(config: Config, host: Host, say: Say, askOnce: AskOnce): Promise<void> {
+  const progress = createProgress((text) => say(text.trimEnd()), host.env.now);
+  await restoreMember(config, { ...host, sourceDisk: host.disk, progress, askOnce, signal: PATIENT.signal });
+}
