@@ -12,7 +12,7 @@ import { forceNewCluster, moveVoters } from "./commands.ts";
 import type { Pod } from "./fleet.ts";
 import { Process } from "./process.ts";
 import { MAX_MEMBERS } from "./scene.ts";
-import { type Stage, until } from "./stage.ts";
+import { converge, type Stage, until } from "./stage.ts";
 
 /** The machine of a second process with the name of a member. */
 export const TWIN_HOST = MAX_MEMBERS + 1;
@@ -95,6 +95,7 @@ async function loseMinority(stage: Stage): Promise<void> {
 
 async function loseQuorum(stage: Stage): Promise<void> {
   const { fleet, faults, ledger, random, sleep } = stage;
+  if (updateJoinOfReplicas(stage)) await converge(stage, "the restart of the replicas");
   const lost = choose(stage, fleet.size - majority(fleet.size) + 1, fleet.size - 1);
   const survivors = fleet.wanted.filter((pod) => !lost.includes(pod));
   const servers = [...survivors, ...fleet.standby].map(({ process }) => must(process?.server, "a whole cluster"));
@@ -115,6 +116,18 @@ async function loseQuorum(stage: Stage): Promise<void> {
   await recoverFrom(stage, survivors, staysOff);
   if (staysOff) for (const pod of lost) fleet.switchOn(pod);
   await relieveReplica(stage);
+}
+
+/**
+ * An empty initial member joins only a cluster that knows the present addresses of the initial members. A promoted cluster has these addresses
+ * only in its --join. So this restarts each replica whose --join is outdated, and returns whether there was one.
+ */
+export function updateJoinOfReplicas({ fleet }: Stage): boolean {
+  const outdated = fleet.standby.filter(
+    ({ process }) => process && !fleet.initialMembers().every(({ url }) => process.config.join?.founders.includes(url)),
+  );
+  for (const { process } of outdated) process?.end("kill");
+  return outdated.length > 0;
 }
 
 /** A replica that had the latest log votes after a recovery. The command advises `quorate set-voters`. */

@@ -1,7 +1,7 @@
 /** Episodes in which replicas become the cluster. Each ends with the way back to the first site. */
 import { must } from "../../../../raft/assert.ts";
 import { forceNewCluster, moveVoters, namesOf } from "../commands.ts";
-import { type Episode, RESTARTED_MS, relieveReplica } from "../episodes.ts";
+import { type Episode, RESTARTED_MS, relieveReplica, updateJoinOfReplicas } from "../episodes.ts";
 import type { Pod } from "../fleet.ts";
 import { converge, type Stage, until, writeAt } from "../stage.ts";
 import { expectOneWriter, expectRetired, noteCopies } from "./checks.ts";
@@ -76,18 +76,6 @@ async function retire(
     reconnectAgain();
   }
   expectCopies();
-}
-
-/**
- * An empty initial member joins only a cluster that knows the present addresses of the initial members. A promoted cluster has these addresses
- * only in its --join. So this restarts each replica whose --join is outdated, and returns whether there was one.
- */
-function updateJoinOfReplicas({ fleet }: Stage): boolean {
-  const outdated = fleet.standby.filter(
-    ({ process }) => process && !fleet.initialMembers().every(({ url }) => process.config.join?.founders.includes(url)),
-  );
-  for (const { process } of outdated) process?.end("kill");
-  return outdated.length > 0;
 }
 
 /** The way back: the old voters join as replicas with empty disks, and become the voters again. */
