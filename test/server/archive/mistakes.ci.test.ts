@@ -181,7 +181,7 @@ test("force-new-cluster applies encrypted writes once the command and the member
   for (const member of members) member.start();
   for (const member of [first, second]) await readiness(member, /has no leader/);
   const force = (...words: string[]) => run(quorate, ["force-new-cluster", ...joinFlags, ...place.flags, ...words]);
-  expect((await force("--confirm-lost")).stderr).toMatch(/need --archive-identity-file.*nothing was changed/);
+  expect((await force("--confirm-lost")).stderr).toMatch(/need --archive-identity-file.*nothing was changed/s);
   expect((await force(withKey)).stderr).toMatch(/refuses: it cannot apply.*nothing was changed/);
   await survivor.kill("SIGTERM");
   const keyed = cluster.replace(survivor, survivor.variant([withKey]));
