@@ -47,7 +47,7 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
   const holders = sources.filter(isHolder);
   const strays = sources.filter((source) => holders.some((other) => isStrayBeside(source, other)));
   const isStray = ({ timeline }: Source): boolean => strays.some((stray) => stray.timeline?.id === timeline?.id);
-  const cluster = largest(processes.filter((source) => source.hasLeader && !isStray(source)));
+  const cluster = largest(withoutReplaced(processes.filter((source) => source.hasLeader && !isStray(source))));
   if (cluster !== undefined) {
     const leftOut = processes.filter((source) => isLeftOut(source, cluster));
     return { kind: "serving", cluster, leftOut, silent: silentIn(cluster.members, processes) };
@@ -82,7 +82,7 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
 }
 
 /** What the cluster gives up with this plan, beside what its source lacks. */
-export function lossesOf({ later, silent }: Continuation): Loss[] {
+export function lossesOf({ source, later, rivals, silent }: Continuation): Loss[] {
   const voters = silent.filter(({ isVoter }) => isVoter).map(labelOfListed);
   const replicas = silent.filter(({ isVoter }) => !isVoter).map(labelOfListed);
   const texts = [
@@ -92,7 +92,10 @@ export function lossesOf({ later, silent }: Continuation): Loss[] {
     replicas.length > 0 && `these replicas do not answer, and may have later writes: ${replicas.join(", ")}`,
   ];
   const ofLater = later.map((holder) => `${sourceText(holder)}. The new cluster will not have those later writes`);
-  return [...texts, ...ofLater].flatMap((text) => (text ? { text, flag: "--confirm-lost" } : []));
+  const ofRivals = rivals
+    .filter((rival) => isMember(rival) && !hasReplaced(source, rival))
+    .map((rival) => `${sourceText(rival)} on another timeline. The new cluster will not have its writes`);
+  return [...texts, ...ofLater, ...ofRivals].flatMap((text) => (text ? { text, flag: "--confirm-lost" } : []));
 }
 
 const isHolder = (source: Source): source is Holder => source.extent !== undefined;
@@ -114,6 +117,7 @@ export function isStrayBeside(source: Source, other: Source): boolean {
   const { timeline, extent, name } = source;
   if (timeline === undefined || extent === undefined || isSameTimeline(source, other) || other.isSuperseded)
     return false;
+  if (timeline.supersedes !== undefined) return false;
   const isUnraised = timeline.origin === "founded" || (timeline.origin === "forced" && extent.revision < LEAST_RAISE);
   if (!isUnraised || other.extent === undefined || other.extent.revision + other.extent.unapplied <= extent.revision)
     return false;
@@ -123,6 +127,25 @@ export function isStrayBeside(source: Source, other: Source): boolean {
   if (parent !== undefined && other.extent.revision >= LEAST_RAISE) return parent !== timeline.id;
   const isOlder = since !== undefined && timeline.since !== undefined && since <= timeline.since;
   return isOlder && other.members?.some((member) => member.name === name) !== false;
+}
+
+/** Whether an operator has recovered the cluster of `former` as that of `source`. Clients may have seen the later one. */
+function hasReplaced(source: Source, former: Source): boolean {
+  const [own, other] = [source.timeline, former.timeline];
+  if (own === undefined || other === undefined || own.id === other.id) return false;
+  if (own.supersedes?.includes(other.id) || source.replaced?.includes(other.id)) return true;
+  // Beside a cluster that serves, a copy with a lower revision would take revisions back from its clients.
+  if (former.hasLeader && (source.extent?.revision ?? 0) < (former.extent?.revision ?? 0)) return false;
+  if (own.parent === other.id) return true;
+  // A snapshot file does not name its timeline.
+  const isLater = own.since !== undefined && other.since !== undefined && own.since > other.since;
+  return own.origin === "restored" && isLater && former.members?.some(({ name }) => name === source.name) === true;
+}
+
+function withoutReplaced<T extends Source>(sources: readonly T[]): readonly T[] {
+  const left = sources.filter((former) => !sources.some((source) => hasReplaced(source, former)));
+  // Wrong clocks can make two timelines replace each other.
+  return left.length > 0 ? left : sources;
 }
 
 /** Returns a member of the cluster that has most of these members. Among equal ones, the highest revision wins. */
@@ -164,7 +187,7 @@ function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
         Number(a.timeline === undefined) - Number(b.timeline === undefined) ||
         b.extent.revision - a.extent.revision,
     )[0];
-  const member = newestOf(holders.filter(isMember));
+  const member = newestOf(withoutReplaced(holders.filter(isMember)));
   const successors = holders.filter(
     (holder) => !isMember(holder) && (member === undefined || holder.replaced?.includes(member.timeline?.id ?? "")),
   );
@@ -174,7 +197,7 @@ function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
 }
 
 /**
- * A whole state is better than a later one with gaps. Among equal logs, a member without an alarm is best, because the new
+ * A whole state is better than a later one with gaps, unless the later one shows that authentication was enabled since. Among equal logs, a member without an alarm is best, because the new
  * cluster inherits the alarm.
  */
 function bestOf(holders: readonly Holder[], preferred: readonly string[]): Holder | undefined {
@@ -182,7 +205,10 @@ function bestOf(holders: readonly Holder[], preferred: readonly string[]): Holde
     (isBetter: (holder: Holder) => boolean) =>
     (a: Holder, b: Holder): number =>
       Number(isBetter(b)) - Number(isBetter(a));
+  const missesAuth = (holder: Holder): boolean =>
+    holder.hasAuth === false && holders.some((other) => other.hasAuth && byExtent(other, holder) < 0);
   const criteria = [
+    by((holder) => !missesAuth(holder)),
     by(({ extent }) => extent.lacks.length === 0),
     byExtent,
     by(isMember),

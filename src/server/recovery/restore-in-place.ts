@@ -39,14 +39,15 @@ export async function restoreInPlace<T>(
   return { made, formerData: await swap(config, disk, name) };
 }
 
-/** Returns whether a crash had interrupted a restore after its intent. That restore is then done. No member may run on the data. */
-export async function finishRestore(dirs: DataDirs, disk: Disk): Promise<boolean> {
+/** Returns whether a crash had interrupted a restore after its intent. That restore is then done, unless `confirm` rejects. No member may run on the data. */
+export async function finishRestore(dirs: DataDirs, disk: Disk, confirm?: () => Promise<unknown>): Promise<boolean> {
   // The member has got other data since.
   if (await hasStore(disk, dirs)) return false;
   const hasMember = async (folder: string) => (await disk.list(`${dirs.dataDir}/${folder}`)).includes("member");
   for (const entry of await disk.list(dirs.dataDir)) {
     const name = INTENT.exec(entry)?.[1];
     if (name === undefined || !(await hasMember(name)) || !(await hasMember(entry))) continue;
+    await confirm?.();
     // A start since the crash may have created the folder again.
     if ((await disk.list(dirs.dataDir)).includes("member"))
       await move(disk, [memberDirOf(dirs), `${dirs.dataDir}/${entry}/member/started-since`]);

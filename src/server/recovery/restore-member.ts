@@ -16,7 +16,7 @@ import { sleep } from "../replication/timers.ts";
 import { type Continuation, lossesOf, type Plan, planRecovery } from "./plan.ts";
 import { restoreDirectory, type SourceDeps } from "./restore-directory.ts";
 import { alone, chooseInArchive, type InPlace, replacementLoss, restoreInPlace } from "./restore-in-place.ts";
-import { type Source, sourceText } from "./source.ts";
+import { highestRevisionIn, type Source, sourceText } from "./source.ts";
 import { configuredMembers, type PeerAsker, sourceOnDisk, sourcesInArchive, surveyPeers } from "./survey.ts";
 
 /** An overloaded member takes many seconds to answer. It must not pass for a lost one. */
@@ -71,8 +71,7 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
     await refuseRunning();
   };
   const { tips = [], records = [] } = archived.overview ?? {};
-  const seen = sources.map(({ extent }) => (extent ? extent.revision + extent.unapplied : 0));
-  const known = Math.max(highestRevision(tips, records), ...seen);
+  const known = Math.max(highestRevision(tips, records), highestRevisionIn(sources));
   const raise = (latest: number, shown = 0) => raisedByClock(Math.max(known, latest, shown), env.wallClock()) - latest;
 
   const create = async (staged: Config): Promise<Made> => {
@@ -82,7 +81,8 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
       const request = {
         place: config,
         bump,
-        hasSurveyed: true,
+        // Without a member list, the cluster may have members that no setting names.
+        hasSurveyed: [found, ...peers].some(({ members }) => members !== undefined),
         finalDataDir: config.dataDir,
         refuseRunning,
         accept,
@@ -165,7 +165,9 @@ function continuationOf(plan: Plan, own: Source, peers: readonly Source[]): Cont
 function rivalLoss(rival: Source): Loss | [] {
   const text = `${sourceText(rival)} on another timeline. The new cluster will not have its writes`;
   if (rival.kind === "archive") return { text, flag: "--yes" };
-  return rival.hasLeader ? { text: `${text}, and it goes on serving`, flag: "--even-if-alive" } : [];
+  return rival.hasLeader
+    ? { text: `${rival.name} goes on serving beside the new cluster`, flag: "--even-if-alive" }
+    : [];
 }
 
 /** Members that do not answer may only be partitioned from this one. */

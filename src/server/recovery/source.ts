@@ -45,6 +45,8 @@ export interface SourceTimeline {
   readonly since?: string | undefined;
   /** The id of the timeline whose data a recovery has used. */
   readonly parent?: string | undefined;
+  /** The timelines whose replicas were promoted on the way to this one. */
+  readonly supersedes?: readonly string[] | undefined;
 }
 
 /** A field is missing if its value is unknown. Ids are hexadecimal. */
@@ -59,6 +61,8 @@ export interface Source {
   readonly members?: readonly ListedMember[] | undefined;
   readonly hasLeader?: boolean | undefined;
   readonly hasAlarm?: boolean | undefined;
+  /** Authentication is enabled. */
+  readonly hasAuth?: boolean | undefined;
   /** The member has --join. */
   readonly joins?: boolean | undefined;
   /** Promoted replicas have continued without this member. */
@@ -73,7 +77,7 @@ export interface Source {
   readonly archivedRival?: { readonly timeline: string; readonly revision: number } | undefined;
   /** Of an archive: the timeline was written at the peer URLs of this cluster. */
   readonly hasOwnPeerUrls?: boolean | undefined;
-  /** Of an archive: the timelines that others have replaced there. */
+  /** Of an archive: the timelines of this cluster that it has succeeded. */
   readonly replaced?: readonly string[] | undefined;
 }
 
@@ -86,11 +90,18 @@ export const isSource = shape<Source>({
   clusterId: optional(text),
   memberId: optional(text),
   timeline: optional(
-    shape<SourceTimeline>({ id: text, origin: optional(text), since: optional(text), parent: optional(text) }),
+    shape<SourceTimeline>({
+      id: text,
+      origin: optional(text),
+      since: optional(text),
+      parent: optional(text),
+      supersedes: optional(list(text)),
+    }),
   ),
   members: optional(list(shape<ListedMember>({ name: text, id: text, isVoter: flag, urls: list(text) }))),
   hasLeader: optional(flag),
   hasAlarm: optional(flag),
+  hasAuth: optional(flag),
   joins: optional(flag),
   isSuperseded: optional(flag),
   hasLostFiles: optional(flag),
@@ -117,4 +128,9 @@ export function sourceText({ kind, name, extent, isSuperseded }: Source): string
   const entries = extent.unapplied > 0 ? ` and ${extent.unapplied} more in its log` : "";
   const lacks = extent.lacks.length > 0 ? `, but lacks ${extent.lacks.join(" and ")}` : "";
   return `${subject} has revision ${extent.revision}${entries}${lacks}`;
+}
+
+/** No client has seen a higher revision from these sources. */
+export function highestRevisionIn(sources: readonly Source[]): number {
+  return Math.max(0, ...sources.map(({ extent }) => (extent ? extent.revision + extent.unapplied : 0)));
 }

@@ -7,7 +7,7 @@ import { parseAddress } from "../../platform/network/address.ts";
 import { isLost } from "../archive/lineage.ts";
 import { timelineIdOf } from "../archive/objects.ts";
 import { type Overview, openTimelines } from "../archive/overview.ts";
-import { hasOwnPeerUrls } from "../archive/successor.ts";
+import { hasOwnPeerUrls, isSuccessor } from "../archive/successor.ts";
 import type { Config } from "../config/config.ts";
 import { hasMark, supersededMark } from "../datadir/files/markers.ts";
 import { appraise } from "../datadir/salvage/appraise.ts";
@@ -78,7 +78,7 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
   const own = { name: config.name, joins: config.join !== undefined };
   const appraisal = await appraise(config, { disk, ...(signal && { signal }) });
   if (appraisal === undefined) return { kind: "empty", ...own };
-  const { clusterId, members, ...extent } = appraisal;
+  const { clusterId, members, hasAuth, ...extent } = appraisal;
   const { history } = await readOwnTimeline(disk, config);
   return {
     kind: extent.revision > 0 ? "offline" : "empty",
@@ -87,6 +87,7 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
     clusterId: clusterId === undefined ? undefined : hexId(clusterId),
     timeline: sourceTimeline(history),
     members: members?.length ? listedMembers(members) : undefined,
+    hasAuth,
     isSuperseded: history && (await hasMark(disk, config, supersededMark(history.id))),
   };
 }
@@ -95,7 +96,7 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
 export function sourcesInArchive(url: string, { tips, records }: Overview, config: Config): Map<Source, string> {
   const open = openTimelines(tips, records);
   const openIds = open.map(({ history }) => timelineIdOf(history));
-  const replaced = tips.map(({ history }) => timelineIdOf(history)).filter((id) => !openIds.includes(id));
+  const closed = tips.map(({ history }) => timelineIdOf(history)).filter((id) => !openIds.includes(id));
   const sources = new Map<Source, string>();
   for (const tip of open) {
     if (tip.end === undefined || isLost(tip)) continue;
@@ -103,6 +104,10 @@ export function sourcesInArchive(url: string, { tips, records }: Overview, confi
     const first = records.find((record) => record?.history === tip.history);
     const parent = first?.parent && timelineIdOf(first.parent.history);
     const timeline = { id: timelineIdOf(tip.history), origin: first?.event, parent };
+    // A copy for staging claims to replace the same timelines as a recovery does.
+    const replaced = closed.filter(
+      (id) => isSuccessor(records, tip.history, id, config) || (first?.event === "forced" && parent === id),
+    );
     const isOwn = hasOwnPeerUrls(records, tip.history, config);
     sources.set({ kind: "archive", name: url, extent, timeline, hasOwnPeerUrls: isOwn, replaced }, tip.history);
   }
@@ -118,7 +123,7 @@ export function listedMembers(members: readonly MemberRecord[]): ListedMember[] 
 
 export function sourceTimeline(timeline: Timeline | undefined): SourceTimeline | undefined {
   if (timeline === undefined) return undefined;
-  const { id, origin, since, descent } = timeline;
+  const { id, origin, since, descent, supersedes } = timeline;
   const parent = parseDescent(descent)?.parent.history;
-  return { id, origin, since, parent: parent && timelineIdOf(parent) };
+  return { id, origin, since, supersedes, parent: parent && timelineIdOf(parent) };
 }

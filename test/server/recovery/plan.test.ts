@@ -65,6 +65,16 @@ describe("the plan", () => {
     expect(choiceOf(...all, archive(2e9, "b", ["a"]))).toBe("restore archive of b");
   });
 
+  test("does not go back to the time before authentication was enabled", () => {
+    const gaps = damaged(1, 34, { hasAuth: true, extent: extent(34, { lacks: ["the values of some keys"] }) });
+    expect(choiceOf(gaps, empty(2), running(3, 4, { hasAuth: false }))).toBe("restore m1");
+  });
+
+  test("prefers a restored timeline to its predecessor, even at a lower revision", () => {
+    const restored = { timeline: { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z" } };
+    expect(choiceOf(damaged(1, 500), running(2, 450, restored), empty(3))).toBe("force-new-cluster m2");
+  });
+
   test("does not stop a member whose files were deleted", () => {
     const last = running(1, 34, { kind: "withdrawn", hasLostFiles: true });
     expect(choiceOf(last, empty(2), running(3, 4))).toBe("force-new-cluster m3 --confirm-lost");
@@ -82,6 +92,19 @@ describe("the next step", () => {
   test("waits for a member that is reading its data", () => {
     expect(nextStep([running(1, 4), empty(2), { kind: "busy", name: "m3" }], [])).toBeUndefined();
   });
+
+  test.for([6e12, 90])(
+    "keeps a promoted site at revision %d beside a larger old site that still serves",
+    (revision) => {
+      const old = [1, 2, 3].map((n) => running(n, 100, { hasLeader: true }));
+      const promotion = { id: "b", origin: "forced", since: "2026-02-01T00:00:00Z", parent: "a", supersedes: ["a"] };
+      const promoted = running(4, revision, { hasLeader: true, timeline: promotion, members: [] });
+      expect(nextStep([...old, promoted], [])?.step).toMatchObject({
+        stop: ["m1", "m2", "m3"],
+        run: { command: "heal" },
+      });
+    },
+  );
 
   test("heals a member that the recovered cluster has left out", () => {
     const recovered = running(1, 2e9, { hasLeader: true, timeline: { id: "b" }, members: members.slice(0, 1) });

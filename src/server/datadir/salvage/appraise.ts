@@ -3,7 +3,7 @@ import type { Backend } from "../../../../storage/backend.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { closing } from "../../../../storage/disk/files.ts";
 import { slices } from "../../../../storage/row-slices.ts";
-import { mainOf } from "../../../../storage/schema.ts";
+import { AUTH_ENABLED, mainOf } from "../../../../storage/schema.ts";
 import type { StoreRemains } from "../../../../storage/store/remains/store-remains.ts";
 import { type MemberRecord, parseMemberJson } from "../../../../storage/stored-json.ts";
 import { storedPoint } from "../../state/open-machine.ts";
@@ -31,6 +31,8 @@ export interface Appraisal {
   readonly lacks: readonly string[];
   /** The members that the store has recorded, without the changes in the `unapplied` entries. */
   readonly members?: readonly MemberRecord[];
+  /** The same for the state of authentication. */
+  readonly hasAuth?: boolean | undefined;
   readonly clusterId?: bigint;
 }
 
@@ -45,6 +47,7 @@ interface Stored {
   readonly term: number;
   readonly index: number;
   readonly members?: readonly MemberRecord[];
+  readonly hasAuth?: boolean;
 }
 
 const NOTHING: Stored = { revision: 1, term: 0, index: 0 };
@@ -59,7 +62,7 @@ export async function appraise(place: DataDirs, { disk, signal }: AppraisalDeps)
       ...(remains.hasState
         ? extentOf(remains, stored)
         : { revision: 0, term: 0, index: 0, unapplied: 0, lacks: ["all keys"] }),
-      ...(stored.members && { members: stored.members }),
+      ...(stored.members && { members: stored.members, hasAuth: stored.hasAuth }),
       ...(log.clusterId !== undefined && { clusterId: log.clusterId }),
     };
   });
@@ -97,7 +100,9 @@ function extentOf(remains: Remains, stored: Stored): Appraisal {
 async function storedIn(store: StoreRemains): Promise<Stored> {
   const rows = await store.table.whole?.range("members/", "", undefined, Number.POSITIVE_INFINITY);
   if (rows === undefined || rows.length === 0) return NOTHING;
-  return { ...pointOf(store), revision: revisionOf(store), members: rows.map(memberIn) };
+  const auth = await store.table.whole?.range("auth/", "", undefined, Number.POSITIVE_INFINITY);
+  const hasAuth = auth?.some(([key, value]) => key === AUTH_ENABLED && value[0] === 1) === true;
+  return { ...pointOf(store), revision: revisionOf(store), members: rows.map(memberIn), hasAuth };
 }
 
 async function storedInOlder(backend: Backend): Promise<Stored> {
@@ -108,7 +113,7 @@ async function storedInOlder(backend: Backend): Promise<Stored> {
     }
     const members: MemberRecord[] = [];
     for await (const rows of slices(snapshot, "members", undefined, SLICE_ROWS)) members.push(...rows.map(memberIn));
-    return { ...storedPoint(backend), revision, members };
+    return { ...storedPoint(backend), revision, members, hasAuth: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
   });
 }
 

@@ -33,6 +33,7 @@ export function sourceOfRunning(replicator: Replicator, timeline: Timeline | und
     members: listedMembers(machine.cluster.members()),
     hasLeader: !withdrawn.aborted && role.leader !== NONE && !hasSilentLeader(raft),
     hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
+    hasAuth: machine.auth.isEnabled,
     isSuperseded: withdrawn.reason?.message === SUPERSEDED.message,
     hasLostFiles: withdrawn.reason?.message === DATA_LOST.message,
   };

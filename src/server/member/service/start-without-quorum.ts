@@ -1,13 +1,19 @@
+import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Replicator } from "../../replication/replicator.ts";
+import { decodeCommand } from "../../state/entry.ts";
 import { askService } from "./service-questions.ts";
 
-export type StartingData = Pick<MemberData, "isBehind" | "uncommitted">;
+const AUTH_CHANGE = /^auth(?!enticate$|Status$|(User|Role)(Get|List)$)/;
+
+export type StartingData = Pick<MemberData, "isBehind" | "uncommitted"> & Partial<Pick<MemberData, "restored">>;
 
 /** Finds out whether a voter that has started and finds no leader may offer its own state to clients. */
 export class StartWithoutQuorum {
   readonly #replicator: Replicator;
-  readonly #data: StartingData;
+  readonly #data: Omit<StartingData, "restored">;
+  /** The cluster may have acknowledged a change of permissions that this member has not applied. */
+  readonly #mayLackAuthChange: boolean;
   /** Undefined until the first round of questions has ended. */
   #doesPeerServe: boolean | undefined;
   /** Stays true, because the data is no less outdated when that peer stops. */
@@ -16,7 +22,9 @@ export class StartWithoutQuorum {
 
   constructor(replicator: Replicator, data: StartingData) {
     this.#replicator = replicator;
-    this.#data = data;
+    const { isBehind, uncommitted, restored } = data;
+    this.#data = { ...(isBehind && { isBehind }), uncommitted };
+    this.#mayLackAuthChange = restored !== undefined && hasUncommittedAuthChange(restored);
   }
 
   get mayServe(): boolean {
@@ -25,6 +33,7 @@ export class StartWithoutQuorum {
     const mayBeReplaced = isBehind === true || this.#hasMetOtherTimeline;
     // The files of the store show that clients may have read this revision before the start.
     const isRolledBack = machine.mvcc.currentRevision < (uncommitted?.revision ?? 0);
+    if (this.#mayLackAuthChange) return false;
     // If a peer serves, the cluster has a quorum, and has left this member behind or has replaced it with a clone.
     return this.#doesPeerServe === false && !mayBeReplaced && !isRolledBack && !config.initialCorruptCheck;
   }
@@ -40,4 +49,20 @@ export class StartWithoutQuorum {
     this.#doesPeerServe = answers.some((answer) => typeof answer === "object" && answer.serves);
     this.#asksAt = env.now() + config.electionMs;
   }
+}
+
+function hasUncommittedAuthChange({ entries, hardState }: MemberData["restored"]): boolean {
+  // Each access reads an entry, so this goes back from the end.
+  for (let offset = entries.length - 1; offset >= 0; offset--) {
+    const entry = entries.at(offset);
+    if (entry === undefined || entry.index <= hardState.commit) break;
+    if (changesAuth(entry)) return true;
+  }
+  return false;
+}
+
+function changesAuth({ type, data }: Entry): boolean {
+  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  if (decoded?.kind !== "command") return false;
+  return Object.entries(decoded.request).some(([name, value]) => value !== undefined && AUTH_CHANGE.test(name));
 }

@@ -6,7 +6,7 @@ import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
 import type { Arguments } from "./make.ts";
 
 /** For a snapshot or etcd's data, which keep their revision by default. */
-export function bumpOfSnapshot({ config, bumpRevision }: Arguments, { progress }: SourceDeps): Bump {
+export function bumpOfSnapshot({ config, bumpRevision, knownRevision = 0 }: Arguments, { progress }: SourceDeps): Bump {
   if (bumpRevision !== "auto") return bumpRevision;
   // The members may list each other in different orders, and --join has no names.
   const [first, ...others] = config.initialCluster.toSorted((a, b) =>
@@ -19,7 +19,7 @@ export function bumpOfSnapshot({ config, bumpRevision }: Arguments, { progress }
     );
   }
   return (latest) => {
-    const amount = raisedByClock(latest, Date.now()) - latest;
+    const amount = raisedByClock(Math.max(latest, knownRevision), Date.now()) - latest;
     if (others.length > 0) progress.say(`for the other members, use --bump-revision=${amount} --mark-compacted`);
     return amount;
   };
@@ -35,7 +35,9 @@ export function bumpOfDirectory(args: Arguments, shown = () => 0): Bump {
   return (latest) => {
     const known = Math.max(latest, shown());
     if (amount !== undefined) return known - latest + amount;
-    return raisedForRestore(known, args.config.initialCluster.length, Date.now()) - latest;
+    return (
+      raisedForRestore(Math.max(known, args.knownRevision ?? 0), args.config.initialCluster.length, Date.now()) - latest
+    );
   };
 }
 

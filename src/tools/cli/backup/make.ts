@@ -51,6 +51,8 @@ export interface Arguments extends CommandLine {
   /** Where the new data ends. A restore in place has other directories in `config`. */
   readonly target: DataDirs;
   readonly askOnce: AskOnce;
+  /** Of the data that is replaced. A raise that follows the clock also goes above it, if the member continues alone. */
+  readonly knownRevision?: number;
 }
 
 type Make = (args: Arguments, deps: SourceDeps) => Promise<Made>;
@@ -120,9 +122,11 @@ async function makeInPlace(line: CommandLine, make: Make, terminal: SubcommandDe
   const deps = sourceDepsOf(terminal);
   const target = flags.isGiven("initial-cluster") ? line.config : alone(line.config);
   await refuseRunningMember(target, deps.sourceDisk);
+  const isAlone = target.initialCluster.length === 1;
+  const seenRevision = await refuseSplitBrain(settings, deps, !isAlone);
+  const knownRevision = isAlone ? seenRevision : 0;
   if ((await finishRestore(target, deps.disk)) && isOwnSource(line)) return terminal.out(FINISHED);
-  await refuseSplitBrain(settings, deps);
-  if (!flags.isGiven("bump-revision") && target.initialCluster.length === 1) flags.set("bump-revision", "auto");
+  if (!flags.isGiven("bump-revision") && isAlone) flags.set("bump-revision", "auto");
   const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
 
   // A source that has losses of its own asks for this one too.
@@ -130,10 +134,15 @@ async function makeInPlace(line: CommandLine, make: Make, terminal: SubcommandDe
   const ask = askerOf(line, terminal, deps);
   const askOnce: AskOnce = (losses) => ask([...unasked.splice(0), ...losses]);
   const restored = await restoreInPlace(target, deps.disk, async (config) => {
-    const made = await create({ ...line, config, target, bumpRevision, askOnce }, make, deps, async () => {
-      await askOnce([]);
-      await chooseInOwnArchive(settings, config, deps);
-    });
+    const made = await create(
+      { ...line, config, target, bumpRevision, knownRevision, askOnce },
+      make,
+      deps,
+      async () => {
+        await askOnce([]);
+        await chooseInOwnArchive(settings, config, deps);
+      },
+    );
     await refuseRunningMember(target, deps.sourceDisk);
     return made;
   });

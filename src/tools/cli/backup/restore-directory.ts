@@ -47,7 +47,8 @@ export async function restoreNamedDirectory(args: Arguments, deps: SourceDeps): 
   const bump = (shown: () => number) => bumpOfDirectory(args, shown);
   await refuseRunning();
   // A restore in place has checked that already.
-  if (!args.isDrill && config.dataDir === target.dataDir) await refuseSplitBrain({ ...args.settings, ...place }, deps);
+  if (!args.isDrill && config.dataDir === target.dataDir)
+    await refuseSplitBrain({ ...args.settings, ...place }, deps, config.initialCluster.length > 1);
   const request = { place, bump, rootHash, refuseRunning, accept: askOnce, finalDataDir: target.dataDir };
   return await restoreDirectory(request, config, deps);
 }

@@ -1,4 +1,5 @@
 /** The command line of `quorate restore` without a source. It has the settings of a member. */
+
 import { readFileSync } from "node:fs";
 import { createProgress } from "../../../platform/logging/progress.ts";
 import { createNodeEnv } from "../../../platform/node-env.ts";
@@ -17,6 +18,7 @@ import { badArguments } from "../failure.ts";
 import { askUnlessGiven, FINISHED, printResult } from "./make.ts";
 import { NO_DATA_DIR, NO_SOURCE } from "./make-flags.ts";
 import { rootHashOf } from "./restore-directory.ts";
+import { refuseSplitBrain } from "./split-brain.ts";
 
 export const restoreWithSettings: RunWithStores = async ({ args, flags, deps }) => {
   const config = configOf(args, readFileSync);
@@ -30,12 +32,12 @@ export const restoreWithSettings: RunWithStores = async ({ args, flags, deps }) 
   if (config.isDrill) throw new Error(`${config.dataDir} has the data of a drill: restore a copy into a new directory`);
   const refuseRunning = () => refuseRunningMember(config, sourceDisk);
   await refuseRunning();
-  if (await finishRestore(config, disk)) {
+  const [env, progress, signal] = [createNodeEnv(), createProgress(deps.err, deps.now), deps.interruption()];
+  if (await finishRestore(config, disk, () => refuseSplitBrain(config, { sourceDisk, progress, signal }))) {
     deps.out(FINISHED);
     return 0;
   }
 
-  const [env, progress, signal] = [createNodeEnv(), createProgress(deps.err, deps.now), deps.interruption()];
   const rootHash = rootHashOf(flags, alone(config));
   const { askPeer, closeConnections } = peerAccess(config, env, new TlsFiles(config.peerTls, progress.log));
   const skipsArchived = flags.bool("skip-archived-writes");

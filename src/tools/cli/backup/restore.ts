@@ -56,7 +56,12 @@ async function restoreUrl(args: Arguments, deps: SourceDeps) {
     const time = pointInTime.kind === "time" ? timeText(pointInTime.time) : "";
     throw new Error(`each member would get another point in time: give all of them --to-time ${time}`);
   }
-  const request = { pointInTime, history: timeline, bumpRevision: givenAmount(args) };
+  const request = {
+    pointInTime,
+    history: timeline,
+    bumpRevision: givenAmount(args),
+    knownRevision: args.knownRevision ?? 0,
+  };
   return await withArchive(source, flag(identityFlag.name), deps.signal, (archive) =>
     restoreArchive(request, { ...deps, archive, config, skipHashCheck, wallClock: Date.now }),
   );

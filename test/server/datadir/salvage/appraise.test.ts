@@ -31,6 +31,7 @@ test("sound data is appraised while it is open", async () => {
     index: wal.lastIndex,
     unapplied: 2,
     lacks: [],
+    hasAuth: false,
     members: [expect.objectContaining({ id: memberId })],
     clusterId,
   });

@@ -118,6 +118,7 @@ export class Autopilot implements Part {
       revision: machine.mvcc.currentRevision,
       commitIndex: commitIndex(raft),
       appliedIndex: machine.appliedIndex,
+      hasAuth: machine.auth.isEnabled,
       hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
       lagMs: this.#cluster.service.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,

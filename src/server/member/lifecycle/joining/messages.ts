@@ -33,6 +33,7 @@ export interface View {
   readonly commitIndex?: number | undefined;
   /** Missing before 0.7. */
   readonly appliedIndex?: number | undefined;
+  readonly hasAuth?: boolean | undefined;
   /** An alarm names this member. */
   readonly hasAlarm?: boolean | undefined;
   /** Missing in the releases that cannot raise the revision of a forced cluster. */
@@ -214,6 +215,7 @@ const presence = shape<Presence>({
       revision: optional(count),
       commitIndex: optional(count),
       appliedIndex: optional(count),
+      hasAuth: optional(flag),
       hasAlarm: optional(flag),
       lagMs: optional(count),
       isCorrupt: optional(flag),

@@ -4,7 +4,7 @@ import { ConfigError } from "../../../config/flag-values.ts";
 import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
 import { LEAST_RAISE } from "../../../datadir/recovery/raised-revision.ts";
 import { type Continuation, lossesOf, planRecovery } from "../../../recovery/plan.ts";
-import { CORRUPT_LACK, labelOfListed, type Source, sourceText } from "../../../recovery/source.ts";
+import { CORRUPT_LACK, highestRevisionIn, labelOfListed, type Source, sourceText } from "../../../recovery/source.ts";
 import { sleep } from "../../../replication/timers.ts";
 import { type ArchiveAccess, type ArchivePlan, planArchive } from "../sites/archive-plan.ts";
 import {
@@ -21,6 +21,7 @@ import type { Channel } from "./channel.ts";
 import { type Answers, isPresence, isSilent, NoReply, type Presence, type View } from "./messages.ts";
 import {
   answersText,
+  hasMemberData,
   isAt,
   isReplica,
   isSameCluster,
@@ -80,11 +81,8 @@ export async function recover(recovery: Recovery): Promise<void> {
     say(
       `Warning: ${plan.writes}. \`quorate recover ${recovery.archive?.url} --timeline ${view.historyId}\` can read them.`,
     );
-  const revisions = [
-    ...runningMembers(answers).map((survivor) => survivor.view.revision ?? 0),
-    ...survey.idle.map(({ extent }) => (extent ? extent.revision + extent.unapplied : 0)),
-  ];
-  const knownRevision = Math.max(...revisions, plan.revision);
+  const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
+  const knownRevision = Math.max(...revisions, highestRevisionIn(survey.idle), plan.revision);
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
@@ -216,10 +214,9 @@ async function surveyOnce({ env, channel, urls }: Recovery, timeoutMs: number): 
 /** Returns the name of a member that is still reading its data, and may have the latest log. */
 function openingIn({ answers, idle }: Survey): string | undefined {
   const kindOf = (name: string) => idle.find((source) => source.name === name)?.kind;
-  const isOpening = ({ name, phase, view, application }: Presence): boolean => {
+  const isOpening = ({ name, phase, view }: Presence): boolean => {
     const kind = kindOf(name) ?? "unknown";
-    if (view !== undefined || (kind !== "unknown" && kind !== "busy")) return false;
-    return phase === "starting" || (kind === "busy" && application?.memberId !== undefined);
+    return view === undefined && phase !== "empty" && (kind === "busy" || (kind === "unknown" && phase === "starting"));
   };
   return presencesIn(answers).find(isOpening)?.name;
 }
@@ -293,8 +290,12 @@ const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing w
 export function chooseSurvivor(answers: Answers, voters: readonly string[] = [], idle: readonly Source[] = []) {
   const survivors = new Map(runningMembers(answers).map((member) => [sourceOf(member), member]));
   const told = idle.filter(({ kind }) => kind !== "busy" && kind !== "unknown");
+  // A release before 0.7 tells only whether it has the data of a member.
+  const isEmpty = (presence: Presence): boolean =>
+    presence.phase === "empty" ||
+    (presence.phase === "waiting" && !hasMemberData(presence) && !idle.some(({ name }) => name === presence.name));
   const empty = presencesIn(answers)
-    .filter(({ name, phase }) => ["empty", "waiting"].includes(phase) && !told.some((source) => source.name === name))
+    .filter((presence) => isEmpty(presence) && !told.some(({ name }) => name === presence.name))
     .map(({ name }): Source => ({ kind: "empty", name }));
   const members = [...survivors.values()];
   refuseLed(members);
@@ -348,6 +349,7 @@ function sourceOf({ name, view }: Running): Source {
       .filter(({ role }) => role !== "learner")
       .map(({ id, name, urls, role }) => ({ id, name, urls, isVoter: role === "voter" })),
     hasAlarm,
+    hasAuth: view.hasAuth,
     joins: true,
   };
 }

@@ -248,3 +248,10 @@ test("a recovery during a move never advises to stop intact voters in favour of 
   expect(choose(false)).toThrow("also finds no leader: stop m2, m3, run");
   expect(choose(true)).toThrow("also finds no leader: stop m3, run");
 });
+
+test("a recovery does not count a waiting member as empty while it reads its data", () => {
+  const waiting = [2, 3].map((n) => empty(n, { phase: "waiting" }));
+  const busy = waiting.map(({ name }) => ({ kind: "busy", name }) as const);
+  const { continuation } = chooseSurvivor(answersOf(member(1), ...waiting), [], busy);
+  expect(continuation.silent.map(({ name }) => name)).toEqual(["m2", "m3"]);
+});
