@@ -42,6 +42,8 @@ export class Witness {
   readonly promises = new Map<string, Upload>();
   /** Set once a second cluster has written, or the store has lied, which can destroy records or invent a timeline. */
   mayNeedChoice = false;
+  /** The timelines whose replicas the operator promotes without the archive. Their successors may lack their archived writes. */
+  readonly givenUp = new Set<string | undefined>();
   readonly #scene: Omit<Scene, "witness" | "network">;
   readonly #random: Random;
   readonly #uploads: Upload[] = [];
@@ -108,7 +110,10 @@ export class Witness {
     if (!this.#uploads.some(isSource)) return "which no cluster has had";
     if (pointInTime.kind === "revision") return revision === pointInTime.revision ? undefined : "which is another one";
     const has = new Set(keys.map(([key]) => key));
-    let lacks = [...this.promises.values()].flatMap(({ keys }) => keys.flatMap(([key]) => (has.has(key) ? [] : key)));
+    const binding = [...this.promises.values()].filter(
+      ({ path, sender }) => timelineAt(path) === timeline || !this.givenUp.has(sender.timeline),
+    );
+    let lacks = binding.flatMap(({ keys }) => keys.flatMap(([key]) => (has.has(key) ? [] : key)));
     if (pointInTime.kind === "time") {
       const { hardware, setup, world } = this.#scene;
       const [at, slack] = [pointInTime.time - realTime(0), TIME_ERROR_MS + 2 * hardware.drift * world.now];

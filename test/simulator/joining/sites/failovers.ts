@@ -27,6 +27,7 @@ export function giveUp({ faults, ledger, witness }: Stage, lost: readonly Pod[],
   ledger.giveUp(lost);
   ledger.keepOnly(serversOf(left));
   witness.mayNeedChoice = true;
+  witness.givenUp.add(ledger.timeline);
   return faults.separate(lost);
 }
 
