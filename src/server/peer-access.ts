@@ -8,19 +8,32 @@ import { PeerDialer } from "./peer/dialer.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import { SurveyClient } from "./peer/survey-client.ts";
 import { JOIN_PATH } from "./peer/timeline-claim.ts";
+import { PeerCallError } from "./peer/transport.ts";
 
-type PeerAccess = Pick<Host, "askPeer" | "probePeer" | "joinToken"> & { readonly closeConnections: () => void };
+/** A process that waits asks its peers far more often. */
+const RECENT_MS = 10_000;
+
+type PeerAccess = Pick<Host, "askPeer" | "probePeer" | "joinToken" | "hasTlsFailure"> & {
+  readonly closeConnections: () => void;
+};
 
 /** How a process calls peer ports outside of Raft. Throws ConfigError. */
 export function peerAccess(config: Config, env: Env, tls: TlsFiles): PeerAccess {
   const dialer = new PeerDialer(new NameLookup(env), tls, config.ownAddress);
   const client = new SurveyClient(env, dialer);
+  let tlsFailedAt = Number.NEGATIVE_INFINITY;
   return {
+    hasTlsFailure: () => env.now() - tlsFailedAt < RECENT_MS,
     joinToken: readJoinToken(config.join),
     askPeer: async (url, path, timeoutMs, body) => {
       const method = path === JOIN_PATH ? "POST" : "GET";
       const request = { method, path, timeoutMs: forDistance(timeoutMs, config.electionMs) };
-      return await client.call(url, body ? { ...request, body } : request);
+      try {
+        return await client.call(url, body ? { ...request, body } : request);
+      } catch (error) {
+        if (error instanceof PeerCallError && error.isTlsFailure) tlsFailedAt = env.now();
+        throw error;
+      }
     },
     probePeer: async (url, timeoutMs) => {
       const probe = new SurveyClient(env, dialer);

@@ -176,6 +176,12 @@ export class PeerCallError extends Error {
     this.connected = connected;
   }
 
+  /** Whether one side has refused the certificate of the other. */
+  get isTlsFailure(): boolean {
+    const code = (this.cause as { readonly code?: unknown } | undefined)?.code;
+    return typeof code === "string" && /CERT|^UNABLE_TO_|^ERR_(SSL|TLS)_/.test(code);
+  }
+
   /** Whether the peer's machine has answered that no process listens. ENOENT is that answer for a Unix socket. */
   get isPortClosed(): boolean {
     const code = (this.cause as { readonly code?: unknown } | undefined)?.code;

@@ -71,6 +71,8 @@ export interface Source {
   readonly hasLostFiles?: boolean | undefined;
   /** Of an empty member: its archive has data, and only an operator restores that. */
   readonly awaitsRestore?: boolean | undefined;
+  /** Of a process that waits: a call to a peer has just failed because of a certificate. */
+  readonly hasTlsFailure?: boolean | undefined;
   /** The process is `quorate heal`. */
   readonly isHealCommand?: boolean | undefined;
   /** Of a running member: another timeline in its archive that was written at the same peer URLs, and that nothing has replaced. */
@@ -106,6 +108,7 @@ export const isSource = shape<Source>({
   isSuperseded: optional(flag),
   hasLostFiles: optional(flag),
   awaitsRestore: optional(flag),
+  hasTlsFailure: optional(flag),
   isHealCommand: optional(flag),
   archivedRival: optional(shape<NonNullable<Source["archivedRival"]>>({ timeline: text, revision: count })),
   hasOwnPeerUrls: optional(flag),

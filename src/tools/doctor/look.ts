@@ -1,5 +1,6 @@
 /** Reads the status, the list of members, the metrics and the certificates at one address. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Member, StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import type { UsageResponse } from "../../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
@@ -93,10 +94,22 @@ export interface Target {
 export async function lookAt(session: Session, target: Target, timeoutMs: number): Promise<Look> {
   const [look, source] = await Promise.all([
     lookAtMember(session, target, timeoutMs),
-    readJson(session, target.url, SOURCE_PAGE, isSource, timeoutMs),
+    readSource(session, target.url, timeoutMs),
   ]);
   // An address from the member list may lead to any cluster, such as localhost does.
   return look.strangerId === undefined ? { ...look, source } : look;
+}
+
+/** A member that waits begins to read its data at the first question. Small data is read after these pauses. */
+const BUSY_PAUSES_MS = [100, 200, 400];
+
+async function readSource(session: Session, url: string, timeoutMs: number): Promise<Source | undefined> {
+  for (const pauseMs of BUSY_PAUSES_MS) {
+    const source = await readJson(session, url, SOURCE_PAGE, isSource, timeoutMs);
+    if (source?.kind !== "busy") return source;
+    await sleep(pauseMs);
+  }
+  return await readJson(session, url, SOURCE_PAGE, isSource, timeoutMs);
 }
 
 async function lookAtMember(session: Session, target: Target, timeoutMs: number): Promise<Look> {

@@ -44,6 +44,10 @@ test.each<[string, Disaster]>([
     "empty members bootstrap beside one that exits",
     disasterOf({ m1: "empty", m2: "damaged store", m3: "empty" }, ETCD),
   ],
+  [
+    "heal finds no leader for a long time",
+    disasterOf({ m1: "empty", m2: "damaged log", m3: "damaged log" }, { ...ETCD, thinkMs: 15_000 }),
+  ],
   ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
   ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],
   [

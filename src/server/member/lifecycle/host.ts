@@ -28,6 +28,8 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
   readonly openBackend: (path: string, onFailure?: (error: unknown) => void, isForRepair?: boolean) => Promise<Backend>;
   /** The request is a POST for the path of --join, and a GET otherwise. */
   readonly askPeer: (url: string, path: string, timeoutMs: number, body?: Buffer) => Promise<PeerResponse>;
+  /** Whether a recent call of `askPeer` has failed because of a certificate. */
+  readonly hasTlsFailure?: () => boolean;
   /** The content of --join-token-file. */
   readonly joinToken?: string | undefined;
   readonly resolveHost: (host: string) => Promise<string>;

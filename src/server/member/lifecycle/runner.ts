@@ -160,7 +160,8 @@ export class MemberRunner {
     const waiting = this.#waitingData?.source;
     const awaitsRestore = this.#archived?.awaitsRestore;
     const idle: Description = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name };
-    return this.member?.describe() ?? { ...idle, isHealCommand: this.#isHealCommand };
+    const hasTlsFailure = this.#deps.hasTlsFailure?.();
+    return this.member?.describe() ?? { ...idle, isHealCommand: this.#isHealCommand, hasTlsFailure };
   };
 
   /** Undefined unless an incarnation runs. */

@@ -3,6 +3,7 @@ import { type NextStep, nextStep } from "../../../server/recovery/next-step.ts";
 import type { Problem } from "../diagnosis.ts";
 import type { Evidence } from "../evidence.ts";
 import type { FailureKind } from "../look.ts";
+import { listed } from "../wording.ts";
 
 const MANUAL = "disaster-recovery.md#disaster-recovery";
 const NO_PROCESS: readonly (FailureKind | undefined)[] = ["refused", "timeout", "no-route", "unknown-host"];
@@ -17,8 +18,36 @@ const OF_STUCK =
 export function withRecoveryStep(problems: readonly Problem[], evidence: Evidence): Problem[] {
   const next = nextStepFor(evidence);
   // A restart would destroy the last copy.
-  if (next === undefined || problems.some(({ kind }) => kind === "data-directory-lost")) return [...problems];
-  return next.step.run === undefined ? withStart(problems, next) : withCommand(problems, next, evidence);
+  if (problems.some(({ kind }) => kind === "data-directory-lost")) return [...problems];
+  const all = insert(tlsFailures(evidence), problems);
+  if (next === undefined) return all;
+  if (next.step.run === undefined) return withStart(all, next);
+  // The command would take members for lost that it only cannot reach.
+  return all.length > problems.length ? all : withCommand(problems, next, evidence);
+}
+
+/** The rules on links need the metrics of running members. A member that waits for its peers has none. */
+function tlsFailures({ survey: { looks } }: Evidence): Problem[] {
+  const sources = looks.flatMap(({ source }) => source ?? []);
+  const failing = new Set(sources.filter(({ hasTlsFailure }) => hasTlsFailure).map(({ name }) => name));
+  if (failing.size === 0) return [];
+  return [
+    {
+      kind: "members-disconnected",
+      severity: "warning",
+      title: `Some members cannot reach each other: the TLS handshakes of ${listed([...failing])} with a peer fail`,
+      meaning: "One side refuses the certificate of the other. The wrong file can be on either machine.",
+      ifIgnored: "These members can neither heal nor join, and a recovery would not see their data.",
+      nextStep:
+        "Their logs name the peer and the error. Correct the peer certificate or --peer-trusted-ca-file, and run the doctor again.",
+      manual: "secure.md#use-tls-between-members",
+      members: [...new Set(sources.map(({ name }) => name))],
+    },
+  ];
+}
+
+function insert(warnings: readonly Problem[], problems: readonly Problem[]): Problem[] {
+  return [...problems.filter(isCritical), ...warnings, ...problems.filter((problem) => !isCritical(problem))];
 }
 
 function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
@@ -62,7 +91,7 @@ function withCommand(problems: readonly Problem[], { step, text }: NextStep, { h
       members: step.start,
       ...advice,
     };
-    return [...problems.filter(isCritical), leftOut, ...problems.filter((problem) => !isCritical(problem))];
+    return insert([leftOut], problems);
   }
   const later = { nextStep: `First follow the step of "${first.title}". Then run the doctor again.`, manual: MANUAL };
   return problems.map((problem) =>

@@ -28,9 +28,8 @@ test.each([
     "repair",
   ],
   ["no cluster has a leader yet", [], [], false, true, "repair"],
-  ["no cluster gets a leader", [], [], true, true, "refuse"],
+  ["no cluster gets a leader", [], [], true, true, "repair"],
   ["two other clusters have a leader", [], [other, third], true, true, "refuse"],
 ])("if %s", (_, witnesses, led, hasWaited, discardsOwnData, kind) => {
-  const lists = [...witnesses, other, third];
-  expect(chooseCluster({ lists, witnesses, led, hasWaited, discardsOwnData }).kind).toBe(kind);
+  expect(chooseCluster({ witnesses, led, hasWaited, discardsOwnData }).kind).toBe(kind);
 });

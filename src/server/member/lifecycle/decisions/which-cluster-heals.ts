@@ -8,7 +8,6 @@ import type { Config } from "../../../config/config.ts";
 import type { MemberList } from "../survey.ts";
 
 export interface HealSituation {
-  readonly lists: readonly MemberList[];
   /** The lists of the peers that can repair the member's data as it is. They have one timeline. */
   readonly witnesses: readonly MemberList[];
   /** The lists of the peers that have a leader. */
@@ -30,15 +29,11 @@ export const DOCTOR_ADVICE = "`quorate doctor` has the next step";
 export const isOfSameCluster = (one: MemberList, other: MemberList): boolean =>
   one.clusterId === other.clusterId && (!one.claim || !other.claim || one.claim === other.claim);
 
-export function chooseCluster({ lists, witnesses, led, hasWaited, discardsOwnData }: HealSituation): ClusterChoice {
+export function chooseCluster({ witnesses, led, hasWaited, discardsOwnData }: HealSituation): ClusterChoice {
   if (led.some((list) => witnesses.includes(list))) return { kind: "repair" };
   const [source] = led;
-  if (source === undefined) {
-    if (witnesses.length > 0 || !hasWaited) return { kind: "repair" };
-    const urls = lists.map(({ url }) => url).join(", ");
-    const reason = `the members at ${urls} cannot repair the data of this member, and they have no leader`;
-    return { kind: "refuse", reason };
-  }
+  // While the command waits, the doctor sees the data of this member.
+  if (source === undefined) return { kind: "repair" };
   if (!hasWaited && witnesses.length > 0 && (!discardsOwnData || mayElect(witnesses))) return { kind: "repair" };
   const rival = led.find((list) => !isOfSameCluster(list, source));
   if (rival === undefined) return { kind: "replace", source };

@@ -141,16 +141,16 @@ export class HealCommand {
     const witnesses = all.filter((each) => isOfSameCluster(each, all[0] ?? each));
     if (witnesses.length === lists.length) return undefined;
     const led = await withLeader(lists, this.#deps);
+    for (const list of led)
+      if (!witnesses.some(({ url }) => url === list.url) && (await this.#mustOutlive(list))) return undefined;
     const choice = chooseCluster({
-      lists,
       witnesses,
       hasWaited: env.now() >= this.#patienceEndsAt,
       led,
       discardsOwnData: operator.discardsOwnData,
     });
     if (choice.kind === "refuse") throw refusal(choice.reason);
-    if (choice.kind === "replace")
-      return (await this.#mustOutlive(choice.source)) ? undefined : { list: choice.source, failures };
+    if (choice.kind === "replace") return { list: choice.source, failures };
     const other = led.find((list) => !witnesses.some((witness) => isOfSameCluster(witness, list)));
     if (other !== undefined && !this.#hasWarned) {
       this.#hasWarned = true;
