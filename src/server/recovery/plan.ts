@@ -119,12 +119,14 @@ export function isStrayBeside(source: Source, other: Source): boolean {
     return false;
   if (timeline.supersedes !== undefined) return false;
   const isUnraised = timeline.origin === "founded" || (timeline.origin === "forced" && extent.revision < LEAST_RAISE);
-  if (!isUnraised || other.extent === undefined || other.extent.revision + other.extent.unapplied <= extent.revision)
-    return false;
+  if (!isUnraised || other.extent === undefined) return false;
+  // The unapplied entries of a running member are not known to be committed.
+  if (other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied) <= extent.revision) return false;
   if (!isMember(other)) return other.hasOwnPeerUrls === true && other.timeline?.parent !== timeline.id;
   const { since, parent } = other.timeline ?? {};
   // A recovery from that data has continued with one member, and later than the stray cluster began.
   if (parent !== undefined && other.extent.revision >= LEAST_RAISE) return parent !== timeline.id;
+  if (timeline.parent !== undefined && timeline.parent === other.timeline?.id) return true;
   const isOlder = since !== undefined && timeline.since !== undefined && since <= timeline.since;
   return isOlder && other.members?.some((member) => member.name === name) !== false;
 }

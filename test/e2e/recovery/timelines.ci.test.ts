@@ -35,7 +35,8 @@ test.each([true, false])(
     const cluster = await startForTest(3, ["--heal"]);
     const old = cluster.member(0);
     const emptied = cluster.others(old);
-    await cluster.client(old).put("old", "1");
+    // The old volume has a higher revision than the new cluster will get.
+    for (const value of ["0", "1"]) await cluster.client(old).put("old", value);
     const oldText = hasId ? `timeline ${await claimsOf(cluster.members)} (founded` : "a timeline without an id";
     await stop(cluster.members);
     if (!hasId) for (const file of filesOf(old)) await rm(file);

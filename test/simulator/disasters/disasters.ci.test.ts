@@ -48,6 +48,10 @@ test.each<[string, Disaster]>([
     "heal finds no leader for a long time",
     disasterOf({ m1: "empty", m2: "damaged log", m3: "damaged log" }, { ...ETCD, thinkMs: 15_000 }),
   ],
+  [
+    "a forced member has replaced the timeline in the archive",
+    disasterOf({ m1: "forced", m2: "damaged log", m3: "damaged log" }, { ...ETCD, archives: true, thinkMs: 6_000 }),
+  ],
   ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
   ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],
   [

@@ -51,6 +51,7 @@ export class HealCommand {
   /** The operator has agreed to give up a store that differs, and to nothing else. */
   #hasAgreed = false;
   #hasWarned = false;
+  #isDamaged = true;
   #own: Description | undefined;
   #chosen: ChosenSources | undefined;
 
@@ -91,6 +92,7 @@ export class HealCommand {
   /** The result `chosen` leaves the repair to the members of --endpoints. */
   async #repairFromPeers(healing: Healing): Promise<Source | Outcome | "chosen"> {
     await healing.open();
+    this.#isDamaged = healing.hasVisibleDamage;
     for (;;) {
       const { finding } = healing;
       const survey = await this.#survey(finding);
@@ -160,10 +162,10 @@ export class HealCommand {
     return undefined;
   }
 
-  /** The doctor sends the operator here for any member that exits. So the command must keep data that the plan would continue from. */
+  /** A damaged member exits, so the doctor sees its data only while this command waits. The plan may continue from that data. */
   async #mustOutlive({ url }: MemberList): Promise<boolean> {
     const { config, disk, log, operator, stopSignal } = this.#deps;
-    if (operator.discardsOwnData) return false;
+    if (operator.discardsOwnData || !this.#isDamaged) return false;
     const other = await sourceAt(url, ANSWER_MS, this.#deps);
     this.#own ??= await sourceOnDisk(config, disk, stopSignal);
     if (other === undefined || !isStrayBeside(other, this.#own)) return false;

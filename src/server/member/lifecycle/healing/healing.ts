@@ -62,6 +62,8 @@ interface Session {
 
 export class Healing {
   finding: Damaged;
+  /** From the last examination of the data. */
+  hasVisibleDamage = false;
   /** Why the store was kept. */
   objection: string | undefined;
   readonly #deps: HealingDeps;
@@ -170,6 +172,7 @@ export class Healing {
     const openStore = (path: string) => openBackend(path, undefined, true);
     const repair = await Repair.open(config, { disk, signal, openStore, givesUpAll, newTimeline });
     this.#repair = repair;
+    this.hasVisibleDamage = !isWhole(repair);
     // Data without visible damage may be an older copy.
     if (isWhole(repair) && !this.#hasPatched) repair.distrustLog();
     if (repair.isDisputed && !this.#deps.givesUpStore) await repair.protectOwnData();
