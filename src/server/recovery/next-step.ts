@@ -87,6 +87,7 @@ function healingOf(leftOut: readonly Source[], cluster: Source): NextStep | unde
   const { name } = source;
   const stop = [...new Set([source, ...rivals].map((each) => each.name))];
   const isLater = (source.extent?.revision ?? 0) > (cluster.extent?.revision ?? 0);
+  const login = cluster.hasAuth && !source.joins ? " It also needs root's --user or certificate." : "";
   const choice = isLater
     ? ` To keep its data instead, stop all members, and run \`quorate restore\` with the settings of ${name}.`
     : "";
@@ -95,7 +96,7 @@ function healingOf(leftOut: readonly Source[], cluster: Source): NextStep | unde
     text:
       `${sourceText(source)}, and does not return by itself to the cluster that serves, where ${sourceText(cluster)}. Stop ` +
       `${stop.join(", ")}, run \`quorate heal\` with the settings of ${name}, and start ${name}. The command keeps the former ` +
-      `data, and asks before it gives up any writes.${choice}`,
+      `data, and asks before it gives up any writes.${login}${choice}`,
   };
 }
 

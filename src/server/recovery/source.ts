@@ -122,12 +122,12 @@ export function withoutUrls(source: Source): Source {
 export const labelOfListed = ({ name, urls, id }: ListedMember): string => name || urls.join() || id;
 
 /** Such as "m2 (out of service) has revision 31, but lacks the values of some keys". */
-export function sourceText({ kind, name, extent, isSuperseded }: Source): string {
+export function sourceText({ kind, name, extent, timeline, isSuperseded }: Source): string {
   if (kind === "empty") return `${name} has no data`;
   if (kind === "busy") return `${name} is reading or receiving data`;
   if (extent === undefined) return `${name} does not tell what it has`;
   const state = isSuperseded ? "superseded" : kind === "offline" ? "out of service" : kind;
-  const subject = kind === "archive" ? `the archive ${name}` : `${name} (${state})`;
+  const subject = kind === "archive" ? `timeline ${timeline?.id} in the archive ${name}` : `${name} (${state})`;
   const entries = extent.unapplied > 0 ? ` and ${extent.unapplied} more in its log` : "";
   const lacks = extent.lacks.length > 0 ? `, but lacks ${extent.lacks.join(" and ")}` : "";
   return `${subject} has revision ${extent.revision}${entries}${lacks}`;

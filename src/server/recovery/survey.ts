@@ -80,10 +80,12 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
   if (appraisal === undefined) return { kind: "empty", ...own };
   const { clusterId, members, hasAuth, ...extent } = appraisal;
   const { history } = await readOwnTimeline(disk, config);
+  // No leader is elected in term 1, so such a log has only the bootstrap entries.
+  const hasData = extent.revision > 1 || (extent.revision === 1 && (extent.term > 1 || history !== undefined));
   return {
-    kind: extent.revision > 0 ? "offline" : "empty",
+    kind: hasData ? "offline" : "empty",
     ...own,
-    extent: extent.revision > 0 ? extent : undefined,
+    extent: hasData ? extent : undefined,
     clusterId: clusterId === undefined ? undefined : hexId(clusterId),
     timeline: sourceTimeline(history),
     members: members?.length ? listedMembers(members) : undefined,

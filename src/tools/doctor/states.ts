@@ -41,7 +41,9 @@ export const STATE_WORDS = {
   healing: {
     does: "is healing",
     meaning: "It replaces lost or damaged data with a copy from the other members.",
-    nextStep: "Keep the other members running. Its log shows what was wrong with its data, and what it waits for.",
+    nextStep:
+      "Keep the other members running. Its log shows what was wrong with its data, and what it waits for. If no member can " +
+      "heal it, run the doctor again in half a minute: it then names the member for `quorate restore` or `quorate force-new-cluster`.",
     manual: "repair.md#heal-a-member",
   },
   restoring: {

@@ -28,7 +28,7 @@ test("the refusal names the archive, and its command asks before a loss and keep
   rmSync(join(member.dataDir, "member/wal"), { recursive: true });
 
   const { advice, command, "next-command": nextCommand } = await refusalOf(member);
-  expect(advice).toMatch(/the archive file:\S+ has revision 2\./);
+  expect(advice).toMatch(/in the archive file:\S+ has revision 2\./);
   expect((await refusalOf(member.variant(["--heal"]))).command).toBe(command);
   expect(typed(command)).toMatchObject({
     status: 1,

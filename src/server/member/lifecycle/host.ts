@@ -59,6 +59,8 @@ export interface LoopDeps extends Omit<Host, "state">, RunnerEvents {
   readonly state: MemberState;
   readonly config: Config;
   readonly stopSignal: AbortSignal;
+  /** The member may still repair its data without its peers, so it tells no survey that it is stuck before this time. */
+  readonly expectRepairUntil?: (time: number) => void;
   readonly setState: (state: StateName, reason?: string) => void;
 }
 

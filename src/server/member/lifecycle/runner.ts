@@ -95,6 +95,7 @@ export class MemberRunner {
   #current: Attempt;
   /** Set while the member waits for its peers or for an operator. */
   #waitingData: WaitingData | undefined;
+  #repairsUntil = Number.NEGATIVE_INFINITY;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#state = host.state ?? new CurrentState();
@@ -105,6 +106,9 @@ export class MemberRunner {
       state: this.#state,
       stopSignal: this.#stopping.signal,
       setState: this.#setState,
+      expectRepairUntil: (time) => {
+        this.#repairsUntil = time;
+      },
     };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     if (host.archive && !config.archive?.isReadOnly)
@@ -157,7 +161,7 @@ export class MemberRunner {
 
   /** What this process has, for a survey. */
   readonly describe = (): Description => {
-    const waiting = this.#waitingData?.source;
+    const waiting = this.#deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
     const awaitsRestore = this.#archived?.awaitsRestore;
     const idle: Description = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name };
     const hasTlsFailure = this.#deps.hasTlsFailure?.();

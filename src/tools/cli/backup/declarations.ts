@@ -8,7 +8,7 @@ import { makeFlags, newMemberFlags } from "./make-flags.ts";
 
 const sharedFlags: readonly Flag[] = [
   flag("root-password-file", "for a data directory: enable authentication, with this password for root", "text"),
-  flag("yes", "for a data directory: do not ask before current data is given up"),
+  flag("yes", "do not ask before data is given up that the report names"),
   flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
   flag("discard-own-data", "replace the data in --data-dir, which moves to DATA-DIR/before-restore-N"),
 ];

@@ -33,6 +33,8 @@ import { Intake } from "./intake.ts";
 const PATIENCE = { first: 5, most: 60 };
 /** Peers may need the old entries of the log. So they get this many election timeouts to fill a gap, before the log is cut after it. */
 const CUT_PATIENCE = 10;
+/** In election timeouts: a pause, and the survey after it. */
+const LONGEST_ROUND = 4;
 
 export interface HealingDeps extends LoopDeps {
   readonly waiting: Waiting;
@@ -314,6 +316,7 @@ export class Healing {
     }
     if (repair.isLogDamaged) {
       const mayCut = this.#deps.urls.size === 0 || this.#deps.env.now() >= this.#cutsAt;
+      if (!mayCut) this.#deps.expectRepairUntil?.(this.#cutsAt + LONGEST_ROUND * this.#deps.config.electionMs);
       const left = await repair.patchLog(copies.fetchEntries, mayCut, (directory) => this.#aside.push(directory));
       if (left === undefined) return undefined;
       damage.push(left);
