@@ -2,6 +2,6 @@
 import { test } from "vitest";
 import { judgeRealProcesses } from "./real-site.ts";
 
-test.each(["3", "7", "10", "14", "22", "28", "31", "38"])("seed %s", { timeout: 400_000 }, async (seed) => {
+test.each(["3", "7", "10", "14", "28", "31", "38", "73"])("seed %s", { timeout: 400_000 }, async (seed) => {
   await judgeRealProcesses(seed);
 });

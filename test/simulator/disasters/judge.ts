@@ -3,13 +3,15 @@ import { type Disaster, describeDisaster } from "./disaster.ts";
 import { Failure, hasArchivedAll, type Reading, type Site, until } from "./machines.ts";
 import { Operator } from "./operator.ts";
 import { strike } from "./strike.ts";
-import { isWhole, judgeState } from "./verdict.ts";
+import { isWhole, judgeState, lacks } from "./verdict.ts";
 
 export interface Outcome {
   readonly steps: readonly string[];
   /** The acknowledged writes before the disaster, and how many of them are lost. */
   readonly writes: number;
   readonly lostWrites: number;
+  /** Whether a source had one of the lost writes. A plan has then named that source. */
+  readonly hasGivenUpWrites: boolean;
   readonly namedLosses: number;
 }
 
@@ -30,7 +32,11 @@ export async function judge(site: Site, disaster: Disaster): Promise<Outcome> {
     });
     const lostWrites = judgeState(disaster, facts, losses, whole);
     await expectOneCluster(site);
-    return { steps, writes: facts.writes.length, lostWrites, namedLosses: losses.length };
+    const held = [...facts.sources.values()].flat();
+    const hasGivenUpWrites = facts.writes.some(
+      (write) => held.includes(write) && whole.some((each) => lacks(each, write)),
+    );
+    return { steps, writes: facts.writes.length, lostWrites, hasGivenUpWrites, namedLosses: losses.length };
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     const story = [...steps.map((step) => `step: ${step}`), ...losses.map(({ text }) => `accepted: ${text}`)];

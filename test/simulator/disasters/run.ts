@@ -56,11 +56,13 @@ export async function runDisaster(
   };
 }
 
-function checksOf({ members }: Disaster, { steps, lostWrites, namedLosses }: Outcome): Record<string, number> {
+function checksOf({ members }: Disaster, outcome: Outcome): Record<string, number> {
+  const { steps, lostWrites, hasGivenUpWrites, namedLosses } = outcome;
   const names = [
     ...members.map(({ condition }) => `recovered with a member: ${condition}`),
     ...steps.flatMap((step) => /run (\S+)/.exec(step)?.[1] ?? []).map((command) => `recovered with ${command}`),
     ...(namedLosses > 0 ? ["recovered after a question"] : []),
+    ...(hasGivenUpWrites ? ["recovered without writes that a source had"] : []),
     lostWrites > 0 ? "recovered without some writes" : "recovered with all writes",
   ];
   return Object.fromEntries(names.map((name) => [name, 1]));

@@ -20,6 +20,10 @@ export function isWhole({ members }: Disaster, readings: readonly (Reading | und
   );
 }
 
+export function lacks({ values }: Reading, { key, number }: Write): boolean {
+  return !(Number.parseInt(values.get(key) ?? "", 10) >= number);
+}
+
 /** Judges the readings of a whole cluster. Returns the number of the clients' writes that it lacks. Throws Failure. */
 export function judgeState(
   { protection }: Disaster,
@@ -34,7 +38,7 @@ export function judgeState(
   if (protection !== "none" && [reading, ...others].some(({ isProtected }) => !isProtected))
     throw new Failure("protection", "the cluster had authentication, and now serves clients without a login");
 
-  const isMissing = ({ key, number }: Write): boolean => !(Number.parseInt(values.get(key) ?? "", 10) >= number);
+  const isMissing = (write: Write): boolean => lacks(reading, write);
   for (const write of new Set([...facts.sources.values()].flat().filter(isMissing))) {
     const holders = [...facts.sources].flatMap(([name, writes]) => (writes.includes(write) ? name : []));
     // When `heal` asks, the cluster has already continued without the write. That is in time only for a write of another timeline.
