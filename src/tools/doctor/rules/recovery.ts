@@ -63,7 +63,9 @@ function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
 }
 
 function withStart(problems: readonly Problem[], { step, text, ifLost }: NextStep): Problem[] {
-  const first = problems.find(({ kind }) => OF_MISSING.test(kind));
+  const ofMissing = problems.find(({ kind }) => OF_MISSING.test(kind));
+  // A problem of timelines hides the missing members.
+  const first = ofMissing ?? problems.find(({ kind }) => OF_STUCK.test(kind));
   const givesThemUp = !step.start.includes(ifLost?.step.run?.machine ?? "");
   const condition = givesThemUp ? " If they are lost for good, make sure that they never start with their data." : "";
   const otherwise = ifLost ? `${condition} ${ifLost.text}` : "";
@@ -71,7 +73,8 @@ function withStart(problems: readonly Problem[], { step, text, ifLost }: NextSte
   return problems.map((problem) => {
     if (problem === first && ifLost)
       return { ...problem, nextStep: `${start} ${text}${otherwise}`, manual: MANUAL, step, stepIfLost: ifLost.step };
-    if (problem === first) return { ...problem, nextStep: `${problem.nextStep} ${text}`, step };
+    if (problem === first)
+      return { ...problem, nextStep: `${problem.nextStep} ${ofMissing ? "" : `${start} `}${text}`, step };
     const waitsForThem = ifLost !== undefined && first !== undefined && OF_STUCK.test(problem.kind);
     return waitsForThem ? { ...problem, nextStep: `${start} Then run the doctor again.` } : problem;
   });
