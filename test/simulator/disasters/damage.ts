@@ -22,7 +22,9 @@ const endingWith = (files: Files, end: string): string[] =>
 
 export const partOf = (files: Files, part: keyof typeof PARTS): Files => only(files, PARTS[part]);
 
-export const hasWholeLog = (files: Files): boolean => files.has("member/wal/0000000000000000-0000000000000000.wal");
+/** Whether the log begins with the first entry. That of a replica begins after a transfer, whatever the name of its file says. */
+export const hasWholeLog = ({ isReplica }: Victim, files: Files): boolean =>
+  !isReplica && files.has("member/wal/0000000000000000-0000000000000000.wal");
 
 export function damageLog(files: Files, how: Victim["logDamage"]): Files {
   const paths = endingWith(files, ".wal");

@@ -52,6 +52,10 @@ test.each<[string, Disaster]>([
     "a forced member has replaced the timeline in the archive",
     disasterOf({ m1: "forced", m2: "damaged log", m3: "damaged log" }, { ...ETCD, archives: true, thinkMs: 6_000 }),
   ],
+  [
+    "an empty member meets two stray clusters",
+    disasterOf({ m1: "stopped", m2: "empty", m3: "stale", m4: "foreign", m5: "forced" }, ETCD),
+  ],
   ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
   ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],
   [

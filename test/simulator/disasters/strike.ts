@@ -163,14 +163,14 @@ class Strike {
       case "damaged store": {
         const files = await machine.readFiles();
         await machine.replaceFiles(damageStore(files, member.storeDamage));
-        if (hasWholeLog(files)) this.#sources.set(name, all);
+        if (hasWholeLog(member, files)) this.#sources.set(name, all);
         break;
       }
       case "copied": {
         const last = must(member.copyOrder.at(-1), "a part");
         const { files, logged } = await this.#copy(member, last);
         await machine.replaceFiles(files);
-        if (last === "store" || hasWholeLog(files)) this.#sources.set(name, last === "store" ? all : logged);
+        if (last === "store" || hasWholeLog(member, files)) this.#sources.set(name, last === "store" ? all : logged);
         break;
       }
       case "stale":

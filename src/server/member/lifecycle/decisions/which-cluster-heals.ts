@@ -37,6 +37,8 @@ export function chooseCluster({ witnesses, led, hasWaited, discardsOwnData }: He
   if (!hasWaited && witnesses.length > 0 && (!discardsOwnData || mayElect(witnesses))) return { kind: "repair" };
   const rival = led.find((list) => !isOfSameCluster(list, source));
   if (rival === undefined) return { kind: "replace", source };
+  // The member's own timeline may be the one to continue. The doctor decides that only while this process answers.
+  if (witnesses.length > 0) return { kind: "repair" };
   const reason = `${source.url} and ${rival.url} belong to different clusters, and both have a leader: stop the unwanted one`;
   return { kind: "refuse", reason };
 }
