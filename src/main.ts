@@ -25,7 +25,11 @@ const withLoaders = (terminal: Terminal): ClientDeps => ({
   loadBundled: async (name) => (await import("./tools/console/program.ts")).loadBundled(name),
   openPast: async (request, deps, signal) => {
     const stores = await loadStores();
-    return await (await import("./tools/cli/backup/open-past.ts")).openPast(request, { ...deps, ...stores }, signal);
+    return await (await import("./tools/cli/backup/recover/open-past.ts")).openPast(
+      request,
+      { ...deps, ...stores },
+      signal,
+    );
   },
 });
 

@@ -177,7 +177,7 @@ export const ISOLATED = [
   "{server/archive,tools/doctor}/*",
   "tools/cli/{audit,help,channel,program,released}",
   "server/client-port/rpc/http2/unsent-queue",
-  "server/datadir/salvage/salvage",
+  "server/datadir/restore/salvage",
   "server/member/{leases/lease-memory,lifecycle/runner}",
   "server/peer/{peer-listener,tls}",
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",

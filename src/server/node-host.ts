@@ -37,7 +37,7 @@ import { ConfigError } from "./config/flag-values.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/files/data-watch.ts";
 import { waitingForRoom } from "./datadir/files/full-disk.ts";
-import { EntryDeaths } from "./datadir/recovery/entry-deaths.ts";
+import { EntryDeaths } from "./datadir/start/entry-deaths.ts";
 import { nextStartCheck } from "./datadir/start/next-start.ts";
 import { waitForPredecessor } from "./datadir/start/predecessor.ts";
 import { createPasswords, passwordThreads } from "./member/auth/passwords.ts";

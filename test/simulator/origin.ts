@@ -11,7 +11,7 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { clusterIdOf } from "../../src/api/ids.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
 import { clusterAfter, NO_CLUSTER } from "../../src/server/datadir/etcd/adopted-cluster.ts";
-import { makeMember } from "../../src/server/datadir/recovery/new-member.ts";
+import { makeMember } from "../../src/server/datadir/restore/new-member.ts";
 import { initialStartOf } from "../../src/server/datadir/start/initial-members.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";

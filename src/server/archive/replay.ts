@@ -9,7 +9,7 @@ import { closing } from "../../../storage/disk/files.ts";
 import type { Progress } from "../../platform/logging/progress.ts";
 import type { Config } from "../config/config.ts";
 import { adoptStore, FILE_HASH_BYTES, isOfFile } from "../datadir/files/store-file.ts";
-import { applyWhole, COMPACTED_KEYS } from "../datadir/recovery/apply-whole.ts";
+import { applyWhole, COMPACTED_KEYS } from "../datadir/start/apply-whole.ts";
 import { restoreMachine } from "../datadir/start/restored-machine.ts";
 import { isKeyValueEntry, requestUnlessOnKeys } from "../state/entry.ts";
 import type { StateMachine } from "../state/machine.ts";

@@ -1,7 +1,7 @@
 import { memberDirOf, stateFiles } from "../datadir/files/state-files.ts";
-import { type Made, type MakeDeps, makeMember } from "../datadir/recovery/new-member.ts";
-import { LEAST_RAISE, raisedForRestore } from "../datadir/recovery/raised-revision.ts";
+import { type Made, type MakeDeps, makeMember } from "../datadir/restore/new-member.ts";
 import { descentText } from "../datadir/timeline/descent.ts";
+import { LEAST_RAISE, raisedForRestore } from "../datadir/timeline/raised-revision.ts";
 import { type Catalog, endsBefore, type PointInTime, pointText, readCatalogs } from "./catalog.ts";
 import { endOfTimeline, highestRevision, isLost, readRegister } from "./lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "./replay.ts";

@@ -15,7 +15,7 @@ import type { Reconnections } from "./cluster/reconnections.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
-import type { Scrubber } from "./lifecycle/healing/scrubber.ts";
+import type { Scrubber } from "./lifecycle/heal/scrubber.ts";
 import type { Rescue } from "./lifecycle/sites/rescue.ts";
 import { measure } from "./measurements.ts";
 import type { RestartCheck } from "./restart-check.ts";

@@ -31,7 +31,7 @@ import { type Versions, versionsJson } from "./cluster/versions.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
-import { type Donation, HEAL_PATH } from "./lifecycle/healing/donor.ts";
+import { type Donation, HEAL_PATH } from "./lifecycle/heal/donor.ts";
 import { REACH } from "./lifecycle/sites/link-check.ts";
 import { TIMELINE } from "./lifecycle/timeline/report.ts";
 import type { ServiceCheck } from "./service/service-check.ts";

@@ -1,7 +1,7 @@
 /** Chooses the source from which a cluster continues. Pure. The commands, the doctor and the advice in the log all use it. */
 import { majority } from "../../../raft/quorum.ts";
 import type { Loss } from "../../platform/loss.ts";
-import { LEAST_RAISE } from "../datadir/recovery/raised-revision.ts";
+import { LEAST_RAISE } from "../datadir/timeline/raised-revision.ts";
 import { type Extent, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
 
 export type Holder = Source & { readonly extent: Extent };

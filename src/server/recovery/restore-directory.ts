@@ -9,11 +9,11 @@ import { findEtcdData, mayBeDamagedPlaceholder } from "../datadir/etcd/etcd-data
 import { importAdvice } from "../datadir/etcd/etcd-refusal.ts";
 import { hasMark, MARKS, supersededMark } from "../datadir/files/markers.ts";
 import { type DataDirs, memberDirOf } from "../datadir/files/state-files.ts";
-import { type Bump, type Made, type MakeDeps, makeMember, RestoreError } from "../datadir/recovery/new-member.ts";
-import { authOf, mendKeys, setRootPassword } from "../datadir/salvage/mend.ts";
-import { surveyRemains } from "../datadir/salvage/remains.ts";
-import { lostAuth, type Outcome, reportOf } from "../datadir/salvage/report.ts";
-import { salvage } from "../datadir/salvage/salvage.ts";
+import { authOf, mendKeys, setRootPassword } from "../datadir/restore/mend.ts";
+import { type Bump, type Made, type MakeDeps, makeMember, RestoreError } from "../datadir/restore/new-member.ts";
+import { surveyRemains } from "../datadir/restore/remains.ts";
+import { lostAuth, type Outcome, reportOf } from "../datadir/restore/report.ts";
+import { salvage } from "../datadir/restore/salvage.ts";
 import { descentText, parseDescent } from "../datadir/timeline/descent.ts";
 import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";

@@ -10,7 +10,7 @@ import { type Overview, openTimelines } from "../archive/overview.ts";
 import { hasOwnPeerUrls, isSuccessor } from "../archive/successor.ts";
 import type { Config } from "../config/config.ts";
 import { hasMark, supersededMark } from "../datadir/files/markers.ts";
-import { appraise } from "../datadir/salvage/appraise.ts";
+import { appraise } from "../datadir/restore/appraise.ts";
 import { askMembers, type JoinDeps } from "../datadir/start/join.ts";
 import { parseDescent } from "../datadir/timeline/descent.ts";
 import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";

@@ -25,7 +25,7 @@ import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { memberDirOf } from "../datadir/files/state-files.ts";
-import { HEAL_ADVICE } from "../datadir/repair/damaged-data.ts";
+import { HEAL_ADVICE } from "../datadir/heal/damaged-data.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import { ROOT } from "../state/auth/auth-state.ts";

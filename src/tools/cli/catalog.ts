@@ -52,7 +52,7 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
   ],
   "Back up and restore": [
     ["backup", ETCDCTL, async () => (await import("./backup/backup.ts")).backup],
-    ["recover", ETCDCTL, async () => (await import("./backup/recover.ts")).recover],
+    ["recover", ETCDCTL, async () => (await import("./backup/recover/recover.ts")).recover],
     ["restore", QUORATE, async () => (await import("./backup/declarations.ts")).restore],
     ["archive list", QUORATE, async () => (await import("./backup/declarations.ts")).archiveList],
     ["archive verify", QUORATE, async () => (await import("./backup/declarations.ts")).archiveVerify],

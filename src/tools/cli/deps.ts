@@ -1,7 +1,7 @@
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { PeerOptions } from "../../server/config/peer-options.ts";
-import type { HealOperator } from "../../server/member/lifecycle/healing/operator.ts";
+import type { HealOperator } from "../../server/member/lifecycle/heal/operator.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
 export interface Terminal {

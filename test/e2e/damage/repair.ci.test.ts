@@ -6,7 +6,7 @@ import { hexId } from "../../../src/api/ids.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
 import { accessOf, Session } from "../../../src/tools/cli/connection/session.ts";
 import { Flags } from "../../../src/tools/cli/flags.ts";
-import { openSource } from "../../../src/tools/cli/repair/rebuild-source.ts";
+import { openSource } from "../../../src/tools/cli/repair/heal/rebuild-source.ts";
 import { globalFlags } from "../../../src/tools/cli/shared-flags.ts";
 import { Input } from "../../../src/tools/cli/terminal/input.ts";
 import { noise } from "../../storage/store-fixtures.ts";

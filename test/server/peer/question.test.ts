@@ -13,7 +13,7 @@ import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts"
 import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
-import { COPIES, WANTED } from "../../../src/server/member/lifecycle/healing/copies.ts";
+import { COPIES, WANTED } from "../../../src/server/member/lifecycle/heal/copies.ts";
 import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
 import { TIMELINE } from "../../../src/server/member/lifecycle/timeline/report.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";

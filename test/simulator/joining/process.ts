@@ -2,7 +2,7 @@ import { hexId } from "../../../src/api/ids.ts";
 import { CurrentState } from "../../../src/platform/member-state.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Config } from "../../../src/server/config/config.ts";
-import type { HealOperator } from "../../../src/server/member/lifecycle/healing/operator.ts";
+import type { HealOperator } from "../../../src/server/member/lifecycle/heal/operator.ts";
 import type { Host } from "../../../src/server/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/server/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/server/member/server.ts";

@@ -10,7 +10,7 @@ const SCRIPTS = "raft/scripts";
 export const regressions: readonly Regression[] = [
   {
     name: "a-staging-copy-takes-the-replicas",
-    file: "src/server/datadir/recovery/force-new-cluster.ts",
+    file: "src/server/datadir/force/force-new-cluster.ts",
     from: `|| !isInPlace ||`,
     to: `|| isInPlace === undefined ||`,
     scenario: ["simulator/schedules/sites", "does not stop production"],
@@ -59,7 +59,7 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "a-second-recovery-ignores-the-time",
-    file: "src/server/datadir/recovery/raised-revision.ts",
+    file: "src/server/datadir/timeline/raised-revision.ts",
     from: `revisionAt(Math.floor(wallClockMs))`,
     to: `0 * revisionAt(Math.floor(wallClockMs))`,
     scenario: ["simulator/schedules/revisions", "a copy from before an earlier raise"],

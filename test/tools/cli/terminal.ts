@@ -30,7 +30,7 @@ export async function typed(words: readonly string[], changed: Changed = {}, pro
     loadMember: () => Promise.reject(new Error("the code of a member needs a process of its own")),
     loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend }),
     openPast: async (request, deps, signal) =>
-      (await import("../../../src/tools/cli/backup/open-past.ts")).openPast(
+      (await import("../../../src/tools/cli/backup/recover/open-past.ts")).openPast(
         request,
         { ...deps, ...(await deps.loadStores()) },
         signal,

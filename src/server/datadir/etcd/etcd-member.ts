@@ -34,7 +34,7 @@ import { decodeCommand, isKeyValueEntry } from "../../state/entry.ts";
 import type { Cluster, ClusterMember } from "../../state/machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type DataDirs, logFilesIn } from "../files/state-files.ts";
-import { type InspectedLog, logOf } from "../recovery/inspection.ts";
+import { type InspectedLog, logOf } from "../inspection.ts";
 import { membersAfter } from "../start/members-ahead.ts";
 import { clusterAfter, clusterOfSnapshot, type KnownCluster, NO_CLUSTER } from "./adopted-cluster.ts";
 import { findEtcdData } from "./etcd-data.ts";

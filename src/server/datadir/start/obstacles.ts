@@ -10,7 +10,7 @@ import { etcdDataRefusal } from "../etcd/etcd-refusal.ts";
 import { hasPlaceholder } from "../etcd/placeholder.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, hasLog, hasStore, memberDirOf, stateFiles } from "../files/state-files.ts";
-import { HEAL_ADVICE, LostDataError, MismatchError } from "../repair/damaged-data.ts";
+import { HEAL_ADVICE, LostDataError, MismatchError } from "../heal/damaged-data.ts";
 
 export type Obstacle =
   /** The store or the log has failed a check. */

@@ -3,7 +3,7 @@ import type { CurrentState, MemberState, StateName } from "../../../platform/mem
 import type { Config } from "../../config/config.ts";
 import type { AdoptionDeps } from "../../datadir/etcd/adoption.ts";
 import type { DataWatch } from "../../datadir/files/data-watch.ts";
-import type { EntryDeaths } from "../../datadir/recovery/entry-deaths.ts";
+import type { EntryDeaths } from "../../datadir/start/entry-deaths.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { PeerHttpHandler, PeerResponse } from "../../peer/transport.ts";
 import type { Source } from "../../recovery/source.ts";

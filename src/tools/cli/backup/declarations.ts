@@ -4,7 +4,7 @@ import { type Flag, flag, isHelpFlag } from "../flags.ts";
 import { status } from "../repair/declarations.ts";
 import { jsonFlags, lockTimeoutFlag } from "../shared-flags.ts";
 import { pointInTimeFlags, timelineFlag } from "./archive-flags.ts";
-import { makeFlags, newMemberFlags } from "./make-flags.ts";
+import { makeFlags, newMemberFlags } from "./restore/make-flags.ts";
 
 const sharedFlags: readonly Flag[] = [
   flag("root-password-file", "for a data directory: enable authentication, with this password for root", "text"),
@@ -31,7 +31,7 @@ const withoutSource: Form = {
     flag("skip-archived-writes", "give up the writes that only the archive has"),
   ],
   takesMemberFlags: true,
-  run: withStores(async () => (await import("./restore-member.ts")).restoreWithSettings),
+  run: withStores(async () => (await import("./restore/restore-member.ts")).restoreWithSettings),
 };
 
 /** Whether the words have no source, and no flag that needs one. Any unknown flag is taken for a member's flag with a value. */
@@ -77,7 +77,7 @@ export const restore: Command = {
     "backup.db --data-dir restored",
     's3://backups/prod --to-time "10m ago" --data-dir restored',
   ],
-  run: withStores(async () => (await import("./restore.ts")).restore),
+  run: withStores(async () => (await import("./restore/restore.ts")).restore),
 };
 
 export const snapshotRestore: Command = {

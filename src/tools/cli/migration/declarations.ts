@@ -1,6 +1,6 @@
 /** The commands that work on the data of a stopped etcd. Their code is in local.js. */
 
-import { makeFlags } from "../backup/make-flags.ts";
+import { makeFlags } from "../backup/restore/make-flags.ts";
 import { type Command, withStores } from "../command.ts";
 import { flag } from "../flags.ts";
 import { ACCESS_NOTE, accessFlags } from "../shared-flags.ts";

@@ -8,16 +8,16 @@ import type { Config } from "../../../server/config/config.ts";
 import { newestSnapshot } from "../../../server/datadir/etcd/etcd-snap-files.ts";
 import { CLIENTS_WITHOUT_LOGIN } from "../../../server/datadir/etcd/member-list-login.ts";
 import { v2KeysAfter, v2KeysText } from "../../../server/datadir/etcd/v2-keys.ts";
-import { applyWhole } from "../../../server/datadir/recovery/apply-whole.ts";
-import { type Made, makeMember, RestoreError } from "../../../server/datadir/recovery/new-member.ts";
+import { type Made, makeMember, RestoreError } from "../../../server/datadir/restore/new-member.ts";
+import { applyWhole } from "../../../server/datadir/start/apply-whole.ts";
 import { restoreMachine } from "../../../server/datadir/start/restored-machine.ts";
 import type { SourceDeps } from "../../../server/recovery/restore-directory.ts";
 import { isKeyValueEntry } from "../../../server/state/entry.ts";
 import { storedPoint } from "../../../server/state/open-machine.ts";
 import { UnknownCommandError } from "../../../server/state/unknown-command.ts";
-import { bumpOfSnapshot } from "../backup/bump-revision.ts";
-import { type Arguments, makerCommand } from "../backup/make.ts";
-import { fillFrom, warnIfRemoved } from "../backup/restore.ts";
+import { bumpOfSnapshot } from "../backup/restore/bump-revision.ts";
+import { type Arguments, makerCommand } from "../backup/restore/make.ts";
+import { fillFrom, warnIfRemoved } from "../backup/restore/restore.ts";
 import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./etcd-directory.ts";
 
 export const importEtcd = makerCommand(

@@ -64,7 +64,7 @@ export const heal: Command = {
   examples: ["--config-file /etc/quorate.yaml"],
   takesMemberFlags: true,
   usageExitCode: 2,
-  run: async (invocation) => (await import("./heal.ts")).heal(invocation),
+  run: async (invocation) => (await import("./heal/heal.ts")).heal(invocation),
 };
 
 export const rebuild: Command = {
@@ -87,7 +87,7 @@ export const rebuild: Command = {
   ],
   examples: ["--data-dir /var/lib/quorate --endpoints http://10.0.0.2:2379"],
   usageExitCode: 2,
-  run: withStores(async () => (await import("./rebuild.ts")).rebuild),
+  run: withStores(async () => (await import("./heal/rebuild.ts")).rebuild),
 };
 
 export const forceNewCluster: Command = {

@@ -2,7 +2,7 @@ import { withRoleFlags } from "../../../../storage/member-role.ts";
 import { inspectLevelBackend } from "../../../../storage/store/level-backend.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { EtcdData } from "../../../server/datadir/etcd/etcd-data.ts";
-import { type Inspected, inspectMember, type Judgement, judge } from "../../../server/datadir/recovery/inspection.ts";
+import { type Inspected, inspectMember, type Judgement, judge } from "../../../server/datadir/inspection.ts";
 import type { RunWithStores } from "../command.ts";
 import { processOf, userOf } from "../data/stopped-member.ts";
 import { UsageError } from "../failure.ts";

@@ -6,7 +6,7 @@ import { createHashKv } from "../../../../storage/mvcc/hash.ts";
 import { startRestore } from "../../../../storage/mvcc-walk.ts";
 import { slices } from "../../../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../../../storage/schema.ts";
-import { RestoreError } from "../../../server/datadir/recovery/new-member.ts";
+import { RestoreError } from "../../../server/datadir/restore/new-member.ts";
 import type { KvHash } from "../../../server/member/upkeep/kv-hashes.ts";
 import type { StoppedDeps } from "../data/stopped-member.ts";
 

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSyn
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as pb from "../../../../proto/generated/etcdserverpb.ts";
-import { raiseRevision } from "../../../../src/server/datadir/recovery/forced-raise.ts";
-import { LostDataError } from "../../../../src/server/datadir/repair/damaged-data.ts";
+import { raiseRevision } from "../../../../src/server/datadir/force/forced-raise.ts";
+import { LostDataError } from "../../../../src/server/datadir/heal/damaged-data.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
 import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
@@ -13,8 +13,8 @@ import { FakeEnv } from "../../../support/fake-env.ts";
 import { directoryForTest } from "../../../support/fixtures.ts";
 import { silent } from "../../../support/silent-logger.ts";
 import { typed } from "../../../tools/cli/terminal.ts";
-import { ENABLE_AUTH, LivedMember, openData, put, quickDisk } from "../salvage/lived-member.ts";
-import { contentOf, restore } from "../salvage/restored.ts";
+import { ENABLE_AUTH, LivedMember, openData, put, quickDisk } from "../restore/lived-member.ts";
+import { contentOf, restore } from "../restore/restored.ts";
 
 let [source, target] = ["", ""];
 beforeEach(() => {

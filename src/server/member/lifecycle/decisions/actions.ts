@@ -5,7 +5,7 @@ import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import type { StateName } from "../../../../platform/member-state.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import type { ForceOrder } from "../../../datadir/recovery/force-new-cluster.ts";
+import type { ForceOrder } from "../../../datadir/force/force-new-cluster.ts";
 import type { FirstStart } from "../../../datadir/start/initial-members.ts";
 import type { Split } from "../../../datadir/timeline/split.ts";
 import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";

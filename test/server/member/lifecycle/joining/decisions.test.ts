@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { chooseSurvivor, recover } from "../../../../../src/server/member/lifecycle/force/force-command.ts";
 import {
   type Condition,
   decideRecord,
@@ -21,7 +22,6 @@ import {
   hasReplaced,
   isNameInUse,
 } from "../../../../../src/server/member/lifecycle/joining/presences.ts";
-import { chooseSurvivor, recover } from "../../../../../src/server/member/lifecycle/joining/recovery.ts";
 import { Shrinking } from "../../../../../src/server/member/lifecycle/joining/shrinking.ts";
 import { lossesOf } from "../../../../../src/server/recovery/plan.ts";
 

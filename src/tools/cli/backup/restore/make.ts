@@ -1,0 +1,247 @@
+/** The command line of the subcommands that create the data directory of a member: `restore` and `import`. */
+
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { createProgress } from "../../../../platform/logging/progress.ts";
+import type { AskOnce } from "../../../../platform/loss.ts";
+import { createNodeEnv } from "../../../../platform/node-env.ts";
+import { unlessSilent } from "../../../../server/archive/later-entries.ts";
+import { readOverview } from "../../../../server/archive/overview.ts";
+import { ThreadedArchive } from "../../../../server/archive/thread/threaded-archive.ts";
+import { type Config, checkInitialCluster, parseConfig } from "../../../../server/config/config.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
+import { MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
+import { createForOwner } from "../../../../server/datadir/files/run-by-root.ts";
+import { type DataDirs, hasStore } from "../../../../server/datadir/files/state-files.ts";
+import { type Made, refuseNonEmpty, resultOf } from "../../../../server/datadir/restore/new-member.ts";
+import { asInitialMember } from "../../../../server/datadir/start/initial-members.ts";
+import type { SourceDeps } from "../../../../server/recovery/restore-directory.ts";
+import {
+  alone,
+  chooseInArchive,
+  finishRestore,
+  type InPlace,
+  replacementLoss,
+  restoreInPlace,
+} from "../../../../server/recovery/restore-in-place.ts";
+import type { Invocation, RunWithStores } from "../../command.ts";
+import { configOf } from "../../data/member-config.ts";
+import { refuseRunningMember } from "../../data/stopped-member.ts";
+import type { SubcommandDeps, Terminal } from "../../deps.ts";
+import { badArguments, CommandFailure, Exit, messageOf, onlyArgument } from "../../failure.ts";
+import { type Flags, wholeNumber } from "../../flags.ts";
+import { askOnce, commandLineWith } from "../../terminal/ask-once.ts";
+import { NO_DATA_DIR, newMemberFlags } from "./make-flags.ts";
+import { refuseSplitBrain } from "./split-brain.ts";
+
+interface CommandLine {
+  /** The path of the data to create the member from. */
+  readonly source: string;
+  /** The configuration of the new member. */
+  readonly config: Config;
+  /** The same with the TLS files and the archive of --config-file. */
+  readonly settings: Config;
+  /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
+  readonly bumpRevision: number | "auto";
+  readonly isDrill: boolean;
+  readonly flags: Flags;
+}
+
+export interface Arguments extends CommandLine {
+  /** Where the new data ends. A restore in place has other directories in `config`. */
+  readonly target: DataDirs;
+  readonly askOnce: AskOnce;
+  /** Of the data that is replaced. A raise that follows the clock also goes above it, if the member continues alone. */
+  readonly knownRevision?: number;
+}
+
+type Make = (args: Arguments, deps: SourceDeps) => Promise<Made>;
+
+export const FINISHED =
+  "An earlier restore was interrupted at its end, and is now complete. Start the member as usual.\n";
+
+/** `noSource` is the error if the command line does not name exactly one source. */
+export function makerCommand(noSource: string, make: Make): RunWithStores {
+  return async (invocation) => {
+    try {
+      const line = argumentsOf(invocation, noSource);
+      const isInPlace = await isRestoreInPlace(line, invocation);
+      await (isInPlace ? makeInPlace : makeDirectory)(line, make, invocation.deps);
+      return 0;
+    } catch (error) {
+      // An invalid setting has the same exit code as for a member.
+      throw error instanceof ConfigError ? new CommandFailure(error.exitCode, error.message) : error;
+    }
+  };
+}
+
+const isOwnSource = ({ source, config }: CommandLine): boolean => resolve(source) === resolve(config.dataDir);
+
+/** Scripts rely on the refusal of a directory that is in use, so only a flag or a person can choose to replace its data. */
+async function isRestoreInPlace(line: CommandLine, { program, deps }: Invocation<SubcommandDeps>): Promise<boolean> {
+  const { flags, config, isDrill } = line;
+  if (!flags.has("discard-own-data")) return false;
+  if (isOn(flags, "--discard-own-data") || isOwnSource(line)) return true;
+  if (program !== "quorate" || isDrill || !(await hasStore(deps.disk, config))) return false;
+  if (process.stdin.isTTY) return true;
+  await refuseNonEmpty(config, deps.disk).catch((error: unknown) => {
+    const advice = `To replace that data, which then moves aside, run:\n  ${commandLineWith(["--discard-own-data"])}`;
+    throw new CommandFailure(Exit.failed, messageOf(error), advice);
+  });
+  return false;
+}
+
+function sourceDepsOf({ disk, readOnlyDisk, openBackend, err, now, interruption }: SubcommandDeps): SourceDeps {
+  return { disk, sourceDisk: readOnlyDisk, openBackend, progress: createProgress(err, now), signal: interruption() };
+}
+
+/** A script answers through a pipe, unless it has --yes. */
+const askerOf = ({ flags }: CommandLine, terminal: Terminal, { signal }: SourceDeps): AskOnce =>
+  askUnlessGiven(flags, terminal, signal, !isOn(flags, "--yes"));
+
+/** `beforeLog` is the last step before a member could start with the data. */
+function create(args: Arguments, make: Make, deps: SourceDeps, beforeLog?: () => Promise<void>): Promise<Made> {
+  const confirm = async (): Promise<void> => {
+    await beforeLog?.();
+    if (args.isDrill) await setMark(deps.disk, args.config, MARKS.drill);
+  };
+  return createForOwner(args.config, deps.progress.say, () => make(args, { ...deps, confirm }));
+}
+
+async function makeDirectory(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
+  const deps = sourceDepsOf(terminal);
+  // Checked early, because reading the source can take long.
+  await refuseNonEmpty(line.config, deps.disk);
+  const made = await create({ ...line, target: line.config, askOnce: askerOf(line, terminal, deps) }, make, deps);
+  printResult({ made, formerData: undefined }, line.config, terminal);
+}
+
+/** By default, the member continues alone with a raised revision, and the others heal. */
+async function makeInPlace(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
+  const { flags, settings } = line;
+  const deps = sourceDepsOf(terminal);
+  const target = flags.isGiven("initial-cluster") ? line.config : alone(line.config);
+  await refuseRunningMember(target, deps.sourceDisk);
+  const isAlone = target.initialCluster.length === 1;
+  const seenRevision = await refuseSplitBrain(settings, deps, !isAlone);
+  const knownRevision = isAlone ? seenRevision : 0;
+  if ((await finishRestore(target, deps.disk)) && isOwnSource(line)) return terminal.out(FINISHED);
+  if (!flags.isGiven("bump-revision") && isAlone) flags.set("bump-revision", "auto");
+  const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
+
+  // A source that has losses of its own asks for this one too.
+  const unasked = isOwnSource(line) ? [] : [replacementLoss(target)];
+  const ask = askerOf(line, terminal, deps);
+  const askOnce: AskOnce = (losses) => ask([...unasked.splice(0), ...losses]);
+  const restored = await restoreInPlace(target, deps.disk, async (config) => {
+    const made = await create(
+      { ...line, config, target, bumpRevision, knownRevision, askOnce },
+      make,
+      deps,
+      async () => {
+        await askOnce([]);
+        await chooseInOwnArchive(settings, config, deps);
+      },
+    );
+    await refuseRunningMember(target, deps.sourceDisk);
+    return made;
+  });
+  printResult(restored, target, terminal);
+}
+
+async function chooseInOwnArchive({ archive }: Config, staged: Config, { disk, progress }: SourceDeps): Promise<void> {
+  if (archive === undefined || archive.isReadOnly) return;
+  const opened = new ThreadedArchive({ place: archive.place, recipients: [], identities: [] });
+  try {
+    await chooseInArchive(disk, staged, await unlessSilent(createNodeEnv(), readOverview(opened)));
+  } catch (error) {
+    progress.say(
+      `warning: the archive cannot be read (${messageOf(error)}), so the doctor may later ask you to choose its timeline`,
+    );
+  } finally {
+    opened.close();
+  }
+}
+
+export function printResult({ made, formerData }: InPlace<Made>, config: Config, { out, err }: Terminal): void {
+  const [result = "", ...warnings] = resultOf(made, config);
+  for (const warning of warnings) err(`${warning}\n`);
+  if (formerData !== undefined)
+    err(`note: the former data is in ${formerData}. Delete it when you have checked the new\n`);
+  out(`${result}\n`);
+}
+
+const isOn = (flags: Flags, flag: string): boolean => flags.isGiven(flag.slice(2)) && flags.bool(flag.slice(2));
+
+export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSignal, readsPipe = false): AskOnce {
+  const ask = askOnce(terminal, { question: "Restore this state?", readsPipe, signal });
+  return (losses) => ask(losses.filter(({ flag }) => !isOn(flags, flag)));
+}
+
+/** In the image, a relative data directory must be on the volume where the member will look for it. */
+const imageEnvironment = () => ({ QUORATE_IN_IMAGE: process.env["QUORATE_IN_IMAGE"] });
+
+/** Returns the settings with which a member starts from --config-file. Throws ConfigError. */
+function configInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): Config | undefined {
+  const path = given.get("config-file");
+  if (path === undefined) return undefined;
+  const env = given.has("data-dir") ? {} : imageEnvironment();
+  const parsed = parseConfig([`--config-file=${path}`], env, (file) => readFileSync(file, "utf8"));
+  if (path === "" || parsed.kind !== "run") throw new Error("flag needs an argument: --config-file");
+  const { config } = parsed;
+  // Each member would otherwise become a cluster of its own.
+  if (config.discovery !== undefined && !given.has("initial-cluster")) {
+    throw new Error(`${path} finds the members by discovery: name all of them with --initial-cluster`);
+  }
+  for (const warning of config.warnings) err(`warning: ${warning}\n`);
+  return config;
+}
+
+/** The values of newMemberFlags. */
+function valuesOf(config: Config): [string, string][] {
+  return Object.entries({
+    "data-dir": config.dataDir,
+    // The default follows a --data-dir on the command line.
+    "wal-dir": config.walDir === `${config.dataDir}/member/wal` ? "" : config.walDir,
+    name: config.name,
+    "initial-cluster": config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(),
+    "initial-cluster-token": config.initialClusterToken,
+    "initial-advertise-peer-urls": config.advertisePeerUrls.join(),
+  });
+}
+
+/** A drill takes only its directory from the file. Its token gives it other ids than any member of production. */
+export function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<string, string>): [string, string][] {
+  for (const { name } of newMemberFlags) {
+    if (name !== "data-dir" && given.has(name))
+      throw new Error(`--drill creates one member in one directory: leave out --${name}`);
+  }
+  return Object.entries({ "data-dir": inFile?.dataDir ?? "", "initial-cluster-token": "quorate-drill" });
+}
+
+/** Throws ConfigError. */
+function argumentsOf({ args, flags, deps }: Invocation, noSource: string): CommandLine {
+  const { given } = flags;
+  const inFile = configInFile(given, deps.err);
+  const isDrill = given.has("drill") && flags.bool("drill");
+  const ofFile = new Map(isDrill ? valuesOfDrill(inFile, given) : inFile && valuesOf(inFile));
+  const value = (name: string): string => given.get(name) ?? ofFile.get(name) ?? flags.text(name);
+  if (value("data-dir") === "") throw new Error(NO_DATA_DIR);
+  const source = onlyArgument(args, noSource);
+  const bumpRevision = bumpRevisionOf(flags.text("bump-revision"), flags.bool("mark-compacted"));
+  const own = configOf(Object.fromEntries(newMemberFlags.map(({ name }) => [name, value(name)])), imageEnvironment());
+  checkInitialCluster(own);
+  const join = isDrill || given.has("initial-cluster") ? undefined : inFile?.join;
+  // Each initial member would otherwise become a cluster of its own.
+  const config = join ? asInitialMember({ ...own, join }) : own;
+  const settings = inFile && !isDrill ? { ...config, peerTls: inFile.peerTls, archive: inFile.archive } : config;
+  return { source, config, settings, bumpRevision, isDrill, flags };
+}
+
+function bumpRevisionOf(text: string, isMarked: boolean): CommandLine["bumpRevision"] {
+  if (text === "auto") return text;
+  const amount = wholeNumber("bump-revision", text);
+  if (amount > 0 && !isMarked) throw badArguments("--mark-compacted required if --bump-revision > 0");
+  if (amount === 0 && isMarked) throw badArguments("--mark-compacted has a meaning only with --bump-revision > 0");
+  return amount;
+}
