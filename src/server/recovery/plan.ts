@@ -45,7 +45,12 @@ export type Plan = Serving | Quorum | (Surveyed & { readonly kind: "no data" }) 
 export function planRecovery(sources: readonly Source[], preferred: readonly string[] = []): Plan {
   const processes = sources.filter(({ kind }) => kind !== "archive");
   const holders = sources.filter(isHolder);
-  const strays = sources.filter((source) => holders.some((other) => isStrayBeside(source, other)));
+  // A stale member does not speak for its timeline.
+  const isBehind = ({ timeline, extent }: Holder): boolean =>
+    holders.some(
+      (other) => isMember(other) && other.timeline?.id === timeline?.id && other.extent.revision > extent.revision,
+    );
+  const strays = holders.filter((holder) => !isBehind(holder) && holders.some((other) => isStrayBeside(holder, other)));
   const isStray = ({ timeline }: Source): boolean => strays.some((stray) => stray.timeline?.id === timeline?.id);
   const cluster = largest(withoutReplaced(processes.filter((source) => source.hasLeader && !isStray(source))));
   if (cluster !== undefined) {

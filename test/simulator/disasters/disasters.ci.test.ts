@@ -54,7 +54,7 @@ test.each<[string, Disaster]>([
   ],
   [
     "an empty member meets two stray clusters",
-    disasterOf({ m1: "stopped", m2: "empty", m3: "stale", m4: "foreign", m5: "forced" }, ETCD),
+    disasterOf({ m1: "stopped", m2: "empty", m3: "stale", m4: "foreign", m5: "forced" }, { ...ETCD, archives: true }),
   ],
   ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
   ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],

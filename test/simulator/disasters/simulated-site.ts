@@ -84,8 +84,11 @@ export class SimulatedSite implements Site {
   async askDoctor(): Promise<Advice[]> {
     const sources = this.machines.flatMap(({ process }) => process?.describe() ?? []);
     const silent = this.machines.map(({ name }) => name).filter((name) => !sources.some((each) => each.name === name));
-    const next = nextStep(sources, silent);
     const unlinked = this.machines.filter(({ hasWrongCa, isBusy }) => hasWrongCa && isBusy).map(({ name }) => name);
+    const planned = nextStep(sources, silent);
+    // The doctor names no command while the TLS handshakes of a waiting process fail.
+    const hasTlsFailure = unlinked.length > 0 && sources.some(({ kind }) => kind !== "running" && kind !== "withdrawn");
+    const next = hasTlsFailure && planned?.step.run ? undefined : planned;
     const learners = this.machines.flatMap(({ process }) => {
       const server = process?.server;
       return server?.state.cluster.member(server.memberId)?.role === "learner" ? hexId(server.memberId) : [];
