@@ -172,10 +172,9 @@ export function isVisible(index: KeyIndex, revision: number): boolean {
   return visibleGeneration(index, revision) !== undefined;
 }
 
-/** A revision from which on the key is always visible, or infinity if it is deleted. */
-export function existsFrom(index: KeyIndex): number {
-  if (!isLive(index)) return Number.POSITIVE_INFINITY;
-  return index.revisions === undefined ? index.main : firstMain(index);
+/** The main revision of the latest put or tombstone. */
+export function latestRevision(index: KeyIndex): number {
+  return index.revisions === undefined ? (index.endMain ?? index.main) : lastMain(index);
 }
 
 /** Returns the newest part that starts at or below `revision`. */

@@ -1,13 +1,14 @@
 import { assert } from "../../raft/assert.ts";
-import type { KeyIndex } from "./key-index.ts";
+import { isLive, type KeyIndex, latestRevision } from "./key-index.ts";
 import { commonBytes, MAX_KEYS } from "./leaf-block.ts";
 import type { CountSlice, KeyVersion } from "./mvcc.ts";
 import { PackedLeaf } from "./packed-leaf.ts";
+import { addToTotals, adoptChildren, type SubtreeTotals } from "./subtree-totals.ts";
 
 /** A node with fewer entries is merged with a neighbour or gets some of its entries. */
 const MIN = MAX_KEYS / 4;
 
-interface Inner {
+interface Inner extends SubtreeTotals {
   /** The routing keys. Their indexes are unused. */
   readonly keys: PackedLeaf;
   readonly children: Node[];
@@ -26,7 +27,7 @@ interface Split {
 /**
  * A B+tree that maps latin1 keys to their revisions. All keys are in the leaves, which are linked in ascending order. Inner
  * nodes only contain routing keys, in the same form: `keys[i]` is <= every key below `children[i + 1]` and > every key below
- * `children[i]`. A routing key may no longer be in the tree.
+ * `children[i]`. A routing key may no longer be in the tree. Each node has the totals of its keys (subtree-totals.ts).
  *
  * The tree must not change during a visit.
  */
@@ -41,16 +42,23 @@ export class KeyTree {
     return at < 0 ? undefined : leaf.indexAt(at);
   }
 
-  /** Replaces the index of the key by the result of `update`, and returns it. */
+  /**
+   * Replaces the index of the key by the result of `update`, and returns it. Whether the key exists at a readable revision may
+   * only change through a new revision that creates or deletes it.
+   */
   update(key: string, update: (before: KeyIndex | undefined) => KeyIndex): KeyIndex {
     const leaf = this.#leafOf(key);
     const at = leaf.find(key, this.#known);
     if (at >= 0) {
-      const index = update(leaf.indexAt(at));
+      const before = leaf.indexAt(at);
+      const wasLive = isLive(before);
+      const index = update(before);
       leaf.replace(at, index);
+      if (isLive(index) !== wasLive) addToTotals(leaf, 0, wasLive ? -1 : 1, latestRevision(index));
       return index;
     }
     const index = update(undefined);
+    noteKey(leaf, 1, index);
     if (leaf.isFull) this.#insertWithSplit(key, index);
     else leaf.insert(-1 - at, key, index, this.#known);
     return index;
@@ -77,7 +85,10 @@ export class KeyTree {
   delete(key: string): boolean {
     if (!remove(this.#root, key)) return false;
     const root = this.#root;
-    if (!(root instanceof PackedLeaf) && root.children.length === 1) this.#root = root.children[0] as Node;
+    if (!(root instanceof PackedLeaf) && root.children.length === 1) {
+      this.#root = root.children[0] as Node;
+      this.#root.parent = undefined;
+    }
     return true;
   }
 
@@ -87,11 +98,16 @@ export class KeyTree {
    */
   visit(from: string, to: string | undefined, visitor: (entry: TreeEntry) => boolean): void {
     const entry = new TreeEntry();
-    this.#visitLeaves(from, to, (leaf, first, end) => {
+    let leaf: PackedLeaf | undefined = this.#leafOf(from);
+    let first = leaf.lowerBound(from);
+    while (leaf !== undefined) {
+      const end: number = to === undefined ? leaf.count : Math.max(first, leaf.lowerBound(to));
       entry.leaf = leaf;
-      for (entry.at = first; entry.at < end; entry.at++) if (!visitor(entry)) return false;
-      return true;
-    });
+      for (entry.at = first; entry.at < end; entry.at++) if (!visitor(entry)) return;
+      if (end < leaf.count) return;
+      leaf = leaf.next;
+      first = 0;
+    }
   }
 
   /** The same in descending order. */
@@ -114,36 +130,49 @@ export class KeyTree {
   }
 
   /**
-   * Counts the keys with from <= key < to that exist at the revision, among the first `maxKeys` ones. Also returns the key
+   * Counts the keys with from <= key < to that exist at the revision. It looks at single keys only in the two outer leaves, and
+   * in leaves where a key was created or deleted after the revision. It stops after `maxKeys` of those, and returns the key
    * with which to continue.
    */
   countVisible(from: string, to: string | undefined, revision: number, maxKeys: number): CountSlice {
     let count = 0;
     let seen = 0;
     let next: string | undefined;
-    this.#visitLeaves(from, to, (leaf, first, end) => {
-      const until = Math.min(end, first + maxKeys - seen);
-      count += leaf.countVisible(first, until, revision);
-      seen += until - first;
-      if (until < end) next = leaf.keyAt(until);
-      return next === undefined;
+    cover(this.#root, from, to, {
+      takesWhole(node) {
+        if (node.changedAt > revision) return false;
+        count += node.live;
+        return true;
+      },
+      takePart(leaf, first, end) {
+        if (leaf.changedAt <= revision && leaf.live === leaf.count) {
+          count += end - first;
+          return true;
+        }
+        const until = Math.min(end, first + maxKeys - seen);
+        count += leaf.countVisible(first, until, revision);
+        seen += until - first;
+        if (until < end) next = leaf.keyAt(until);
+        return next === undefined;
+      },
     });
     return { count, seen, next };
   }
 
-  #visitLeaves(
-    from: string,
-    to: string | undefined,
-    visitor: (leaf: PackedLeaf, first: number, end: number) => boolean,
-  ): void {
-    let leaf: PackedLeaf | undefined = this.#leafOf(from);
-    let first = leaf.lowerBound(from);
-    while (leaf !== undefined) {
-      const end: number = to === undefined ? leaf.count : Math.max(first, leaf.lowerBound(to));
-      if (!visitor(leaf, first, end) || end < leaf.count) return;
-      leaf = leaf.next;
-      first = 0;
-    }
+  /** Counts all keys with from <= key < to, including deleted ones, in logarithmic time. */
+  countAll(from: string, to: string | undefined): number {
+    let count = 0;
+    cover(this.#root, from, to, {
+      takesWhole(node) {
+        count += node.count;
+        return true;
+      },
+      takePart(_, first, end) {
+        count += end - first;
+        return true;
+      },
+    });
+    return count;
   }
 
   #leafOf(key: string): PackedLeaf {
@@ -180,10 +209,47 @@ class TreeEntry {
   }
 }
 
+interface Coverer {
+  /** Is offered a node whose keys are all in the range. Returns false to get its children or its keys instead. */
+  takesWhole(node: Node): boolean;
+  /** Gets the keys `first` to `end` - 1 of a leaf. Returns false to stop. */
+  takePart(leaf: PackedLeaf, first: number, end: number): boolean;
+}
+
+/** Passes a range on in ascending order, as few large nodes. An undefined bound is outside the node. Returns false if stopped. */
+function cover(node: Node, from: string | undefined, to: string | undefined, coverer: Coverer): boolean {
+  if (from === undefined && to === undefined && coverer.takesWhole(node)) return true;
+  if (node instanceof PackedLeaf) {
+    const first = from === undefined ? 0 : node.lowerBound(from);
+    return coverer.takePart(node, first, to === undefined ? node.count : Math.max(first, node.lowerBound(to)));
+  }
+  const first = from === undefined ? 0 : childFor(node.keys, from);
+  const last = to === undefined ? node.children.length - 1 : childFor(node.keys, to);
+  for (let at = first; at <= last; at++) {
+    const child = node.children[at] as Node;
+    if (!cover(child, at === first ? from : undefined, at === last ? to : undefined, coverer)) return false;
+  }
+  return true;
+}
+
+/** Updates the totals for a key that the leaf is about to get (1) or to lose (-1). The leaf keeps its own `count`. */
+function noteKey(leaf: PackedLeaf, count: 1 | -1, index: KeyIndex): void {
+  const live = isLive(index) ? count : 0;
+  leaf.live += live;
+  if (count > 0) leaf.changedAt = Math.max(leaf.changedAt, latestRevision(index));
+  addToTotals(leaf.parent, count, live, leaf.changedAt);
+}
+
+function newInner(keys: PackedLeaf, children: Node[]): Inner {
+  const inner: Inner = { keys, children, parent: undefined, count: 0, live: 0, changedAt: 0 };
+  adoptChildren(inner);
+  return inner;
+}
+
 function parentOf(left: Node, { key, right }: Split): Inner {
   const keys = new PackedLeaf();
   keys.insert(0, key, UNUSED);
-  return { keys, children: [left, right] };
+  return newInner(keys, [left, right]);
 }
 
 /** Returns the position of the child to which `key` belongs: after every routing key <= `key`. */
@@ -208,6 +274,7 @@ function insert(node: Node, key: string, index: KeyIndex): Split | undefined {
 function appendLeaf(node: Node, right: PackedLeaf): Split | undefined {
   if (node instanceof PackedLeaf) {
     node.next = right;
+    addToTotals(node.parent, right.count, right.live, right.changedAt);
     return { key: keyBetween(node, right), right };
   }
   const at = node.children.length - 1;
@@ -219,6 +286,7 @@ function appendLeaf(node: Node, right: PackedLeaf): Split | undefined {
 function addChild(node: Inner, at: number, split: Split): Split | undefined {
   node.keys.insert(at, split.key, UNUSED);
   node.children.splice(at + 1, 0, split.right);
+  split.right.parent = node;
   return node.children.length > MAX_KEYS ? splitInner(node) : undefined;
 }
 
@@ -246,13 +314,16 @@ function splitInner(inner: Inner): Split {
   const keys = inner.keys.split(at, false);
   const key = inner.keys.keyAt(at - 1);
   inner.keys.remove(at - 1);
-  return { key, right: { keys, children: inner.children.splice(at) } };
+  const right = newInner(keys, inner.children.splice(at));
+  adoptChildren(inner);
+  return { key, right };
 }
 
 function remove(node: Node, key: string): boolean {
   if (node instanceof PackedLeaf) {
     const at = node.find(key);
     if (at < 0) return false;
+    noteKey(node, -1, node.indexAt(at));
     node.remove(at);
     return true;
   }
@@ -286,6 +357,8 @@ function rebalance(parent: Inner, at: number): void {
     }
   } else if (!(left instanceof PackedLeaf) && !(right instanceof PackedLeaf)) {
     split = rebalanceInner(left, right, parent.keys.keyAt(at));
+    adoptChildren(left);
+    if (split !== undefined) adoptChildren(right);
   }
   parent.keys.remove(at);
   if (split === undefined) {
@@ -293,6 +366,7 @@ function rebalance(parent: Inner, at: number): void {
   } else {
     parent.keys.insert(at, split.key, UNUSED);
     parent.children[at + 1] = split.right;
+    split.right.parent = parent;
   }
 }
 

@@ -34,7 +34,7 @@ export interface KeyEvent {
 
 export interface CountSlice {
   readonly count: number;
-  /** The keys that were visited, including those that do not exist at the revision. */
+  /** The keys that were looked at one by one. The others were counted by the totals of the index. */
   readonly seen: number;
   /** The key with which to continue. Undefined at the end of the range. */
   readonly next: string | undefined;
@@ -124,9 +124,12 @@ export interface Mvcc {
   ): string | undefined;
   /** The keys of the index that all visits and counts of ranges have looked at so far. */
   readonly visitedKeys: number;
+  /** Takes logarithmic time, plus a constant for each key of the range that was created or deleted after `revision`. */
   count(key: string, end: string, revision: number): number;
-  /** Counts keys in slices, like `visit`. */
+  /** Counts keys in slices, like `visit`, because one request can delete millions of keys after `revision`. */
   countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice;
+  /** The keys that a visit of the range passes, including deleted ones. Takes logarithmic time. `end` must not be "". */
+  indexedKeys(key: string, end: string): number;
   get(key: string, revision: number): KeyVersion | undefined;
   /** Returns the encoded KeyValue of a version that `visit` or `get` returned. */
   value(version: KeyVersion): Uint8Array;

@@ -1,6 +1,6 @@
 import { EMPTY, putLatin1, putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
 import { copy, LOOPED_BYTES } from "../short-copy.ts";
-import { existsFrom, isVisible, type KeyIndex, type OnlyVersion, versionAt } from "./key-index.ts";
+import { isLive, isVisible, type KeyIndex, latestRevision, type OnlyVersion, versionAt } from "./key-index.ts";
 import {
   commonBytes,
   HEAD_BYTES,
@@ -16,6 +16,7 @@ import {
   TABLE_BYTES,
 } from "./leaf-block.ts";
 import type { KeyVersion } from "./mvcc.ts";
+import type { SubtreeTotals } from "./subtree-totals.ts";
 
 /** A larger leaf is split even if it has few keys, because a change may copy the whole leaf. */
 const MAX_BYTES = 64 << 10;
@@ -39,19 +40,23 @@ const scratch: Buffer = Buffer.allocUnsafeSlow(2 * MAX_BYTES);
  *   entry: the length of the key without the prefix, the key without the prefix, the index
  *
  * New entries are appended. The space of removed entries is unused until the block is rebuilt.
+ *
+ * Functions that make or redistribute leaves set `live` and `changedAt`. For a change of one key, the tree does that, because
+ * the old index may have been changed in place.
  */
-export class PackedLeaf {
+export class PackedLeaf implements SubtreeTotals {
+  parent: SubtreeTotals | undefined;
   next: PackedLeaf | undefined;
   /** The number of keys. */
   count = 0;
+  live = 0;
+  changedAt = 0;
   #prefixBytes = 0;
   #bytes: Buffer = EMPTY;
   #end = TABLE_BYTES;
   /** Unused positions are undefined. */
   #onHeap = NONE;
   #heapCount = 0;
-  /** All keys exist from this revision on. It may be higher than necessary, until a count has passed the whole leaf. */
-  #allExistFrom = 0;
 
   /** The keys must ascend. Returns undefined if they are too long for one leaf. */
   static of(keys: readonly string[], indexes: readonly KeyIndex[]): PackedLeaf | undefined {
@@ -63,6 +68,7 @@ export class PackedLeaf {
     leaf.#end = putLatin1(first.slice(0, leaf.#prefixBytes), scratch, TABLE_BYTES);
     for (let at = 0; at < keys.length; at++) leaf.#addEntry(at, keys[at] as string, indexes[at] as KeyIndex);
     leaf.#moveToNewBlock(0);
+    leaf.#setTotals(Math.max(...indexes.map(latestRevision)));
     return leaf;
   }
 
@@ -135,15 +141,13 @@ export class PackedLeaf {
 
   /** Counts the keys from `from` to `to` - 1 that exist at the revision. */
   countVisible(from: number, to: number, revision: number): number {
-    if (this.#allExistFrom <= revision) return to - from;
     let count = 0;
-    let allExistFrom = 0;
     for (let at = from; at < to; at++) {
-      const index = this.indexAt(at);
-      if (isVisible(index, revision)) count++;
-      allExistFrom = Math.max(allExistFrom, existsFrom(index));
+      const kindAt = this.#indexStart(at);
+      const isPacked = this.#bytes[kindAt] === PACKED;
+      if (isPacked ? readUint(this.#bytes, kindAt + 1) <= revision : isVisible(this.#heapIndex(kindAt), revision))
+        count++;
     }
-    if (to - from === this.count) this.#allExistFrom = allExistFrom;
     return count;
   }
 
@@ -178,7 +182,6 @@ export class PackedLeaf {
     if (this.#bytes[kindAt] === ON_HEAP && !isPackable(index)) {
       // The usual put of an existing key. The block does not change.
       this.#onHeap[this.#bytes[kindAt + 1] as number] = index;
-      this.#allExistFrom = Math.max(this.#allExistFrom, existsFrom(index));
     } else if (kindAt + sizeOfIndex(index) <= indexEnd(this.#bytes, kindAt)) {
       this.#releaseIndex(kindAt);
       this.#writeIndex(kindAt, index);
@@ -220,6 +223,7 @@ export class PackedLeaf {
   join(right: PackedLeaf): void {
     if (this.count === 0) {
       this.#assign(right);
+      this.#setTotals(right.changedAt);
     } else if (right.count > 0) {
       this.#fillWith([
         { leaf: this, from: 0, to: this.count },
@@ -254,6 +258,14 @@ export class PackedLeaf {
     const firstKey = first?.leaf.keyAt(first.from) ?? "";
     const lastKey = last?.leaf.keyAt(last.to - 1) ?? "";
     this.#rebuild(filled, firstKey.slice(0, commonBytes(firstKey, lastKey)), isFinal ? undefined : 0);
+    this.#setTotals(filled.reduce((latest, { leaf }) => Math.max(latest, leaf.changedAt), 0));
+  }
+
+  #setTotals(changedAt: number): void {
+    this.changedAt = changedAt;
+    this.live = this.count;
+    // A packed index is always live.
+    for (const index of this.#onHeap) if (index !== undefined && !isLive(index)) this.live--;
   }
 
   /**
@@ -269,7 +281,6 @@ export class PackedLeaf {
     built.#prefixBytes = prefix.length;
     built.#end = putLatin1(prefix, built.#bytes, TABLE_BYTES);
     for (const { leaf, from, to } of parts) {
-      built.#allExistFrom = Math.max(built.#allExistFrom, leaf.#allExistFrom);
       for (let at = from; at < to; at++) built.#appendEntryOf(leaf, at);
     }
     built.#moveToNewBlock(neededBytes === undefined ? 0 : neededBytes + built.#expectedGrowth());
@@ -317,13 +328,11 @@ export class PackedLeaf {
     this.#end = other.#end;
     this.#onHeap = other.#onHeap;
     this.#heapCount = other.#heapCount;
-    this.#allExistFrom = other.#allExistFrom;
   }
 
   /** Returns the position after the index. */
   #writeIndex(kindAt: number, index: KeyIndex): number {
     const bytes = this.#bytes;
-    this.#allExistFrom = Math.max(this.#allExistFrom, existsFrom(index));
     if (!isPackable(index)) {
       const unused = this.#onHeap.indexOf(undefined);
       bytes[kindAt] = ON_HEAP;

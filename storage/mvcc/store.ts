@@ -190,6 +190,10 @@ export class Store implements Mvcc {
     return slice;
   }
 
+  indexedKeys(key: string, end: string): number {
+    return this.#tree.countAll(key, boundOf(end));
+  }
+
   get(key: string, revision: number): KeyVersion | undefined {
     this.#checkReadable(revision);
     const index = this.#tree.get(key);

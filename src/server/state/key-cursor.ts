@@ -45,7 +45,7 @@ export class KeyCursor {
     }
   }
 
-  /** Passes up to `maxEntries` keys of the index, and returns how many of them exist. No `visit` may follow. */
+  /** Counts the rest, or a part if that needs a look at more than `maxEntries` keys. No `visit` may follow. */
   count(maxEntries: number): number {
     const { count, next } = this.#mvcc.countSlice(this.#from, this.#end, this.#revision, maxEntries);
     this.#continueFrom(next);

@@ -131,13 +131,8 @@ function* chargeOps(mvcc: Mvcc, ops: readonly Operation[], revision: number, met
     if (end === "") continue;
     const visits = request.kind === "requestDeleteRange" ? DELETE_VISITS : 1;
     const ownKeys = (end === "\0" ? putKeys.length : lowerBound(putKeys, end)) - lowerBound(putKeys, key);
-    meter.visited(visits * Math.max(0, ownKeys));
-    for (let from: string | undefined = key; from !== undefined; ) {
-      if (meter.isSpent) yield;
-      const { seen, next } = mvcc.countSlice(from, end, revision, meter.keysLeft);
-      meter.visited(visits * seen);
-      from = next;
-    }
+    meter.visited(visits * (Math.max(0, ownKeys) + mvcc.indexedKeys(key, end)));
+    if (meter.isSpent) yield;
   }
 }
 

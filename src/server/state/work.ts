@@ -60,6 +60,5 @@ function withOps(state: State, before: number, ops: readonly RequestOp[]): numbe
 
 function withKeys({ mvcc }: State, before: number, range: { readonly key: string; readonly rangeEnd: string }): number {
   if (range.rangeEnd === "" || before >= COUNTED_WORK) return before;
-  const { seen } = mvcc.countSlice(range.key, range.rangeEnd, mvcc.currentRevision, COUNTED_WORK / KEY_WORK);
-  return before + seen * KEY_WORK;
+  return before + Math.min(COUNTED_WORK, mvcc.indexedKeys(range.key, range.rangeEnd) * KEY_WORK);
 }

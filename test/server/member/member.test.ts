@@ -336,7 +336,7 @@ test("the estimate of work visits a bounded number of keys, and counts deleted o
     const ops = [{ request: { kind: "requestTxn" as const, value: txn } }];
     txn = pb.TxnRequest.create({ success: ops, failure: ops });
   }
-  const counts = vi.spyOn(state.mvcc, "countSlice");
+  const counts = vi.spyOn(state.mvcc, "indexedKeys");
   workOf(state, { txn });
   expect(counts.mock.calls.length).toBeLessThan(1_000);
 });
