@@ -1,7 +1,8 @@
 /** What Helm renders from the chart. The other tests of this folder need a Kubernetes. */
-import { readFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { assert, expect, test } from "vitest";
+import { assert, expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { root } from "../support/cluster.ts";
@@ -155,6 +156,75 @@ test("a change of memory restarts the container, if Kubernetes can resize pods",
   expect(await policyIn("1.32.0")).toBeUndefined();
 });
 
+const objectsIn = (manifests: string) => parseAllDocuments(manifests).map((each) => each.toJS());
+
+test("common labels and annotations reach all objects, but nothing that is immutable", async () => {
+  const common = "commonLabels.team=a,commonLabels.tier=b,commonAnnotations.owner=c,commonAnnotations.note=d";
+  const own = "podLabels.tier=pod,serviceMonitor.labels.tier=monitor,service.annotations.note=service";
+  const objects = objectsIn((await template(`--set=${EVERYTHING},${common},${own}`)).stdout);
+  expect(objects).toHaveLength(8);
+  for (const { kind, metadata, spec } of objects) {
+    expect(metadata.labels).toMatchObject({ team: "a", tier: /Monitor|Rule/.test(kind) ? "monitor" : "b" });
+    expect(metadata.annotations).toEqual({ owner: "c", note: spec.type === "ClusterIP" ? "service" : "d" });
+    expect(JSON.stringify([spec.selector, spec.podSelector, spec.volumeClaimTemplates])).not.toMatch(/team|owner/);
+  }
+  const { spec } = objects.find(({ kind }) => kind === "StatefulSet");
+  expect(spec.selector.matchLabels).toEqual({
+    "app.kubernetes.io/name": "quorate",
+    "app.kubernetes.io/instance": "db",
+  });
+  expect(spec.template.metadata).toEqual({ labels: { ...spec.selector.matchLabels, team: "a", tier: "pod" } });
+});
+
+test("claims take annotations, and a probe keeps the timings that are not set", async () => {
+  const { spec } = (
+    await render(
+      "--set=persistence.annotations.a=b,readinessProbe.initialDelaySeconds=5,readinessProbe.periodSeconds=7,livenessProbe=null",
+    )
+  ).StatefulSet;
+  expect(spec.volumeClaimTemplates[0].metadata).toEqual({ name: "data", annotations: { a: "b" } });
+  expect(spec.template.spec.containers[0]).toMatchObject({
+    livenessProbe: { periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6 },
+    readinessProbe: { initialDelaySeconds: 5, periodSeconds: 7, timeoutSeconds: 3, failureThreshold: 3 },
+  });
+});
+
+test("an upgrade refuses a change of the selector or of the claims' annotations", async () => {
+  const spec = {
+    selector: { matchLabels: { "app.kubernetes.io/name": "locks" } },
+    volumeClaimTemplates: [{ metadata: { name: "data", annotations: { a: "b" } } }],
+  };
+  await using api = await startKubernetesApi({ variables: [], spec });
+  const connected = ["--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${api.kubeconfig}`];
+  const upgrade = (values: string) => template(...connected, "--is-upgrade", `--set=${values}`);
+  expect(await upgrade("selectorName=locks,persistence.annotations.a=b")).toMatchObject({ code: 0 });
+  expect((await upgrade("persistence.annotations.a=b")).stderr).toContain("Set selectorName to locks");
+  expect((await upgrade("selectorName=locks,persistence.annotations.c=d")).stderr).toContain("Remove c from them");
+}, 120_000);
+
+test("two aliases in one release need a selectorName each, and then select only their own pods", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "quorate-parent-chart-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  cpSync(join(root, CHART), join(parent, "charts", "quorate"), { recursive: true });
+  const aliases = ["config", "locks"];
+  const dependencies = aliases.map((alias) => ({ name: "quorate", version: ">=0.0.0-0", alias }));
+  writeFileSync(
+    join(parent, "Chart.yaml"),
+    JSON.stringify({ apiVersion: "v2", name: "shop", version: "1.0.0", dependencies }),
+  );
+  const images = "config.image.repository=image,locks.image.repository=image";
+  const renderWith = (values: string) =>
+    helm("template", "shop", parent, `--set=${images},locks.fullnameOverride=locks${values}`);
+  expect(await renderWith("")).toMatchObject({ code: 1, stderr: expect.stringContaining("set locks.selectorName") });
+  const objects = objectsIn((await renderWith(",locks.selectorName=locks")).stdout);
+  expect(objects).toHaveLength(12);
+  for (const object of objects) {
+    // The alias without a name of its own keeps the default selector.
+    const expected = object.metadata.name.startsWith("locks") ? "locks" : "quorate";
+    expect(new Set(JSON.stringify(object).match(/(?<="app.kubernetes.io\/name":")\w+/g))).toEqual(new Set([expected]));
+  }
+});
+
 const OPENSHIFT = "--api-versions=security.openshift.io/v1";
 const IDS = { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 };
 
@@ -184,6 +254,9 @@ test.each([
   ["tls.clientCertAuth=true", "tls.clientCertAuth needs"],
   ["tls.existingSecret=a,tls.certManager.issuerRef.name=b", "not both"],
   ["tls.existingSecret=a,joinToken.existingSecret=b", "remove joinToken.existingSecret"],
+  ["commonLabels.helm\\.sh/chart=x", "remove helm.sh/chart from commonLabels"],
+  ["livenessProbe.successThreshold=2", "successThreshold"],
+  ["readinessProbe.periodSeconds=0", "periodSeconds"],
   ["service.headlessName=db-quorate", "set another service.name"],
 ])("%s is refused", async (values, message) => {
   expect(await template("--set", values)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });

@@ -11,6 +11,8 @@ export interface Existing {
   /** Those of the StatefulSet. Undefined if there is none. */
   readonly variables?: readonly { readonly name: string; readonly value: string }[];
   readonly claims?: readonly string[];
+  /** Further fields of the StatefulSet's `spec`. */
+  readonly spec?: object;
 }
 
 const KINDS = {
@@ -20,7 +22,7 @@ const KINDS = {
   "policy/v1": ["PodDisruptionBudget"],
 };
 
-function answersOf({ variables, claims = [] }: Existing): Record<string, object | undefined> {
+function answersOf({ variables, claims = [], spec }: Existing): Record<string, object | undefined> {
   const groups = Object.keys(KINDS)
     .filter((groupVersion) => groupVersion !== "v1")
     .map((groupVersion) => ({ name: groupVersion.split("/")[0], versions: [{ groupVersion, version: "v1" }] }));
@@ -46,6 +48,7 @@ function answersOf({ variables, claims = [] }: Existing): Record<string, object 
         replicas: 3,
         serviceName: "db-quorate-headless",
         template: { spec: { containers: [{ env: variables }] } },
+        ...spec,
       },
       status: { replicas: 3, readyReplicas: 3 },
     },

@@ -49,6 +49,8 @@ persistence:
   storageClass: ""
   # The claims are called NAME-POD.
   name: data
+  # For the claims, which get neither commonLabels nor commonAnnotations.
+  annotations: {}
 
 auth:
   # A secret with root's password. It enables authentication in a new cluster.
@@ -112,6 +114,9 @@ serviceMonitor:
 
 # The name of the StatefulSet. Default: RELEASE-quorate, or RELEASE if that contains "quorate".
 fullnameOverride: ""
+# The label app.kubernetes.io/name, by which the chart selects its pods. Default: quorate. Each copy of the chart in one release needs
+# its own. Kubernetes allows no change of it after the installation.
+selectorName: ""
 clusterDomain: cluster.local
 service:
   # For clients. Default: the name of the StatefulSet.
@@ -134,6 +139,16 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+# For all objects of the chart, and for the pods. They are not part of any selector.
+commonLabels: {}
+# For all objects of the chart, but not for the pods.
+commonAnnotations: {}
+
+# Each probe takes initialDelaySeconds, periodSeconds, timeoutSeconds, failureThreshold and successThreshold.
+# Default: {periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}.
+livenessProbe: {}
+# Default: {periodSeconds: 2, timeoutSeconds: 3, failureThreshold: 3}.
+readinessProbe: {}
 
 # OpenShift assigns its own ids, so the chart leaves out the ids 1000 there. Set this if your project may use them.
 keepIdsOnOpenShift: false

@@ -30,16 +30,31 @@
 {{ include "quorate.tlsSecret" . | empty | ternary "http" "https" }}
 {{- end -}}
 
+{{- define "quorate.selectorName" -}}
+{{ .Values.selectorName | default "quorate" }}
+{{- end -}}
+
 {{- define "quorate.selector" -}}
-app.kubernetes.io/name: quorate
+app.kubernetes.io/name: {{ include "quorate.selectorName" . | toYaml }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{/* The metadata besides the name. It ends with the labels, so that a template can add some. */}}
+{{/* The metadata besides the name. */}}
 {{- define "quorate.metadata" -}}
-namespace: {{ .Release.Namespace | quote }}
+{{ include "quorate.metadataWith" (dict "top" .) }}
+{{- end -}}
+
+{{/* The same with the object's own "labels" and "annotations", which override the common ones. "top" is the chart's context. */}}
+{{- define "quorate.metadataWith" -}}
+namespace: {{ .top.Release.Namespace | quote }}
 labels:
-  {{- include "quorate.selector" . | nindent 2 }}
-  app.kubernetes.io/managed-by: {{ .Release.Service }}
-  helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+  {{- include "quorate.selector" .top | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ .top.Release.Service }}
+  helm.sh/chart: {{ .top.Chart.Name }}-{{ .top.Chart.Version | replace "+" "_" }}
+  {{- with mergeOverwrite (dict) (.top.Values.commonLabels | default dict) (.labels | default dict) }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- with mergeOverwrite (dict) (.top.Values.commonAnnotations | default dict) (.annotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end -}}

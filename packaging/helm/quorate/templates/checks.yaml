@@ -23,6 +23,18 @@
 {{- if eq (include "quorate.service" .) (include "quorate.headless" .) }}
   {{- fail (printf "both services would be called %s: set another service.name" (include "quorate.service" .)) }}
 {{- end }}
+{{- /*
+Two copies of the chart in one release need different names, and must not select each other's pods. A copy cannot see the other one.
+It cannot choose a new selector by itself either: under `helm template`, the services of a running cluster would lose their pods.
+*/ -}}
+{{- if and (ne .Chart.Name "quorate") .Values.fullnameOverride (not .Values.selectorName) }}
+  {{- fail (printf "set %[1]s.selectorName, so that two copies of this chart in one release do not select each other's pods. For a new cluster, set it to %[2]s. If the StatefulSet %[2]s already exists, set it to quorate, which changes nothing. See \"Several clusters in one release\" in docs/kubernetes.md" .Chart.Name (include "quorate.name" .)) }}
+{{- end }}
+{{- range $label := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/managed-by" "helm.sh/chart" }}
+  {{- if hasKey ($.Values.commonLabels | default dict) $label }}
+    {{- fail (printf "remove %s from commonLabels: the chart sets this label" $label) }}
+  {{- end }}
+{{- end }}
 {{- if hasKey .Values.settings "replica" }}
   {{- fail "remove settings.replica: install replicas as a release of their own, with replicaOf" }}
 {{- end }}
@@ -53,6 +65,16 @@
 
 {{- /* `lookup` finds nothing in `helm template`, and `helm rollback` renders nothing. */ -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
+  {{- $selectorName := dig "selector" "matchLabels" "app.kubernetes.io/name" "quorate" .spec }}
+  {{- if ne $selectorName (include "quorate.selectorName" $) }}
+    {{- fail (printf "Kubernetes allows no change of the selector of the StatefulSet %s. Set selectorName to %s, or see \"Several clusters in one release\" in docs/kubernetes.md" .metadata.name $selectorName) }}
+  {{- end }}
+  {{- $claim := .spec.volumeClaimTemplates | default list | first | default dict }}
+  {{- range $key, $value := $.Values.persistence.annotations }}
+    {{- if and $claim (ne $value (dig "metadata" "annotations" $key nil $claim | toString)) }}
+      {{- fail (printf "Kubernetes allows no change of persistence.annotations in a StatefulSet. Remove %s from them or restore its value, and use `kubectl annotate` on the claims instead" $key) }}
+    {{- end }}
+  {{- end }}
   {{- $env := dict }}
   {{- range (first .spec.template.spec.containers).env }}{{ $_ := set $env .name .value }}{{ end }}
   {{- $from := $env.ETCD_CLUSTER_SIZE | default .spec.replicas | int }}

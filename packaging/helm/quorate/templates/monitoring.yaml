@@ -6,10 +6,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "quorate.name" . }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-    {{- with $monitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "quorate.metadataWith" (dict "top" . "labels" $monitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -27,10 +24,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ include "quorate.name" . }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-    {{- with $monitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "quorate.metadataWith" (dict "top" . "labels" $monitor.labels) | nindent 2 }}
 spec:
   {{- .Files.Get "files/alerts.yml" | replace "@JOB@" $job | replace "DOCS/" $monitor.runbookUrl | nindent 2 }}
 {{- end }}

@@ -30,10 +30,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  {{- include "quorate.metadata" $ | nindent 2 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+  {{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}
+  {{- include "quorate.metadataWith" (dict "top" $ "annotations" $hook) | nindent 2 }}
 spec:
   replicas: 0
   {{- pick .spec "serviceName" "selector" "template" "volumeClaimTemplates" | toYaml | nindent 2 }}

@@ -2,10 +2,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "quorate.service" . }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "quorate.metadataWith" (dict "top" . "annotations" .Values.service.annotations) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "quorate.selector" . | nindent 4 }}
@@ -16,8 +13,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "quorate.headless" . }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-    app.kubernetes.io/component: members
+  {{- include "quorate.metadataWith" (dict "top" . "labels" (dict "app.kubernetes.io/component" "members")) | nindent 2 }}
 spec:
   clusterIP: None
   # Members must find each other to become ready.

@@ -20,7 +20,7 @@ spec:
   selector: {{- toYaml $selector | nindent 4 }}
   template:
     metadata:
-      labels: {{- merge (dict) $selector.matchLabels .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (dict) $selector.matchLabels .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -93,16 +93,12 @@ spec:
           # A member also answers /livez while it reads its data or waits for others, so it needs no startup probe.
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
-            periodSeconds: 10
-            timeoutSeconds: 10
-            failureThreshold: 6
+            {{- include "quorate.probeTimings" (list .Values.livenessProbe (dict "periodSeconds" 10 "timeoutSeconds" 10 "failureThreshold" 6)) | trim | nindent 12 }}
             # A member that hangs is of no use to the majority.
             terminationGracePeriodSeconds: 45
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
-            periodSeconds: 2
-            timeoutSeconds: 3
-            failureThreshold: 3
+            {{- include "quorate.probeTimings" (list .Values.readinessProbe (dict "periodSeconds" 2 "timeoutSeconds" 3 "failureThreshold" 3)) | trim | nindent 12 }}
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           {{- if semverCompare ">=1.33-0" .Capabilities.KubeVersion.Version }}
@@ -161,6 +157,9 @@ spec:
       kind: PersistentVolumeClaim
       metadata:
         name: {{ .Values.persistence.name }}
+        {{- with .Values.persistence.annotations }}
+        annotations: {{- toYaml . | nindent 10 }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         volumeMode: Filesystem
