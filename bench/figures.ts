@@ -28,6 +28,7 @@ const SECTIONS = {
   situations: ["situations.ts --count 60 --save", 30],
   restarts: ["restarts.ts --restarts 3", 1],
   sites: ["sites.ts", 4],
+  paging: ["paging.ts", 4],
   "large-requests": ["large-requests.ts delete", 1.5],
 } as const;
 const NAMES = Object.keys(SECTIONS) as (keyof typeof SECTIONS)[];

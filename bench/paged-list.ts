@@ -7,7 +7,7 @@ import { call } from "./call.ts";
 import type { Connection } from "./connection.ts";
 import { checksumOf, indexOf, problemOfObject, type Resource, type Snapshot } from "./kubernetes-objects.ts";
 
-const PAGE_KEYS = 500;
+export const PAGE_KEYS = 500;
 
 export interface List {
   readonly revision: number;
