@@ -49,6 +49,8 @@ export interface Damaged extends Identity {
   readonly cause: string;
   /** The number of directories `damaged-N`. */
   readonly formerCopies: number;
+  /** A crash has interrupted the installation of a state, so some peer has sent one. */
+  readonly isInterrupted?: boolean;
   /** A repair was tried. Some damage of a log needs no other member. */
   readonly isTried: boolean;
   /** The data may be intact, but waits to be replaced by that of a promoted cluster. `historyId` is that cluster's. */

@@ -92,11 +92,13 @@ describe("m1 with --join and without usable data", () => {
   );
 });
 
-test("an only initial member whose first transfer was interrupted gives up only if it has no --standby", () => {
+test("an only initial member with damaged data gives up, unless --standby or an interrupted transfer shows a peer", () => {
   const own = ["--name=m1", `--initial-advertise-peer-urls=${url(1)}`];
   const alone = [...own, `--join=${url(1)}`, "--join-token-file=/token", "--cluster-size=1"];
   expect(m1([], {}, disks.unreadable, configWith(...alone)).kind).toBe("refuse");
   expect(m1([], {}, disks.unreadable, configWith(...alone, `--standby=${url(2)}`)).kind).toBe("wait");
+  const interrupted = { ...disks.unreadable, isInterrupted: true };
+  expect(m1([], {}, interrupted, configWith(...alone)).kind).toBe("wait");
 });
 
 describe("the only voter of its data", () => {

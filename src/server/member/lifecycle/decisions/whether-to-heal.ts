@@ -13,7 +13,10 @@ const MAX_COPIES = 10;
 const refuse = (reason: string): Action => ({ kind: "refuse", error: new LostDataError(reason) });
 
 /** Damaged data is repaired from the peers. With --join, a member that no peer lists at its address asks for a record first. */
-export function withDamage(situation: Situation, { cause, ids, formerCopies, isTried }: Damaged): Action {
+export function withDamage(
+  situation: Situation,
+  { cause, ids, formerCopies, isTried, isInterrupted }: Damaged,
+): Action {
   const { config, finding, survey, join } = situation;
   if (formerCopies >= MAX_COPIES) {
     return refuse(
@@ -24,7 +27,7 @@ export function withDamage(situation: Situation, { cause, ids, formerCopies, isT
   const action = fromPeers(situation);
   if (action.kind === "fetch" && (action.witnesses.length > 0 || !isTried)) return action;
   const isAlone = knowsNoPeer(survey);
-  const isOnlyMember = config.join?.size === 1 && urlsAtAllSites(config).length === 0;
+  const isOnlyMember = config.join?.size === 1 && urlsAtAllSites(config).length === 0 && !isInterrupted;
   if (isAlone && (join === undefined || isOnlyMember)) {
     return refuse(
       `this member cannot heal, because ${config.join ? "--join" : "--initial-cluster"} names no other member: add their peer ` +

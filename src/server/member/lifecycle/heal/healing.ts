@@ -2,6 +2,7 @@
  * Repairs the data of a member (src/server/datadir/heal/repair.ts) over the peer ports. The member stays out of Raft meanwhile: for the others,
  * it has crashed. It gives them copies of its intact data, because they may be damaged too.
  */
+
 import { must } from "../../../../../raft/assert.ts";
 import { isDiskFull } from "../../../../../storage/store/errors.ts";
 import { hasRun } from "../../../../../storage/stored-json.ts";
@@ -10,6 +11,7 @@ import { hexId } from "../../../../api/ids.ts";
 import { ETCD_API_VERSION } from "../../../../platform/version.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import { refuseEtcdData } from "../../../datadir/etcd/etcd-refusal.ts";
+import { hasMark, MARKS } from "../../../datadir/files/markers.ts";
 import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../../datadir/files/state-files.ts";
 import { asideNumbers, incomingDirOf } from "../../../datadir/heal/damaged-data.ts";
 import { Repair } from "../../../datadir/heal/repair.ts";
@@ -97,6 +99,7 @@ export class Healing {
     await refuseEtcdData(disk, config);
     await this.#lock(false);
     await this.#examine();
+    this.finding = { ...this.finding, isInterrupted: await hasMark(disk, config, MARKS.healing) };
     if (!isRequested) this.finding = { ...this.finding, formerCopies: (await asideNumbers(disk, config)).length };
     return this.finding;
   }
