@@ -174,7 +174,7 @@ export interface MemberFlags {
   readonly snapshotCatchupEntries?: number | undefined;
   /** Files of the log that are kept for members that were away (0: all). Default: `5` */
   readonly maxWals?: number | undefined;
-  /** Size of a file of the log in bytes (not in etcd). Default: `64000000` */
+  /** Size of a file of the log in bytes; less on a small disk (not in etcd). Default: `64000000` */
   readonly walSegmentBytes?: number | undefined;
   /** Memory to stay within, such as 512MiB (default: the container's; not in etcd) */
   readonly memoryLimit?: string | undefined;

@@ -31,6 +31,8 @@ export interface Disk {
    * message that says what to do.
    */
   lock(path: string): Promise<{ release(): Promise<void> }>;
+  /** See DiskUsage.freeBytes. A disk without a size does not have this method. An error does not stop the member. */
+  freeBytes?(directory: string): Promise<number>;
 }
 
 /** Runs a write to a fixed position of a file, and may repeat it after a failure. */

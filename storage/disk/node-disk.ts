@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import { codeOf, ignoring, isError } from "../is-error.ts";
 import { syncDirectory } from "./directory-sync.ts";
 import type { Disk, DiskFile } from "./disk.ts";
+import { nodeDiskUsage } from "./disk-usage.ts";
 import { writeAll } from "./file-writes.ts";
 import { lockPath } from "./node-lock.ts";
 import { SyncedWrites, writeZeros } from "./synced-writes.ts";
@@ -47,6 +48,7 @@ export const nodeDisk: Disk = {
   removeTree: (path) => named("remove", path, () => fs.rm(path, { recursive: true, force: true })),
   syncDirectory: (path) => named("fsync", path, () => syncDirectory(path)),
   lock: (path) => named("lock", path, () => lockPath(path)),
+  freeBytes: (directory) => nodeDiskUsage.freeBytes(directory),
 };
 
 const refused = (): never => {

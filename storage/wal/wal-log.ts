@@ -23,7 +23,15 @@ import { matchWithStore, replaySegments } from "./wal-look.ts";
 import { WalReader } from "./wal-reader.ts";
 import { CRC_FRAME_BYTES, RecordWriter } from "./wal-record.ts";
 import { firstBytes, type LogContent, Replay, type SegmentEnd } from "./wal-replay.ts";
-import { PREPARED_NAME, prepareSegment, type SegmentName, segmentPath, segmentsAmong } from "./wal-segment.ts";
+import {
+  fittingBytes,
+  PREPARED_NAME,
+  type PreparedSegment,
+  prepareSegment,
+  type SegmentName,
+  segmentPath,
+  segmentsAmong,
+} from "./wal-segment.ts";
 
 /** Size of the batches that are written together. A single batch may be larger. */
 const MAX_WRITE_BYTES = 4 << 20;
@@ -56,7 +64,7 @@ export async function createWal(
   writer.seed();
 
   await disk.makeDirectory(directory);
-  const file = await prepareSegment(disk, directory, options.segmentBytes);
+  const { file, bytes } = await prepareSegment(disk, directory, options.segmentBytes);
   try {
     await file.write(writer.bytes, 0);
     await file.sync();
@@ -68,7 +76,7 @@ export async function createWal(
   }
 
   const segments = [{ sequence: 0, index: 0, path }];
-  const end = { file, offset: writer.length, headEnd: writer.length, crc: writer.crc, startSegment: 0 };
+  const end = { file, bytes, offset: writer.length, headEnd: writer.length, crc: writer.crc, startSegment: 0 };
   return new Log(disk, directory, options, { metadata, metadataBytes, hardState, index, segments, ...end });
 }
 
@@ -92,8 +100,21 @@ export async function openWal(
   try {
     const content = replay.checkedContent();
     const replayed = matchWithStore(directory, content, keepAfter, end.tornBytes);
-    const offset = await mendEnd(disk, directory, names, file, size, end, options);
-    const state = { ...content, segments, file, offset, headEnd: 0, crc: end.crc, startSegment: end.startSegment };
+    const bytes = Math.max(
+      Math.min(size, options.segmentBytes),
+      await fittingBytes(disk, directory, options.segmentBytes),
+    );
+    const offset = await mendEnd(disk, directory, names, file, size, end, { ...options, segmentBytes: bytes });
+    const state = {
+      ...content,
+      segments,
+      file,
+      bytes,
+      offset,
+      headEnd: 0,
+      crc: end.crc,
+      startSegment: end.startSegment,
+    };
     const backlog = await Backlog.open(disk, segments, content, end);
     return { ...replayed, entries: backlog.entries, wal: new Log(disk, directory, options, { ...state, backlog }) };
   } catch (error) {
@@ -144,6 +165,8 @@ async function repair(file: DiskFile, size: number, end: SegmentEnd, segmentByte
 interface Tail {
   readonly segment: SegmentName;
   readonly file: DiskFile;
+  /** The allocated size. */
+  readonly bytes: number;
   /** The position of the next record. */
   offset: number;
   /** The end of the head. A segment without other records is not followed by a new one. */
@@ -156,7 +179,7 @@ interface Tail {
 
 /** A log whose last segment is synced, and ends with a settled mark. */
 interface LogState
-  extends Pick<Tail, "file" | "offset" | "headEnd">,
+  extends Pick<Tail, "file" | "bytes" | "offset" | "headEnd">,
     Pick<LogContent, "metadata" | "metadataBytes" | "hardState" | "index"> {
   readonly segments: readonly SegmentName[];
   readonly startSegment: number;
@@ -187,7 +210,7 @@ class Log implements Wal {
   #hardState: HardState;
   #tail: Tail;
   /** The next segment. Undefined if there is none, or if it could not be created. */
-  #prepared: Promise<DiskFile> | undefined;
+  #prepared: Promise<PreparedSegment> | undefined;
   /** The next segment is prepared when the current one reaches this size. */
   #prepareFrom: number;
   #queue: Waiting[] = [];
@@ -201,7 +224,7 @@ class Log implements Wal {
   #closed = false;
 
   constructor(disk: Disk, directory: string, options: WalOptions, state: LogState) {
-    const { segments, file, offset, headEnd } = state;
+    const { segments, file, bytes, offset, headEnd } = state;
     this.metadata = state.metadata;
     this.#disk = disk;
     this.#directory = directory;
@@ -209,13 +232,13 @@ class Log implements Wal {
     this.#metadataBytes = state.metadataBytes;
     this.#hardState = state.hardState;
     this.#index = state.index;
-    this.#tail = { segment: segments.at(-1) as SegmentName, file, offset, headEnd, synced: true, marked: true };
+    this.#tail = { segment: segments.at(-1) as SegmentName, file, bytes, offset, headEnd, synced: true, marked: true };
     this.#segments = [...segments];
     this.#startSegment = state.startSegment;
     this.#backlog = state.backlog;
     this.#writer = new RecordWriter(state.crc);
     this.#reader = new WalReader(disk, state.index, (sequence) => this.#segments.find((s) => s.sequence === sequence));
-    this.#prepareFrom = options.segmentBytes / 2;
+    this.#prepareFrom = bytes / 2;
     this.#first = state.index.first;
     this.#appended = state.index.last;
     this.#promised = state.hardState;
@@ -374,7 +397,7 @@ class Log implements Wal {
   /** Whether records of this size, and a settled mark, do not fit into a segment that already has other records. */
   #needsNewSegment(bytes: number): boolean {
     const { offset, headEnd } = this.#tail;
-    return offset + CRC_FRAME_BYTES + bytes > this.#options.segmentBytes && offset > headEnd;
+    return offset + CRC_FRAME_BYTES + bytes > this.#tail.bytes && offset > headEnd;
   }
 
   async #restartAfter({ index, term }: LogPoint): Promise<void> {
@@ -395,7 +418,7 @@ class Log implements Wal {
     const writer = this.#writer;
     const { file, offset, synced } = this.#tail;
     // A batch that is larger than a segment makes the file longer.
-    const inOneGo = mustSync && synced && offset + writer.length <= this.#options.segmentBytes;
+    const inOneGo = mustSync && synced && offset + writer.length <= this.#tail.bytes;
     if (inOneGo) {
       const onSynced = this.#options.onSync?.();
       await file.writeSynced(writer.bytes, offset);
@@ -420,7 +443,7 @@ class Log implements Wal {
   async #roll(): Promise<void> {
     if (!this.#tail.synced) await this.#sync();
     // An early attempt may have failed because the disk was full for a moment.
-    const file = (await this.#prepared?.catch(() => undefined)) ?? (await this.#prepare());
+    const { file, bytes } = (await this.#prepared?.catch(() => undefined)) ?? (await this.#prepare());
     const writer = this.#writer;
     writer.start();
     writer.seed();
@@ -435,16 +458,16 @@ class Log implements Wal {
     await this.#disk.rename(posix.join(this.#directory, PREPARED_NAME), path);
     await this.#disk.syncDirectory(this.#directory);
     this.#prepared = undefined;
-    this.#prepareFrom = this.#options.segmentBytes / 2;
+    this.#prepareFrom = bytes / 2;
     const full = this.#tail.file;
     const segment = { sequence, index, path };
     this.#segments.push(segment);
-    this.#tail = { segment, file, offset: writer.length, headEnd: writer.length, synced: true, marked: true };
+    this.#tail = { segment, file, bytes, offset: writer.length, headEnd: writer.length, synced: true, marked: true };
     await full.close();
   }
 
   /** Creates the next segment early, so that no append has to wait until it is filled with zeros. */
-  #prepare(): Promise<DiskFile> {
+  #prepare(): Promise<PreparedSegment> {
     if (this.#prepared !== undefined) return this.#prepared;
     const preparing = prepareSegment(this.#disk, this.#directory, this.#options.segmentBytes);
     this.#prepared = preparing;
@@ -452,15 +475,15 @@ class Log implements Wal {
       // This error needs no report. The current segment still has space. If the segment cannot be created when it is
       // needed, the append fails.
       this.#prepared = undefined;
-      this.#prepareFrom = this.#tail.offset + this.#options.segmentBytes / RETRY_PARTS;
+      this.#prepareFrom = this.#tail.offset + this.#tail.bytes / RETRY_PARTS;
     });
     return preparing;
   }
 
   async #dropPrepared(): Promise<void> {
-    const file = await this.#prepared?.catch(() => undefined);
-    if (file === undefined) return;
-    await file.close();
+    const prepared = await this.#prepared?.catch(() => undefined);
+    if (prepared === undefined) return;
+    await prepared.file.close();
     if (this.#failure === undefined) await this.#disk.remove(posix.join(this.#directory, PREPARED_NAME));
   }
 }

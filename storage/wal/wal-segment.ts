@@ -24,14 +24,33 @@ export function segmentPath(directory: string, sequence: number, index: number):
   return posix.join(directory, `${hex16(sequence)}-${hex16(index)}.wal`);
 }
 
+/** The five segments that a log keeps by default, and the next one, then take about a quarter of the space that the store leaves. */
+const FREE_SHARE = 1 / 16;
+/** Holds two requests of the largest default size. */
+const SMALL_SEGMENT_BYTES = 4 << 20;
+
+/** The size of a new segment. It is less than `mostBytes` if the disk has little free space. */
+export async function fittingBytes(disk: Disk, directory: string, mostBytes: number): Promise<number> {
+  // Without a measurement, the allocation shows whether the full size fits.
+  const free = (await disk.freeBytes?.(directory).catch(() => undefined)) ?? Number.POSITIVE_INFINITY;
+  const wholeMib = Math.floor((free * FREE_SHARE) / 2 ** 20) * 2 ** 20;
+  return Math.min(mostBytes, Math.max(SMALL_SEGMENT_BYTES, wholeMib));
+}
+
+export interface PreparedSegment {
+  readonly file: DiskFile;
+  readonly bytes: number;
+}
+
 /** Creates a segment without its final name, filled with zeros. After an error, the file is removed if possible. */
-export async function prepareSegment(disk: Disk, directory: string, bytes: number): Promise<DiskFile> {
+export async function prepareSegment(disk: Disk, directory: string, mostBytes: number): Promise<PreparedSegment> {
   const path = posix.join(directory, PREPARED_NAME);
   if ((await disk.list(directory)).includes(PREPARED_NAME)) await disk.remove(path);
+  const bytes = await fittingBytes(disk, directory, mostBytes);
   const file = await disk.create(path);
   try {
     await file.allocate(bytes);
-    return file;
+    return { file, bytes };
   } catch (error) {
     // Report the first error. If the file could not be removed, the next attempt or the next start does it.
     await Promise.allSettled([file.close(), disk.remove(path)]);

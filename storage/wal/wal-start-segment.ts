@@ -52,7 +52,8 @@ export async function addStartSegment(
   });
   writer.seed();
 
-  await closing(await prepareSegment(disk, directory, options.segmentBytes), async (file) => {
+  const prepared = await prepareSegment(disk, directory, options.segmentBytes);
+  await closing(prepared.file, async (file) => {
     await file.write(writer.bytes, 0);
     await file.sync();
   });

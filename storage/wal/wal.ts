@@ -26,6 +26,7 @@ export interface WalBatch {
 }
 
 export interface WalOptions {
+  /** The size of a file. Files are smaller on a disk with little free space. */
   readonly segmentBytes: number;
   /** If the entries after the state store take more memory than this, they stay on the disk (wal-backlog.ts). */
   readonly loadedBytes?: number;

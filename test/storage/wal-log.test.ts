@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Entry, entryBytes } from "../../raft/types.ts";
 import { type DiskOperation, MemoryDisk } from "../../storage/disk/memory-disk.ts";
-import { createWal } from "../../storage/wal/wal-log.ts";
+import { createWal, openWal } from "../../storage/wal/wal-log.ts";
 import { addStartSegment } from "../../storage/wal/wal-start-segment.ts";
 import {
   batch,
@@ -388,3 +388,22 @@ function fitting(list: readonly Entry[], maxBytes: number): Entry[] {
 function contentOf(list: readonly Entry[] | undefined): unknown {
   return list?.map(({ index, term, data }) => `${index}@${term} ${Buffer.from(data).toString("latin1")}`);
 }
+
+test("the size of a new file follows the free space, and a start does not enlarge a file on a full disk", async () => {
+  const MIB = 2 ** 20;
+  const options = { segmentBytes: 6 * MIB };
+  let free = 80 * MIB;
+  const disk = Object.assign(new MemoryDisk(), { freeBytes: async () => free });
+  const sizes = async (): Promise<number[]> => {
+    const files = await Promise.all((await disk.list(WAL)).map((name) => disk.open(`${WAL}/${name}`)));
+    return await Promise.all(files.map(async (file) => ((await file?.size()) ?? 0) / MIB));
+  };
+  const wal = await createWal(disk, WAL, METADATA, FIRST, options);
+  free = 1_000 * MIB;
+  for (const index of [2, 3]) await wal.append(batch(entries(index, 1, 1, 2.75 * MIB)));
+  free = 10 * MIB;
+  await wal.append({ ...batch(entries(4, 1, 1)), startsSegment: true });
+  await wal.close();
+  const replay = await openWal(disk, WAL, { index: 0, term: 0 }, options);
+  expect([replay?.wal.lastIndex, await sizes()]).toEqual([4, [5, 6, 4]]);
+});

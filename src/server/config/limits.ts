@@ -25,7 +25,7 @@ const defaults = {
   applySliceWork: SLICE_WORK,
   /** A member may clear its own NOSPACE alarm when it uses less than this share of its quota. */
   disarmShare: 0.9,
-  /** Interval at which a member checks its quota again while it is exceeded, or while there is a NOSPACE alarm. */
+  /** Interval at which a member measures its disk, and checks its quota again while it is exceeded or there is a NOSPACE alarm. */
   quotaCheckMs: 1_000,
   /** Longest time that a member above its quota waits for the removal of compacted revisions before it raises NOSPACE. */
   freeWaitMs: 300_000,

@@ -16,6 +16,7 @@ import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { openGaps } from "../config/protection.ts";
 import type { RootPassword } from "../config/root-password.ts";
 import { sharedSettings } from "../config/shared-settings.ts";
+import { memberDirOf } from "../datadir/files/state-files.ts";
 import { refuseLostDisk } from "../datadir/start/join.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
 import { ask } from "../peer/question.ts";
@@ -171,7 +172,14 @@ function createParts(
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
-  const upkeep = new Upkeep(replicator, { clock, heapBytes, nospaceNote: data.nospaceNote, onFatal });
+  const upkeep: Upkeep = new Upkeep(replicator, {
+    clock,
+    heapBytes,
+    nospaceNote: data.nospaceNote,
+    freeBytes: deps.disk.freeBytes?.bind(deps.disk, memberDirOf(config)),
+    transferLeadership: (to) => cluster.leadership.transferTo(to),
+    onFatal,
+  });
   if (deps.onCorrupt !== undefined) upkeep.corruptionAlarm.onCorrupt(deps.onCorrupt);
   const timeline: TimelineKeeper = new TimelineKeeper(replicator, data, known, () =>
     cluster.departure.leave("refused"),
@@ -394,6 +402,7 @@ function routesOf(
     standing: (request) => cluster.priorities.standings.answer(request),
     service: cluster.service,
     stalls: () => stallsText(replicator),
+    capacity: () => upkeep.disk.answer(),
     receivedFiles: () => replicator.snapshotReceiver.receivedFiles,
     position: () => positionOf(replicator.machine),
     versions: () => versionsOf(members, config.etcdVersion),

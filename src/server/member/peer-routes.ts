@@ -37,6 +37,7 @@ import { TIMELINE } from "./lifecycle/timeline/report.ts";
 import type { ServiceCheck } from "./service/service-check.ts";
 import { ECHO, LINKS, SERVICE } from "./service/service-questions.ts";
 import { HASH } from "./upkeep/corruption-check.ts";
+import { CAPACITY, type CapacityAnswer } from "./upkeep/disk-quota.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 import { POSITION_HEADER, type Position, positionText } from "./upkeep/store-comparison.ts";
 
@@ -56,6 +57,7 @@ export interface PeerRouteDeps {
   readonly standing: (request: Buffer) => Standing | undefined;
   readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
   readonly stalls: () => string;
+  readonly capacity: () => CapacityAnswer;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;
@@ -136,6 +138,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
+    serveJson(CAPACITY, () => deps.capacity()),
     serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(HANDSHAKES, () => deps.reconnections.answer()),
     serveJson(SERVICE, () => deps.service.answer()),

@@ -29,7 +29,7 @@ export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Re
     raftAppliedIndex: machine.appliedIndex,
     dbSize: size.total,
     dbSizeInUse: size.inUse,
-    dbSizeQuota: config.reportedQuotaBytes,
+    dbSizeQuota: upkeep.disk.isLimitedByDisk ? upkeep.disk.bytes : config.reportedQuotaBytes,
     errors: [
       ...(replicator.withdrawn.aborted ? [replicator.withdrawn.reason.message] : []),
       ...(leader === 0n ? [errors.noLeader.message] : []),

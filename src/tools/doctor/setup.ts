@@ -15,6 +15,10 @@ export const settingOf = ({ id, metrics }: SurveyedMember, setting: string): str
   metrics?.series("quorate_setting_info").find(({ labels }) => labels["member"] === id && labels["setting"] === setting)
     ?.labels["value"];
 
+/** The quota that a member reports is lower than this if its disk has too little free space. Undefined for etcd. */
+export const configuredQuotaOf = (member: SurveyedMember): number | undefined =>
+  Number(settingOf(member, "quota-backend-bytes")) || undefined;
+
 export const hasReplicaFlag = ({ metrics }: SurveyedMember): boolean => metrics?.get("quorate_replica_flag") === 1;
 
 export const isListedIn = (join: string, { peerUrls }: SurveyedMember): boolean =>

@@ -19,6 +19,7 @@ import { TIMELINE } from "../../../src/server/member/lifecycle/timeline/report.t
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
 import { ECHO, LINKS, SERVICE } from "../../../src/server/member/service/service-questions.ts";
 import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
+import { CAPACITY } from "../../../src/server/member/upkeep/disk-quota.ts";
 import { ask, askWithin, MEMBER_HEADER, type UntimedQuestion } from "../../../src/server/peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../../src/server/peer/transport.ts";
 import { MEMBERS } from "../../../src/server/replication/lost-disk-check.ts";
@@ -82,6 +83,12 @@ const rows: Record<string, Row> = {
     invalid: CUT_PROTOBUF,
   },
   RENEWALS: { question: RENEWALS, valid: encodeBatch([5, 0]), answer: [5, 0], invalid: encodeBatch([-2]) },
+  CAPACITY: {
+    question: CAPACITY,
+    valid: (member) => ({ member, bytes: 7 }),
+    answer: { bytes: 7 },
+    invalid: '{"member":"a1","bytes":-1}',
+  },
   SERVICE: {
     question: SERVICE,
     valid: (member) => ({ member, serves: true }),

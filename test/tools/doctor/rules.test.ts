@@ -135,6 +135,26 @@ test("NOSPACE for a lack of memory points to the memory, and is one problem", ()
   expect(kindsOf(diagnose({ all: { measured } }))).toEqual(["memory-nearly-full"]);
 });
 
+test("the warning says if the disk limits the quota, and if current data leaves too little room for history", () => {
+  const warning = (configured: number, history: number | undefined, sizeInUse = 9e8) => {
+    const settings = { "auto-compaction-before-quota": true, "quota-backend-bytes": configured };
+    const info = Object.entries(settings).map(
+      ([setting, value]) => `quorate_setting_info{member="a",setting="${setting}",value="${value}"} 1\n`,
+    );
+    const all = { sizeInUse, quota: 1e9, measured: { quorate: { ...QUORATE, history: { disk: history, memory: 0 } } } };
+    return JSON.stringify(diagnose({ all, changed: { a: { metrics: new Metrics(info.join("")) } } }).problems);
+  };
+  expect(warning(2e9, 0.2)).toMatch(/what fits on its disk.*there is no alarm.*more free space/);
+  expect(warning(1e9, 0.2)).toContain("(--quota-backend-bytes)");
+  const crowded = [
+    warning(1e9, 0.2),
+    warning(1e9, 0.1),
+    warning(1e9, undefined, 8.5e8),
+    warning(1e9, undefined, 9.2e8),
+  ];
+  expect(crowded.map((text) => text.includes("compactions become frequent"))).toEqual([false, true, false, true]);
+});
+
 test("the warning and the alarm say which share is history, and name the setting if the member has it", () => {
   const meaning = (value: string | undefined, all: Changes): string | undefined => {
     const info = `quorate_setting_info{member="a",setting="auto-compaction-before-quota",value="${value}"} 1\n`;

@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
-          description: Set --auto-compaction-before-quota, delete keys, or raise --quota-backend-bytes. `quorate doctor` says which share is history.
+          description: Set --auto-compaction-before-quota, delete keys, or raise the quota. `quorate doctor` says which share is history, and whether the disk or --quota-backend-bytes is the limit.
           runbook_url: DOCS/capacity.md#disk-quota
 
       - alert: QuorateMemoryAlmostFull

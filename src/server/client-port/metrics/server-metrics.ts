@@ -44,7 +44,10 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   );
   page.fields("gauge", () => server.status(), {
     raftIndex: ["etcd_server_proposals_committed_total", "Index of the last committed entry of the log."],
-    dbSizeQuota: ["etcd_server_quota_backend_bytes", "Quota of the state store in bytes; negative if there is none."],
+    dbSizeQuota: [
+      "etcd_server_quota_backend_bytes",
+      "Quota of the state store in bytes, at most what fits on the disk; negative if there is none.",
+    ],
   });
   page.gauge("etcd_server_proposals_applied_total", "Index of the last applied entry of the log.", () => {
     return state.appliedIndex;

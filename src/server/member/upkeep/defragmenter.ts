@@ -9,7 +9,8 @@ export interface DefragmenterDeps {
   readonly env: Env;
   readonly scope: Scope;
   readonly log: Logger;
-  readonly quotaBytes: number | undefined;
+  /** Infinity: no limit. */
+  readonly quotaBytes: () => number;
   readonly size: () => BackendSize;
   readonly droppedBytes: () => number;
   readonly hasSnapshots: () => boolean;
@@ -134,7 +135,8 @@ export class Defragmenter {
   }
 
   #minShare(): number {
-    const { env, quotaBytes = Number.POSITIVE_INFINITY, isNospace } = this.#deps;
+    const { env, isNospace } = this.#deps;
+    const quotaBytes = this.#deps.quotaBytes();
     const { inUse } = this.#deps.size();
     if (!isNospace() && inUse < quotaBytes * 0.9) return inUse < quotaBytes * 0.5 ? USUAL_SHARE : 1 / 20;
     // The quota asks every second during an alarm. The store must not be rewritten for a few rows each time.

@@ -6,13 +6,23 @@ import type { Limits } from "../../config/limits.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Command } from "../../state/command.ts";
-import { type ByQuota, COMPACT_SHARE, canHelp, planFor, QUOTAS, type QuotaName, type Usage } from "./history-plan.ts";
+import {
+  type ByQuota,
+  COMPACT_SHARE,
+  CROWDED_SHARE,
+  canHelp,
+  planFor,
+  QUOTAS,
+  type QuotaName,
+  type Usage,
+} from "./history-plan.ts";
 
 export interface HistoryLimitDeps extends Pick<Replicator, "env" | "scope" | "log"> {
   /** --auto-compaction-before-quota. */
   readonly isEnabled: boolean;
-  /** Infinity: no limit. */
-  readonly quotas: ByQuota;
+  /** Infinity: no limit. The disk quota changes with the free space. */
+  readonly quotaBytes: (quota: QuotaName) => number;
+  readonly isLimitedByDisk: () => boolean;
   /** Called after every applied entry. */
   readonly usedBytes: (quota: QuotaName) => number;
   /** The part of the disk that compactions have freed, and that the defragmenter has not reclaimed yet. */
@@ -34,6 +44,7 @@ export interface HistoryLimitDeps extends Pick<Replicator, "env" | "scope" | "lo
 interface Survey {
   readonly revision: number;
   readonly compactRevision: number;
+  readonly quotas: ByQuota;
   readonly used: ByQuota;
   readonly history: ByQuota;
   readonly gains: readonly CompactionGain[];
@@ -97,13 +108,17 @@ export class HistoryLimit {
   /** Fields for a line of the log about a full quota. */
   explain(name: QuotaName): { readonly "history-percent"?: number; readonly advice: string } {
     const share = this.shares?.[name];
+    const enlarge =
+      name === "disk" && this.#deps.isLimitedByDisk()
+        ? "free space on the disk, which limits the quota"
+        : "raise the limit";
     const advice = this.#deps.isEnabled
-      ? `${SETTING} is set: delete keys, or raise the limit`
-      : `set ${SETTING}, so that the oldest history is compacted in time; or delete keys and compact, or raise the limit`;
+      ? `${SETTING} is set: delete keys, or ${enlarge}`
+      : `set ${SETTING}, so that the oldest history is compacted in time; or delete keys and compact, or ${enlarge}`;
     return { ...(share !== undefined && { "history-percent": Math.round(100 * share) }), advice };
   }
 
-  /** Called at the start and after every applied entry. */
+  /** Called at the start, after every applied entry, and after every measurement of the disk. */
   observe(): void {
     if (this.#isPausing || this.#checking !== undefined) return;
     const { mvcc, scope } = this.#deps;
@@ -143,9 +158,10 @@ export class HistoryLimit {
   }
 
   get #isCurrent(): boolean {
-    const { mvcc, hasOwnAlarm } = this.#deps;
+    const { mvcc, quotaBytes, hasOwnAlarm } = this.#deps;
     const survey = this.#survey;
     if (survey?.revision !== mvcc.currentRevision || survey.compactRevision !== mvcc.compactRevision) return false;
+    if (quotaBytes("disk") < (1 - GROWTH_SHARE) * survey.quotas.disk) return false;
     return survey.hasOwnAlarm === hasOwnAlarm() && survey.compacts === this.#compacts;
   }
 
@@ -154,7 +170,7 @@ export class HistoryLimit {
   }
 
   #share(name: QuotaName): number {
-    return this.#deps.usedBytes(name) / this.#deps.quotas[name];
+    return this.#deps.usedBytes(name) / this.#deps.quotaBytes(name);
   }
 
   #needed(name: QuotaName): number {
@@ -163,16 +179,16 @@ export class HistoryLimit {
 
   #usage({ used, history }: Survey, name: QuotaName, wantedBytes = 0): Usage {
     const wanted = name === "disk" ? wantedBytes : 0;
-    return { quota: this.#deps.quotas[name], used: used[name], history: history[name], wanted };
+    return { quota: this.#deps.quotaBytes(name), used: used[name], history: history[name], wanted };
   }
 
   #isDue(): boolean {
-    const { env, quotas, hasOwnAlarm } = this.#deps;
+    const { env, quotaBytes, hasOwnAlarm } = this.#deps;
     const rest = hasOwnAlarm() ? ALARM_REST : USUAL_REST;
     if (env.now() - this.#checkedAt >= Math.max(rest.ms, this.#surveyMs / rest.share)) return true;
     if (this.#hasFailed) return false;
     const dueShare = (name: QuotaName): number => Math.max(COMPACT_SHARE, this.shares ? this.#dueShares[name] : 0);
-    return QUOTAS.some((name) => this.#needed(name) / quotas[name] >= dueShare(name));
+    return QUOTAS.some((name) => this.#needed(name) / quotaBytes(name) >= dueShare(name));
   }
 
   #pause(): void {
@@ -211,8 +227,9 @@ export class HistoryLimit {
     this.#wantedBytes = undefined;
     this.#survey = survey;
     if (survey === undefined) return;
-    if (this.#compacts) await this.#compactIfDue(survey, wantedBytes);
-    else this.#warnIfDue(survey);
+    if (!this.#compacts) return this.#warnIfDue(survey);
+    this.#warnIfCrowded(survey);
+    await this.#compactIfDue(survey, wantedBytes);
   }
 
   /** Returns undefined if a compaction changes the history meanwhile. */
@@ -233,11 +250,32 @@ export class HistoryLimit {
     this.#surveyMs = env.now() - startedAt;
     const gains = walk.gains();
     const history = byQuota((name) => gains.at(-1)?.[name] ?? 0);
-    return { revision, compactRevision, used, gains, history, hasOwnAlarm: hasOwnAlarm(), compacts: this.#compacts };
+    const quotas = byQuota(this.#deps.quotaBytes);
+    return {
+      revision,
+      compactRevision,
+      quotas,
+      used,
+      gains,
+      history,
+      hasOwnAlarm: hasOwnAlarm(),
+      compacts: this.#compacts,
+    };
   }
 
-  #warnIfDue({ used }: Survey): void {
-    const { log, quotas } = this.#deps;
+  #warnIfCrowded({ quotas, used, history }: Survey): void {
+    const currentShare = (name: QuotaName): number => (used[name] - history[name]) / quotas[name];
+    const name = QUOTAS.find((each) => currentShare(each) >= CROWDED_SHARE);
+    if (name === undefined || this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#deps.log.warn(
+      { quota: name, "current-percent": Math.round(100 * currentShare(name)), ...this.explain(name) },
+      "current data nearly fills a quota; compactions become frequent, which slows writes and can fail paged lists and watches",
+    );
+  }
+
+  #warnIfDue({ quotas, used }: Survey): void {
+    const { log } = this.#deps;
     const name = QUOTAS.find((each) => used[each] >= WARNING_SHARE * quotas[each]);
     this.#dueShares = byQuota((each) =>
       name === undefined ? Math.max(WARNING_SHARE, used[each] / quotas[each] + GROWTH_SHARE) : Number.POSITIVE_INFINITY,
@@ -251,7 +289,8 @@ export class HistoryLimit {
   }
 
   async #compactIfDue(survey: Survey, wantedBytes: number | undefined): Promise<void> {
-    const { log, mvcc, quotas, limits, isLeader, hasOwnAlarm, caughtUp, propose } = this.#deps;
+    const { log, mvcc, limits, isLeader, hasOwnAlarm, caughtUp, propose } = this.#deps;
+    const { quotas } = survey;
     const situation = {
       isLeader: isLeader(),
       isUrgent: wantedBytes !== undefined || hasOwnAlarm(),

@@ -11,6 +11,11 @@ export const COMPACT_SHARE = 0.75;
 const STEP_SHARE = 0.1;
 /** A follower waits until this part of the remaining room is used too, so that the leader usually comes first. */
 const FOLLOWER_DELAY = 1 / 6;
+/**
+ * The member warns if the current data takes this share. A compaction then frees 5 % of the quota, and may rewrite the whole store
+ * for that. At 93 %, it writes 40 to 50 bytes for each byte of a client. The doctor uses the same share.
+ */
+export const CROWDED_SHARE = 0.8;
 /** If the current data takes more, compactions would follow each other for a few writes each. */
 const FULL_SHARE = 0.98;
 /** A compaction that frees less is not worth its work. */

@@ -5,13 +5,13 @@ import type { Limits } from "../../config/limits.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import type { Defragmenter } from "./defragmenter.ts";
+import type { DiskQuota } from "./disk-quota.ts";
 import type { HistoryLimit } from "./history-limit.ts";
 import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
 export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
-  /** Undefined: no limit. */
-  readonly quotaBytes: number | undefined;
+  readonly disk: Pick<DiskQuota, "alarmBytes" | "disarmBytes" | "isLimitedByDisk" | "confirm">;
   readonly alarm: NospaceAlarm;
   readonly memory: MemoryQuota;
   /** Size of the store. Includes applied changes that are not flushed. */
@@ -44,7 +44,7 @@ const BEHIND_MEMORY_SHARE = 1.5;
 const REMOVAL_CHECK_MS = 20;
 
 /**
- * Enforces the quotas of this member's store, on disk (N-11, N-12) and in memory (memory-quota.ts).
+ * Enforces the quotas of this member's store, on disk (N-11, N-12, disk-quota.ts) and in memory (memory-quota.ts).
  *
  * The disk quota counts the files of the store, except those that wait for deletion, and the applied changes that are not
  * flushed. For a new request, it also counts the proposals that are not applied.
@@ -52,7 +52,7 @@ const REMOVAL_CHECK_MS = 20;
  * The alarm NOSPACE stops the writes of the whole cluster, unless it is that of a replica. So a member that seems to be full first
  * does what it can:
  *
- * 1. It flushes the store, because the changes that are not flushed count uncompressed.
+ * 1. It flushes the store, because the changes that are not flushed count uncompressed. Then it measures the disk again.
  * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.
  * 3. It waits until the compacted revisions are removed.
  * 4. It reclaims their disk space.
@@ -62,7 +62,6 @@ const REMOVAL_CHECK_MS = 20;
  */
 export class Quota {
   readonly #deps: QuotaDeps;
-  readonly #quotaBytes: number;
   #flushing: Promise<unknown> | undefined;
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
@@ -76,7 +75,10 @@ export class Quota {
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
-    this.#quotaBytes = deps.quotaBytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  get #quotaBytes(): number {
+    return this.#deps.disk.alarmBytes;
   }
 
   /** Whether a command of this cost may be proposed without a flush first. */
@@ -190,15 +192,14 @@ export class Quota {
   }
 
   async #clearIfRoom(): Promise<void> {
-    const { log, memberId, quotaBytes, alarm, memory, knownBytes, defragmenter, caughtUp, limits } = this.#deps;
-    const hasRoom = (): boolean =>
-      memory.share < limits.disarmShare && knownBytes() < this.#quotaBytes * limits.disarmShare;
+    const { log, memberId, disk, alarm, memory, knownBytes, defragmenter, caughtUp, limits } = this.#deps;
+    const hasRoom = (): boolean => memory.share < limits.disarmShare && knownBytes() < disk.disarmBytes;
     defragmenter.consider();
     if (!alarm.mayClearOwn || !hasRoom() || this.#deps.env.now() < this.#clearFrom) return;
     await caughtUp();
     if (!alarm.mayClearOwn || !hasRoom()) return;
     log.info(
-      { "local-member-id": hexId(memberId), "quota-bytes": quotaBytes, "store-bytes": knownBytes() },
+      { "local-member-id": hexId(memberId), "quota-bytes": disk.alarmBytes, "store-bytes": knownBytes() },
       "the store has room again; clearing the alarm NOSPACE",
     );
     await alarm.clearOwn();
@@ -206,12 +207,13 @@ export class Quota {
 
   /** Step 1. */
   async #fitsFlushed(fits: () => boolean): Promise<boolean> {
-    const { env, quotaBytes, flushed } = this.#deps;
-    if (quotaBytes === undefined || env.now() < this.#fullUntil) return fits();
+    const { env, disk, flushed } = this.#deps;
+    if (disk.alarmBytes === Number.POSITIVE_INFINITY || env.now() < this.#fullUntil) return fits();
     this.#flushing ??= flushed().finally(() => {
       this.#flushing = undefined;
     });
     await this.#flushing;
+    if (disk.isLimitedByDisk && !fits()) await disk.confirm();
     if (fits()) return true;
     this.#fullUntil = env.now() + REMEASURE_MS;
     return false;
@@ -276,13 +278,13 @@ export class Quota {
   }
 
   #raise(): Promise<void> {
-    const { log, memberId, quotaBytes, knownBytes, memory, alarm, historyLimit } = this.#deps;
+    const { log, memberId, disk, knownBytes, memory, alarm, historyLimit } = this.#deps;
     const member = { "local-member-id": hexId(memberId) };
     return alarm.raise(() => {
       this.#clearFrom = this.#deps.env.now() + this.#deps.limits.quotaCheckMs;
       if (memory.hasRoom) {
         log.warn(
-          { ...member, "quota-bytes": quotaBytes, "store-bytes": knownBytes(), ...historyLimit.explain("disk") },
+          { ...member, "quota-bytes": disk.alarmBytes, "store-bytes": knownBytes(), ...historyLimit.explain("disk") },
           "the store has reached its quota; raising the alarm NOSPACE",
         );
       } else

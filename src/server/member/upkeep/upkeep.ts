@@ -1,9 +1,11 @@
 import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { hashCompaction, hashKv, hashStore } from "../../../../storage/mvcc-walk.ts";
+import { hexId } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Distribution } from "../../../platform/metrics/distribution.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import type { NospaceNote } from "../../datadir/files/markers.ts";
+import { ask } from "../../peer/question.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { Databases } from "../../replication/snapshots/databases.ts";
@@ -14,6 +16,7 @@ import { Compactor } from "./compactor.ts";
 import { CorruptionAlarm } from "./corruption-alarm.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Defragmenter } from "./defragmenter.ts";
+import { CAPACITY, DiskQuota } from "./disk-quota.ts";
 import { HistoryLimit } from "./history-limit.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { MemoryQuota } from "./memory-quota.ts";
@@ -27,8 +30,14 @@ export interface UpkeepDeps {
   /** Heap limit of this process. */
   readonly heapBytes: number;
   readonly nospaceNote: NospaceNote;
+  /** On the disk of the store. Undefined if the disk cannot be measured. */
+  readonly freeBytes: (() => Promise<number>) | undefined;
+  readonly transferLeadership: (to: bigint) => Promise<void>;
   readonly onFatal: (error: unknown) => void;
 }
+
+/** A transfer of the leadership pauses the writes, so a failed one is not repeated at once. */
+const TRANSFER_PAUSE_MS = 30_000;
 
 /** Maintains the store: quotas, compaction, comparison with other members, and backups. */
 export class Upkeep implements Part {
@@ -36,6 +45,7 @@ export class Upkeep implements Part {
   readonly defragmenter: Defragmenter;
   readonly hashes: KvHashes;
   readonly databases: Databases;
+  readonly disk: DiskQuota;
   readonly memory: MemoryQuota;
   readonly historyLimit: HistoryLimit;
   readonly quota: Quota;
@@ -45,8 +55,10 @@ export class Upkeep implements Part {
   readonly #compactor: Compactor;
   readonly #autoCompaction: AutoCompaction;
   #compactRevision: number;
+  #nextTransferAt = Number.NEGATIVE_INFINITY;
 
-  constructor(replicator: Replicator, { clock, heapBytes, nospaceNote, onFatal }: UpkeepDeps) {
+  constructor(replicator: Replicator, deps: UpkeepDeps) {
+    const { clock, heapBytes, nospaceNote, onFatal } = deps;
     const { config, log, memberId, machine, backend, proposals } = replicator;
     const { mvcc, alarms, leases } = machine;
     const common = commonDeps(replicator);
@@ -55,7 +67,8 @@ export class Upkeep implements Part {
     this.corruptionAlarm = new CorruptionAlarm(log, memberId, alarms);
     this.databases = new Databases({ ...common, machine });
     this.hashes = createHashes(replicator);
-    this.defragmenter = createDefragmenter(replicator, () => this.#compactor.finished());
+    this.disk = this.#createDiskQuota(deps);
+    this.defragmenter = createDefragmenter(replicator, this.disk, () => this.#compactor.finished());
     this.#compactor = this.#createCompactor(onFatal);
     const stateBytes = (): number => mvcc.heapBytes + leases.heapBytes + machine.auth.heapBytes;
     const knownBytes = (): number => backend.inUseBytes + backend.stagedBytes;
@@ -65,6 +78,7 @@ export class Upkeep implements Part {
     this.quota = new Quota({
       ...common,
       alarm: this.#nospaceAlarm,
+      disk: this.disk,
       memory: this.memory,
       knownBytes,
       pendingBytes: () => proposals.bytes + proposals.copiedBytes,
@@ -93,12 +107,45 @@ export class Upkeep implements Part {
     });
   }
 
+  #createDiskQuota({ freeBytes, transferLeadership }: UpkeepDeps): DiskQuota {
+    const replicator = this.#replicator;
+    return new DiskQuota({
+      ...commonDeps(replicator),
+      configuredBytes: replicator.config.quotaBytes,
+      storeBytes: () => replicator.backend.inUseBytes,
+      freeBytes,
+      voters: () => replicator.machine.confState.voters,
+      askCapacity: (id) => ask(replicator, id, CAPACITY),
+      onDispensable: (others) => this.#leaveLeadershipTo(others, transferLeadership),
+      onMeasured: () => {
+        this.quota.observe();
+        this.historyLimit.observe();
+      },
+    });
+  }
+
+  /** A member whose disk will soon be full should not lead when it stops. */
+  #leaveLeadershipTo(others: readonly bigint[], transfer: UpkeepDeps["transferLeadership"]): void {
+    const { env, log, stalls, isLeader } = this.#replicator;
+    stalls.troubled();
+    if (!isLeader || env.now() < this.#nextTransferAt) return;
+    const [successor] = this.#replicator
+      .status()
+      .progress.filter(({ id }) => others.includes(id))
+      .sort((a, b) => b.match - a.match);
+    if (successor === undefined) return;
+    this.#nextTransferAt = env.now() + TRANSFER_PAUSE_MS;
+    log.warn({ to: hexId(successor.id) }, "handing leadership over because the disk is nearly full");
+    void transfer(successor.id);
+  }
+
   #createHistoryLimit(knownBytes: () => number, stateBytes: () => number): HistoryLimit {
     const { config, memberId, machine, backend } = this.#replicator;
     return new HistoryLimit({
       ...commonDeps(this.#replicator),
       isEnabled: config.compactsBeforeQuota,
-      quotas: { disk: config.quotaBytes ?? Number.POSITIVE_INFINITY, memory: this.memory.quotaBytes },
+      quotaBytes: (quota) => (quota === "disk" ? this.disk.bytes : this.memory.quotaBytes),
+      isLimitedByDisk: () => this.disk.isLimitedByDisk,
       usedBytes: (quota) => (quota === "disk" ? knownBytes() : stateBytes()),
       droppedBytes: () => backend.droppedBytes,
       mvcc: machine.mvcc,
@@ -134,6 +181,7 @@ export class Upkeep implements Part {
 
   start(): void {
     this.#compactor.resume();
+    this.disk.start();
     this.defragmenter.consider();
     this.quota.observe();
     this.historyLimit.observe();
@@ -147,6 +195,7 @@ export class Upkeep implements Part {
       this.#compactor.accepted(compactRevision, this.#compactRevision);
       this.#compactRevision = compactRevision;
     }
+    this.disk.applied();
     this.memory.check();
     this.corruptionAlarm.applied();
     this.quota.observe();
@@ -208,7 +257,6 @@ function commonDeps(replicator: Replicator) {
     alarms: machine.alarms,
     cluster: machine.cluster,
     limits: config.limits,
-    quotaBytes: config.quotaBytes,
     requestTimeoutMs: requestTimeoutMs(config),
     isLeader: () => replicator.isLeader,
     flushed: () => replicator.flushed(),
@@ -240,10 +288,11 @@ function createHashes({ config, env, scope, machine, backend, observer }: Replic
   });
 }
 
-function createDefragmenter(replicator: Replicator, removed: () => Promise<void>): Defragmenter {
+function createDefragmenter(replicator: Replicator, disk: DiskQuota, removed: () => Promise<void>): Defragmenter {
   const { env, machine, backend, observer } = replicator;
   return new Defragmenter({
     ...commonDeps(replicator),
+    quotaBytes: () => disk.bytes,
     size: () => backend.size(),
     hasSnapshots: () => backend.hasSnapshots,
     droppedBytes: () => backend.droppedBytes,

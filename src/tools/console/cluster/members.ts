@@ -4,7 +4,7 @@ import { isSecureUrl } from "../../../platform/network/address.ts";
 import type { Session } from "../../cli/connection/session.ts";
 import { isRequestError, messageOf } from "../../cli/failure.ts";
 import { needsLogin } from "../../doctor/look.ts";
-import { commonSetup } from "../../doctor/setup.ts";
+import { commonSetup, configuredQuotaOf } from "../../doctor/setup.ts";
 import { type Survey, type SurveyedMember, Surveyor } from "../../doctor/survey.ts";
 import type { OpenCluster } from "../open-cluster.ts";
 import { Refusal } from "../route.ts";
@@ -103,6 +103,7 @@ function stateOf({ members }: Survey): ClusterState {
     size: vitals?.size,
     sizeInUse: vitals?.sizeInUse,
     quota: vitals?.quota,
+    configuredQuota: configuredQuotaOf({ isStarted, address, vitals, ...member }),
   });
   // The alarm of a replica is only in its own status.
   const replicas = members.filter(({ role }) => role === "replica");

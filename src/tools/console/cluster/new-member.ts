@@ -70,6 +70,7 @@ export function startCommandOf(
   { name, peerUrl, clientUrl, dataDir, program }: NewMember,
   members: readonly (Pick<MemberState, "id" | "name" | "peerUrls" | "role"> & {
     readonly quota?: number | undefined;
+    readonly configuredQuota?: number | undefined;
   })[],
   setup?: Setup,
 ): StartCommand {
@@ -86,7 +87,7 @@ export function startCommandOf(
     const isUsable = peerUrls.includes(peerUrl) || (isListable(own) && names.indexOf(own) === names.lastIndexOf(own));
     return peerUrls.map((url) => `${isUsable ? own : id}=${url}`);
   });
-  const quota = Math.max(0, ...members.map((member) => member.quota ?? 0));
+  const quota = Math.max(0, ...members.map((member) => member.configuredQuota ?? member.quota ?? 0));
   const words = [
     program,
     `--name=${name}`,

@@ -23,6 +23,8 @@ export interface MemberState
   readonly size: number | undefined;
   readonly sizeInUse: number | undefined;
   readonly quota: number | undefined;
+  /** Higher than `quota` if the disk limits that. */
+  readonly configuredQuota?: number | undefined;
 }
 
 export type Program = "quorate" | "etcd";

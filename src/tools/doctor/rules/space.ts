@@ -4,7 +4,7 @@ import { sizeText } from "../../cli/terminal/size-text.ts";
 import { corruptionAdvice } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
-import { settingOf } from "../setup.ts";
+import { configuredQuotaOf, settingOf } from "../setup.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
 
@@ -12,6 +12,8 @@ const QUOTA = "capacity.md#disk-quota";
 const MEMORY = "capacity.md#memory";
 const SETTING = "auto-compaction-before-quota";
 const NEARLY_FULL = 0.8;
+/** From this share of current data on, compactions before the quota follow each other closely. The member warns at the same share. */
+const CROWDED = 0.8;
 /** Below this share of the quota, unused space and history matter only if they are huge. */
 const NOTABLE = 0.4;
 const HUGE = { unusedBytes: 500e6, oldRevisions: 1_000_000 };
@@ -60,6 +62,20 @@ function compactsBeforeQuota(member: Answering): boolean | undefined {
   return value === undefined ? undefined : value === "true";
 }
 
+const isLimitedByDisk = (member: Answering): boolean =>
+  (member.vitals.quota ?? Number.POSITIVE_INFINITY) < (configuredQuotaOf(member) ?? 0);
+
+/** Returns a sentence if the member compacts before a quota that its current data nearly fills. */
+function aboutCrowding(member: Answering, quota: "disk" | "memory"): string {
+  const used = (quota === "disk" ? shareOf : heapShareOf)(member.vitals);
+  const history = member.vitals.measured?.quorate?.history[quota];
+  // The member has no measurement just after a compaction. It lets the history take at most half of the remaining room.
+  const current = history === undefined ? 2 * used - 1 : used * (1 - history);
+  return compactsBeforeQuota(member) && current >= CROWDED
+    ? " So little room is left for history that compactions become frequent. They slow the writes, and can fail paged lists and watches."
+    : "";
+}
+
 /** Returns sentences that follow one about the used disk or memory. */
 function aboutHistory(member: Answering, quota: "disk" | "memory"): string {
   const share = member.vitals.measured?.quorate?.history[quota];
@@ -72,7 +88,10 @@ function aboutHistory(member: Answering, quota: "disk" | "memory"): string {
 }
 
 /** Chooses the remedy by what fills the store. */
-function makeRoom(evidence: Evidence, { vitals }: Answering, ...more: string[]): Pick<Finding, "nextStep" | "command"> {
+function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Pick<Finding, "nextStep" | "command"> {
+  const { vitals } = member;
+  const needsDisk = isLimitedByDisk(member) && shareOf(vitals) > heapShareOf(vitals);
+  const enlargeDisk = `give the disk of ${member.name} more free space`;
   const revision = revisionOf(evidence);
   const last = more.length > 0 ? ", and clear the alarm" : "";
   const blocks =
@@ -85,11 +104,11 @@ function makeRoom(evidence: Evidence, { vitals }: Answering, ...more: string[]):
   }
   if (evidence.answering.some((member) => member.vitals.measured?.compactRevision === revision) || revision <= 1) {
     return {
-      nextStep: `There is no history to drop. Delete keys that are not needed, and run the doctor again. Or restart the members with a higher limit${last}.`,
+      nextStep: `There is no history to drop. Delete keys that are not needed, and run the doctor again. Or ${needsDisk ? enlargeDisk : "restart the members with a higher limit"}${last}.`,
     };
   }
   return {
-    nextStep: `Delete keys that are not needed, or raise the limit.${blocks} This drops all earlier revisions for good, and frees their space${more.length > 0 ? " and clears the alarm" : ""}:`,
+    nextStep: `Delete keys that are not needed, or ${needsDisk ? enlargeDisk : "raise the limit"}.${blocks} This drops all earlier revisions for good, and frees their space${more.length > 0 ? " and clears the alarm" : ""}:`,
     command: [compaction(evidence, revision), defrag(evidence), ...more].join(" && "),
   };
 }
@@ -115,7 +134,8 @@ function noSpace(evidence: Evidence): Finding | undefined {
   const { name, vitals } = fullest;
   const disarm = commandOf(evidence, ["alarm", "disarm"]);
   const hasRoom = short === undefined && vitals.quota !== undefined && shareOf(vitals) < NOTABLE;
-  const ofQuota = vitals.quota === undefined ? "" : ` of its quota of ${sizeText(vitals.quota)}`;
+  const why = isLimitedByDisk(fullest) ? ", which is what fits on its disk" : "";
+  const ofQuota = vitals.quota === undefined ? "" : ` of its quota of ${sizeText(vitals.quota)}${why}`;
   return {
     kind: "alarm-nospace",
     severity: "critical",
@@ -138,12 +158,17 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
   const [worst] = full;
   if (worst === undefined) return undefined;
   const { name, vitals } = worst;
+  const limit = isLimitedByDisk(worst) ? "what fits on its disk" : "--quota-backend-bytes";
+  const ifAlone =
+    isLimitedByDisk(worst) && evidence.voters.length > evidence.majority
+      ? ` If a majority has room without ${name}, there is no alarm, and ${name} stops when its disk is full.`
+      : "";
   return {
     kind: "quota-nearly-full",
     severity: "warning",
     title: `The store of ${name} takes ${percent(shareOf(vitals))} of its quota`,
-    meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (--quota-backend-bytes), including the history.${aboutHistory(worst, "disk")}`,
-    ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, shareOf)}`,
+    meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (${limit}), including the history.${aboutHistory(worst, "disk")}${aboutCrowding(worst, "disk")}`,
+    ifIgnored: `${refusedWrites(full)}${ifAlone}${forecast(evidence, worst, shareOf)}`,
     ...makeRoom(evidence, worst),
     manual: QUOTA,
     members: namesOf(full),
@@ -158,7 +183,7 @@ function memoryNearlyFull(evidence: Evidence): Finding | undefined {
     kind: "memory-nearly-full",
     severity: "warning",
     title: `The keys of ${worst.name} take ${percent(heapShareOf(worst.vitals))} of the memory for them`,
-    meaning: `Keys, history and leases take ${sizeText(heapOf(worst.vitals))}.${aboutHistory(worst, "memory")} The limit follows from --max-old-space-size in NODE_OPTIONS.`,
+    meaning: `Keys, history and leases take ${sizeText(heapOf(worst.vitals))}.${aboutHistory(worst, "memory")}${aboutCrowding(worst, "memory")} The limit follows from --max-old-space-size in NODE_OPTIONS.`,
     ifIgnored: `${refusedWrites(full)}${forecast(evidence, worst, heapShareOf)}`,
     ...makeRoom(evidence, worst),
     manual: MEMORY,

@@ -25,7 +25,7 @@ function open(quotaBytes: number | undefined): Defragmenter {
     scope,
     env,
     log: { ...silent, warn: (_fields, message) => void warnings.push(message) },
-    quotaBytes,
+    quotaBytes: () => quotaBytes ?? Number.POSITIVE_INFINITY,
     size: () => ({ total: inUse + 1, inUse }),
     droppedBytes: () => dropped,
     hasSnapshots: () => hasSnapshots,

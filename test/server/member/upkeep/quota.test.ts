@@ -1,12 +1,15 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { type AlarmMember, AlarmRequestAlarmAction, AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { errors } from "../../../../src/api/errors.ts";
 import { checkHeap } from "../../../../src/platform/process/heap-limit.ts";
 import { DEFAULT_LIMITS } from "../../../../src/server/config/limits.ts";
 import { type NospaceNote, openNospaceNote } from "../../../../src/server/datadir/files/markers.ts";
+import { type CapacityAnswer, DiskQuota } from "../../../../src/server/member/upkeep/disk-quota.ts";
 import { MemoryQuota } from "../../../../src/server/member/upkeep/memory-quota.ts";
 import { NospaceAlarm } from "../../../../src/server/member/upkeep/nospace-alarm.ts";
 import { Quota } from "../../../../src/server/member/upkeep/quota.ts";
+import type { Outcome } from "../../../../src/server/peer/question.ts";
+import type { PeerCallError } from "../../../../src/server/peer/transport.ts";
 import { Scope } from "../../../../src/server/replication/scope.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
 import { MemoryDisk } from "../../../../storage/disk/memory-disk.ts";
@@ -42,6 +45,23 @@ let onReclaim: () => void;
 let heap: { state: number; pending: number };
 let files: MemoryDisk;
 let note: NospaceNote;
+/** The space for the store and all that is free. Undefined if the disk cannot be measured. */
+let volume: number | Error | undefined;
+/** What the other voters answer about their disks. */
+let peers: (number | "unsupported" | "silent" | "unmeasured")[];
+let successors: readonly bigint[];
+let diskQuota: DiskQuota;
+
+function answerOf(peer: (typeof peers)[number] | undefined): Outcome<CapacityAnswer> {
+  if (peer === "silent") return { kind: peer, error: new Error("timeout") as PeerCallError };
+  if (peer === "unsupported") return { kind: peer, response: { status: 404, headers: {}, body: Buffer.alloc(0) } };
+  return { kind: "answered", answer: { member: "", bytes: peer === "unmeasured" ? undefined : peer } };
+}
+
+async function freeBytes(): Promise<number> {
+  if (typeof volume !== "number") throw volume;
+  return Math.max(0, volume - disk);
+}
 
 function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
   const warn = (fields: object, message: string): void => void warnings.push(`${message} ${JSON.stringify(fields)}`);
@@ -64,12 +84,28 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     autoDisarm,
     cluster: { member: (id) => (id < REMOVED ? memberOf(id) : undefined), isRemoved: (id) => id === REMOVED },
   });
+  diskQuota = new DiskQuota({
+    scope,
+    env,
+    log,
+    memberId: ID,
+    configuredBytes: quotaBytes,
+    storeBytes: () => disk,
+    freeBytes: volume === undefined ? undefined : freeBytes,
+    voters: () => [ID, ...peers.map((_, i) => BigInt(i))],
+    askCapacity: async (id) => answerOf(peers[Number(id)]),
+    onDispensable: (others) => {
+      successors = others;
+    },
+    onMeasured: () => quota.observe(),
+    limits: DEFAULT_LIMITS,
+  });
   const quota = new Quota({
     scope,
     env,
     log,
     memberId: ID,
-    quotaBytes,
+    disk: diskQuota,
     alarm,
     memory: new MemoryQuota(HEAP_BYTES, { stateBytes: () => heap.state, pendingBytes: () => heap.pending }),
     knownBytes: () => known,
@@ -94,6 +130,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     requestTimeoutMs: TIMEOUT_MS,
     limits: DEFAULT_LIMITS,
   });
+  diskQuota.start();
   quota.observe();
   return quota;
 }
@@ -110,6 +147,9 @@ beforeEach(async () => {
   await files.makeDirectory("/member");
   note = await openNospaceNote(files, "/member");
   makeRoom = async () => false;
+  volume = undefined;
+  peers = [];
+  successors = [];
   garbage = 0;
   history = { currentRevision: 100, compactRevision: 0, pendingCompaction: undefined };
   warnings = [];
@@ -437,4 +477,139 @@ test("an alarm that is committed after its proposal has timed out is cleared, to
   quota.observe();
   await env.advance(5 * quotaCheckMs);
   expect(active).toEqual([]);
+});
+
+describe("a disk that is smaller than the quota", () => {
+  const MIB = 2 ** 20;
+  const QUOTA = 2_048 * MIB;
+  const RAISE = `raise ${ID}`;
+  const DISARM = `disarm ${ID}`;
+
+  async function openOn(volumeMib: number, storeMib: number): Promise<Quota> {
+    volume = volumeMib * MIB;
+    resize(storeMib * MIB);
+    const quota = open(QUOTA);
+    await env.advance(quotaCheckMs);
+    return quota;
+  }
+
+  async function growTo(storeMib: number): Promise<void> {
+    resize(storeMib * MIB);
+    await env.advance(3 * quotaCheckMs);
+  }
+
+  test("raises the alarm while a defragmentation still has room, and clears it when the volume grows", async () => {
+    const quota = await openOn(512, 0);
+    await growTo(440);
+    expect([quota.hasRoom(MIB), alarmChanges()]).toEqual([true, []]);
+    await growTo(450);
+    await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
+    expect(alarmChanges()).toEqual([RAISE]);
+    volume = 4_096 * MIB;
+    await growTo(450);
+    expect([diskQuota.bytes, alarmChanges()]).toEqual([QUOTA, [RAISE, DISARM]]);
+  });
+
+  test.each([
+    [1_950, 1_900],
+    [40, 1],
+  ])("a start on %d MiB with a store of %d MiB raises no alarm", async (volumeMib, storeMib) => {
+    const quota = await openOn(volumeMib, storeMib);
+    expect([quota.hasRoom(2 * MIB), alarmChanges()]).toEqual([true, []]);
+  });
+
+  test("a neighbour that fills the disk for four seconds changes nothing, also during writes", async () => {
+    await openOn(10_000, 1_000);
+    volume = 1_010 * MIB;
+    for (let second = 1; second <= 4; second++) {
+      resize((1_000 + second) * MIB);
+      await env.advance(1_000);
+      expect(diskQuota.bytes).toBe(QUOTA);
+    }
+    volume = 10_000 * MIB;
+    await env.advance(60_000);
+    expect(alarmChanges()).toEqual([]);
+  });
+
+  test("a neighbour that stays raises the alarm, which ends with it although less than a tenth is free", async () => {
+    await openOn(1_950, 1_800);
+    volume = 1_810 * MIB;
+    await env.advance(15_000);
+    expect(alarmChanges()).toEqual([RAISE]);
+    volume = 1_950 * MIB;
+    await env.advance(3_000);
+    expect(alarmChanges()).toEqual([RAISE, DISARM]);
+  });
+
+  test("members that fill one disk together are noticed without a delay", async () => {
+    await openOn(512, 0);
+    for (let storeMib = 5; storeMib <= 160; storeMib += 5) {
+      volume = (512 - 2 * storeMib) * MIB;
+      resize(storeMib * MIB);
+      diskQuota.applied();
+      await env.settle();
+    }
+    expect(alarmChanges()).toEqual([RAISE]);
+  });
+
+  test.each([0, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 76, new Error("ENOSYS")])(
+    "a file system that reports %s is not full",
+    async (reported) => {
+      volume = reported;
+      resize(100 * MIB);
+      open(QUOTA);
+      await env.advance(60_000);
+      expect([diskQuota.bytes, diskQuota.answer(), alarmChanges()]).toEqual([QUOTA, { member: "5" }, []]);
+      expect(warnings).toHaveLength(reported instanceof Error ? 1 : 0);
+    },
+  );
+
+  test("does not limit a member without a quota", async () => {
+    volume = MIB;
+    open(undefined);
+    await env.advance(60_000);
+    expect([diskQuota.bytes, alarmChanges()]).toEqual([Number.POSITIVE_INFINITY, []]);
+  });
+
+  test.each<[typeof peers, boolean]>([
+    [[QUOTA, QUOTA], false],
+    [["unsupported", "unmeasured"], false],
+    [[QUOTA, QUOTA, QUOTA, "silent"], false],
+    [[QUOTA], true],
+    [[QUOTA, "silent"], true],
+    [[QUOTA, 460 * MIB], true],
+  ])("with the other voters %j, the alarm is raised: %s", async (others, isRaised) => {
+    peers = others;
+    const quota = await openOn(512, 0);
+    await growTo(460);
+    expect([alarmChanges(), quota.hasRoom(1)]).toEqual([isRaised ? [RAISE] : [], !isRaised]);
+    expect(successors.length > 0).toBe(!isRaised);
+    expect(diskQuota.bytes).toBeLessThan(460 * MIB);
+    expect(warnings.filter((line) => line.includes("raises no alarm"))).toHaveLength(isRaised ? 0 : 1);
+  });
+
+  test("a write that is too large for this disk alone raises no alarm", async () => {
+    peers = [QUOTA, QUOTA];
+    const quota = await openOn(512, 380);
+    await quota.waitForRoom(100 * MIB);
+    expect(alarmChanges()).toEqual([]);
+  });
+
+  test("a full member has the alarm only while the cluster needs it", async () => {
+    peers = [QUOTA, QUOTA];
+    await openOn(512, 480);
+    peers = [QUOTA, "silent"];
+    await growTo(480);
+    expect(alarmChanges()).toEqual([RAISE]);
+    peers = [QUOTA, QUOTA];
+    await growTo(480);
+    expect(alarmChanges()).toEqual([RAISE, DISARM]);
+  });
+
+  test("the configured quota raises the alarm, whatever the others have", async () => {
+    peers = [10 * QUOTA, 10 * QUOTA];
+    await openOn(2_070, 2_050);
+    await growTo(2_050);
+    expect(alarmChanges()).toEqual([RAISE]);
+  });
 });
