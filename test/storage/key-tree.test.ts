@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { KeyIndex } from "../../storage/mvcc/key-index.ts";
+import { isLive, type KeyIndex } from "../../storage/mvcc/key-index.ts";
 import { KeyTree } from "../../storage/mvcc/key-tree.ts";
 import { lowerBound } from "../../storage/mvcc/lower-bound.ts";
 import { TreeFiller } from "../../storage/mvcc/tree-filler.ts";
@@ -63,8 +63,10 @@ class Compared {
     let at = lowerBound(this.keys, from);
     const end = to === undefined ? this.keys.length : Math.max(at, lowerBound(this.keys, to));
     const first = at;
+    let live = 0;
     this.tree.visit(from, to, (entry) => {
       const { key } = entry;
+      if (isLive(entry.index)) live++;
       agree("visited", key, this.keys[at++]);
       // The visit of the whole tree checks every index.
       if ((from === "" && to === undefined) || at === first + 1)
@@ -72,6 +74,8 @@ class Compared {
       return true;
     });
     agree("visited", at, end);
+    agree("all", this.tree.countAll(from, to), end - first);
+    agree("live", this.tree.countVisible(from, to, Infinity, Infinity).count, live);
   }
 }
 
@@ -129,6 +133,16 @@ describe("key tree", () => {
     compared.check([]);
     for (const key of keys.slice(5)) compared.delete(key);
     compared.check([]);
+  });
+
+  test("leaves that are too large to merge until one is empty", () => {
+    const compared = new Compared();
+    const keys = Array.from({ length: 10 }, (_, i) => `${i}`.repeat(70_000));
+    for (const key of keys) compared.put(key);
+    for (const key of keys) {
+      compared.delete(key);
+      compared.check([]);
+    }
   });
 
   test.each([0, 0.02, 1])("a filled tree is like any other, with a share of %d of keys out of order", (share) => {
