@@ -137,12 +137,11 @@ describe("key tree", () => {
 
   test("leaves that are too large to merge until one is empty", () => {
     const compared = new Compared();
-    const keys = Array.from({ length: 10 }, (_, i) => `${i}`.repeat(70_000));
+    const keys = Array.from({ length: 80 }, (_, i) => String.fromCharCode(i).repeat(70_000));
     for (const key of keys) compared.put(key);
-    for (const key of keys) {
-      compared.delete(key);
-      compared.check([]);
-    }
+    // Each key has its own leaf. One of these is the first child of its parent, so it takes over the keys of its right neighbour.
+    for (const key of keys.slice(28, 36).reverse()) compared.delete(key);
+    compared.check([keys[1] as string, keys[45] as string]);
   });
 
   test.each([0, 0.02, 1])("a filled tree is like any other, with a share of %d of keys out of order", (share) => {
