@@ -25,7 +25,7 @@ print_heap_sizes() {
     esac
   done <"$1/proc/self/cgroup"
 
-  mib=$((bytes >> 20)) young=32
+  mib=$((bytes >> 20)) young=8
   while [ "$young" -gt 1 ] && [ $((young * (mib < 512 ? 64 : 32))) -gt "$mib" ]; do young=$((young / 2)); done
   echo "--max-semi-space-size=$young --max-old-space-size=$((mib < 4096 ? mib / 2 : mib < 8192 ? 2048 : mib / 4))"
 }

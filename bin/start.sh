@@ -38,6 +38,10 @@ fi
 # set in the environment, because Node 20 starts the pool before it runs a program.
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
 
+# glibc would keep the freed memory of each thread in an arena of its own. The native modules that are written in Rust have
+# mimalloc, which would take a huge page of 2 MiB for each of them. Members and commands on their data start no other program.
+export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}" MIMALLOC_ALLOW_THP="${MIMALLOC_ALLOW_THP:-0}"
+
 export QUORATE_NODE="$q_node"
 # shellcheck disable=SC2046 # Each flag is a word.
 exec "$q_node" $(q_with_tools "$q_bin/engine-flags.sh" --sizes "$@") "$0" "$@"

@@ -1,17 +1,13 @@
 import { basename } from "node:path";
 import { isSea } from "node:sea";
-import { isatty } from "node:tty";
-import { nameProcess } from "./platform/process/process-name.ts";
+import { setUpProcess } from "./platform/process/own-process.ts";
 import type { ClientDeps } from "./tools/cli/command.ts";
 import type { Stores, Terminal } from "./tools/cli/deps.ts";
 import { subcommandOf } from "./tools/cli/program.ts";
 import { runInProcess } from "./tools/cli/terminal/process.ts";
 
 async function main(words: readonly string[]): Promise<void> {
-  nameProcess();
-  // etcd ignores this signal. Node would open its debugger, which lets every local user run code in this process.
-  process.on("SIGUSR1", () => undefined);
-  if (isSea()) surviveHangUp();
+  setUpProcess();
   const subcommand = subcommandOf(basename(process.argv[1] ?? ""), words);
   if (subcommand === undefined) await (await loadMember(words)).serve(words);
   else await runInProcess((terminal) => subcommand(withLoaders(terminal)));
@@ -47,14 +43,6 @@ async function loadStores(): Promise<Stores> {
   (await import("./platform/memory/dead-buffers.ts")).freeDeadBuffers();
   (await import("./platform/process/tune-engine.ts")).tuneEngine();
   return { disk, readOnlyDisk, openBackend: (path) => openLevelBackend(path) };
-}
-
-/**
- * Node makes every signal end the process again, so only bin/quorate can know that nohup has started it. The executable
- * goes by the other thing that nohup does: it leaves the program without a terminal.
- */
-function surviveHangUp(): void {
-  if (![0, 1, 2].some(isatty)) process.on("SIGHUP", () => undefined);
 }
 
 void main(process.argv.slice(2));

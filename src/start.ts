@@ -1,12 +1,14 @@
 /**
- * The first code that runs, as dist/program/quorate.js and in the single executable. It runs the bundle of main.ts with the
- * code that V8 compiled for it during the build, which halves the time of a command.
+ * The first code that runs, as dist/program/quorate.js and in the single executable. It runs the bundles with the
+ * code that V8 compiled for them during the build, which halves the time of a command.
  */
 import { readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { getRawAsset, isSea } from "node:sea";
 import { Script } from "node:vm";
+import { setUpProcess } from "./platform/process/own-process.ts";
 import { isTested } from "./platform/process/tested-engines.ts";
+import { isSurelyMember } from "./server/config/first-word.ts";
 
 /** The executable has its files inside. Their paths only appear in stack traces. */
 const folder = isSea() ? process.execPath : dirname(__filename);
@@ -39,15 +41,14 @@ function run(name: string, cachedData?: Buffer): unknown {
   return module.exports;
 }
 
-let local: unknown;
+const bundles = new Map<string, unknown>();
 
 /** The `require` of the bundles. */
 function load(id: string): unknown {
-  if (id === "./serve.js") return run("serve.js", cache("serve.cache"));
-  if (id === "./console.js") return run("console.js");
-  if (id !== "./local.js") return require(id);
-  local ??= run("local.js", cache("local.cache"));
-  return local;
+  if (!id.startsWith("./")) return require(id);
+  const name = basename(id, ".js");
+  if (!bundles.has(name)) bundles.set(name, run(`${name}.js`, name === "console" ? undefined : cache(`${name}.cache`)));
+  return bundles.get(name);
 }
 
 // V8 has sized the heap by now, and the sizes stay. While their flags are set, it refuses all code caches, also those of Node's
@@ -56,4 +57,14 @@ if (`${process.execArgv} ${process.env.NODE_OPTIONS}`.includes("--max-semi-space
   (load("node:v8") as typeof import("node:v8")).setFlagsFromString("--max-semi-space-size=0 --max-old-space-size=0");
 }
 
-run("main.js", cache("main.cache"));
+/** Does what main.ts does for a member, without the code of the commands. */
+async function serve(words: readonly string[]): Promise<void> {
+  // This comes first, because the executable replaces its process.
+  if (isSea()) await (load("./prepare.js") as typeof import("./executable/prepare.ts")).prepareMember(words);
+  setUpProcess();
+  await (load("./serve.js") as typeof import("./server/serve.ts")).serve(words);
+}
+
+const [, program = "", ...words] = process.argv;
+if (isSurelyMember(basename(program), words)) void serve(words);
+else load("./main.js");

@@ -1,5 +1,5 @@
 /**
- * Writes main.cache and local.cache: the code that V8 has compiled for the bundles after they have run the usual commands.
+ * Writes the files *.cache: the code that V8 has compiled for the bundles after they have run the usual commands.
  * src/start.ts reads them. Other functions are left out, because every start pays for all that is in a cache.
  */
 
@@ -32,7 +32,7 @@ export async function writeCodeCache(folder) {
   try {
     if (!(await isReachable(server))) {
       process.stderr.write("quorate: this build has no loopback network, so its commands will start more slowly\n");
-      for (const name of ["main.cache", "local.cache", "serve.cache"]) writeFileSync(join(folder, name), "");
+      for (const name of ["main", "local", "serve", "prepare"]) writeFileSync(join(folder, `${name}.cache`), "");
       return;
     }
     // Without the variables of this process, which can have flags for Node and for the commands.
@@ -84,7 +84,8 @@ async function standIn() {
 }
 
 async function runCommands(folder) {
-  const [main, local] = ["main", "local"].map((name) => new Script(readFileSync(join(folder, `${name}.js`), "utf8")));
+  const scriptOf = (name) => new Script(readFileSync(join(folder, `${name}.js`), "utf8"));
+  const [main, local, prepare] = ["main", "local", "prepare"].map(scriptOf);
   const filename = join(folder, "main.js");
   const load = (id) => (id === "./local.js" ? exportsOf(local) : createRequire(filename)(id));
   const exportsOf = (script) => {
@@ -105,6 +106,8 @@ async function runCommands(folder) {
   }
   writeFileSync(join(folder, "main.cache"), main.createCachedData());
   writeFileSync(join(folder, "local.cache"), local.createCachedData());
+  exportsOf(prepare);
+  writeFileSync(join(folder, "prepare.cache"), prepare.createCachedData());
 }
 
 if (realpathSync(process.argv[1]) === thisFile) await runCommands(process.argv[2]);

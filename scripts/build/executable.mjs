@@ -71,7 +71,7 @@ async function buildExecutable(folder) {
 function assetsOf(native, work) {
   const names = Object.fromEntries(Object.entries(native).map(([name, file]) => [name, basename(file)]));
   writeFileSync(join(work, "native.json"), JSON.stringify(names));
-  const cached = ["main", "local", "serve"].flatMap((name) => [`${name}.js`, `${name}.cache`]);
+  const cached = ["main", "local", "serve", "prepare"].flatMap((name) => [`${name}.js`, `${name}.cache`]);
   const own = [...cached, "console.js", "native.json"];
   return Object.fromEntries([...own, ...Object.values(native)].map((file) => [basename(file), file]));
 }

@@ -9,6 +9,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { licensesOf, markAsCommonJs, packages, packagesOf, shared, stamped } from "./bundler.mjs";
 import { threads } from "./modules.mjs";
+import { rarePackages } from "./rare-packages.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -37,22 +38,25 @@ export async function bundleThreads(folder) {
 }
 
 export async function bundleProgram(folder, { inputs, define }) {
-  const serve = await bundleOf("src/server/serve", asFunction, {
-    ...define,
-    BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE",
-  });
+  const serve = await bundleOf(
+    "src/server/serve",
+    { ...asFunction, plugins: [rarePackages(root)] },
+    {
+      ...define,
+      BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE",
+    },
+  );
   const local = new Set();
-  const main = await bundleOf("src/main", {
-    ...asFunction,
-    external: ["./local.js"],
-    plugins: [leaveOut(local)],
-  });
+  const small = { ...asFunction, external: ["./local.js"], plugins: [leaveOut(local)] };
+  const main = await bundleOf("src/main", small);
+  const prepare = await bundleOf("src/executable/prepare", small);
   const loaders = [...local].sort().map((module) => `"${module}": () => require("./${module}")`);
   const stdin = { contents: `module.exports = { ${loaders} };`, resolveDir: root };
   const node = [process.version, process.platform, process.arch, statSync(process.execPath).size].join();
   const files = {
     "quorate.js": await bundleOf("src/start", {}, { BUILT_WITH: JSON.stringify(node) }),
     "main.js": main,
+    "prepare.js": prepare,
     "local.js": await bundleOf(undefined, { ...asFunction, stdin }, define),
     "serve.js": { ...serve, text: withModules(serve.text) },
     "console.js": await bundleConsole(),
@@ -111,9 +115,15 @@ async function bundleOf(module, options = {}, define = {}) {
   return { text: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
 }
 
+const OWN_BUNDLES = {
+  "src/server/serve.ts": "./serve.js",
+  "src/executable/prepare.ts": "./prepare.js",
+  "src/tools/console/program.ts": "./console.js",
+};
+
 /**
  * Keeps main.js small, because each command reads all of it. What main.ts and the files declarations.ts load on demand goes to
- * local.js, except for serve.js and console.js. So does the code of the server that any command loads on demand.
+ * local.js, except for OWN_BUNDLES. So does the code of the server that any command loads on demand.
  * A module that is in both bundles exists twice, so they must share no state and no classes.
  */
 function leaveOut(modules) {
@@ -125,9 +135,10 @@ function leaveOut(modules) {
         if (kind !== "dynamic-import") return undefined;
         const module = nameOf(join(resolveDir, path));
         const isListed = /^src\/main\.ts$|\/declarations\.ts$/.test(nameOf(importer));
+        // The executable reads a configuration file before it replaces its process, and must not load local.js for that.
+        if (nameOf(importer) === "src/server/config/member-engine.ts") return undefined;
         if (!isListed && !module.startsWith("src/server/")) return undefined;
-        if (module === "src/server/serve.ts") return { path: "./serve.js", external: true };
-        if (module === "src/tools/console/program.ts") return { path: "./console.js", external: true };
+        if (module in OWN_BUNDLES) return { path: OWN_BUNDLES[module], external: true };
         modules.add(module);
         return { path: module, namespace: "local" };
       });

@@ -1,8 +1,11 @@
-/** Does for the single executable what npm and bin/start.sh do for a clone. */
+/**
+ * Does for the single executable what npm and bin/start.sh do for a clone. The process may replace itself, so this code loads only
+ * what it needs for that decision.
+ */
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Engine, sizeFlags, thisEngine } from "../platform/process/engine-flags.ts";
-import { loadNativeModules, UnpackError } from "./native-files.ts";
+import { memberEngine } from "../server/config/member-engine.ts";
 import { replaceProcess } from "./replace-process.ts";
 
 /** For a command that opens the data of a member. It may write to its data directory, and often next to its files. */
@@ -11,26 +14,33 @@ export async function prepareCommand(words: readonly string[]): Promise<void> {
   const named = values.filter(
     (_, index) => /^--?data-dir=/.test(words[index] ?? "") || /^--?data-dir$/.test(words[index - 1] ?? ""),
   );
-  await loadOrExit(async () => [...named, ".", ...values.filter((value) => value.startsWith("/")).map(dirname)]);
-  setUpEngine(thisEngine(process.env.NODE_OPTIONS ?? ""));
+  const directories = [...named, ".", ...values.filter((value) => value.startsWith("/")).map(dirname)];
+  await prepare(thisEngine(process.env.NODE_OPTIONS ?? ""), async () => directories);
 }
 
 export async function prepareMember(words: readonly string[]): Promise<void> {
-  await loadOrExit(() => dataDirectoryOf(words));
-  const { memberEngine } = await import("../server/config/member-engine.ts");
-  setUpEngine(await memberEngine(process.env.NODE_OPTIONS ?? "", words));
+  // bin/start.sh has the reasons. Commands do not get these variables, because the console would pass them to a browser.
+  process.env.MALLOC_ARENA_MAX ||= "1";
+  process.env.MIMALLOC_ALLOW_THP ||= "0";
+  await prepare(await memberEngine(process.env.NODE_OPTIONS ?? "", words), () => dataDirectoryOf(words));
 }
 
 /**
  * The command line of an executable is the program's, and V8 reads the sizes of its heap only when it starts. So the process
  * replaces itself once, with the sizes in NODE_OPTIONS.
  */
-function setUpEngine(engine: Engine): void {
+async function prepare(engine: Engine, ownDirectories: () => Promise<readonly string[]>): Promise<void> {
+  const loadModules = () => loadOrExit(ownDirectories);
   // bin/start.sh has the reason.
   process.env.UV_THREADPOOL_SIZE ||= "16";
   const missing = sizeFlags(engine).filter((flag) => !engine.options.split(" ").includes(flag));
-  if (missing.length > 0)
-    replaceProcess({ ...process.env, NODE_OPTIONS: [engine.options, ...missing].join(" ").trim() });
+  if (missing.length > 0) {
+    // As in bin/quorate, Node need not see this variable. `setUpProcess` gives it back.
+    const { NODE_EXTRA_CA_CERTS: extra, ...variables } = process.env;
+    const NODE_OPTIONS = [engine.options, ...missing].join(" ").trim();
+    await replaceProcess({ ...variables, ...(extra && { QUORATE_EXTRA_CA_CERTS: extra }), NODE_OPTIONS }, loadModules);
+  }
+  await loadModules();
 }
 
 /** Prints the help or the error and exits if the flags ask for help or are wrong. That needs no native module. */
@@ -42,6 +52,7 @@ async function dataDirectoryOf(words: readonly string[]): Promise<string[]> {
 }
 
 async function loadOrExit(ownDirectories: () => Promise<readonly string[]>): Promise<void> {
+  const { loadNativeModules, UnpackError } = await import("./native-files.ts");
   try {
     await loadNativeModules(ownDirectories);
   } catch (error) {

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../../storage/is-error.ts";
 import { logFilesOf, openLog } from "../platform/logging/log-outputs.ts";
 import type { PinoLog } from "../platform/logging/log-pino.ts";
+import { releaseProgramDataSoon } from "../platform/memory/program-data.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
 import { type Ending, endProcess } from "../platform/process/ending.ts";
 import { ServiceManager } from "../platform/process/service-manager.ts";
@@ -237,4 +238,5 @@ async function runMember(config: Config, pino: PinoLog, exit: Exit, words: reado
   if (isStopping) return;
   await member.start().catch(advising(config, host));
   if (!isStopping && !hasEnded) await serviceManager.ready();
+  releaseProgramDataSoon(log);
 }

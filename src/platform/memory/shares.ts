@@ -112,5 +112,5 @@ export function heapShareBytes(memoryBytes: number): number {
 /** V8 takes up to three times this for young objects, and rounds it up to a power of two. */
 export function semiSpaceBytes(memoryBytes: number): number {
   const wanted = memoryBytes / (memoryBytes < 2 * MIN_MEMORY_BYTES ? 64 : 32);
-  return Math.min(32 * MIB, Math.max(MIB, 2 ** Math.floor(Math.log2(wanted))));
+  return Math.min(8 * MIB, Math.max(MIB, 2 ** Math.floor(Math.log2(wanted))));
 }

@@ -1,4 +1,3 @@
-import { getHeapStatistics } from "node:v8";
 import { heapMibIn } from "./engine-flags.ts";
 
 /** V8 includes the memory for young objects in its limit. This much is assumed if no option says what remains. */
@@ -18,7 +17,8 @@ const MIB = 1024 ** 2;
 
 /** The size that long-lived objects can reach before V8 aborts the process. It is about --max-old-space-size. */
 export function heapLimitBytes(): number {
-  const all = getHeapStatistics().heap_size_limit;
+  // The executable needs `mib` before it replaces its process, and node:v8 takes milliseconds to load.
+  const all = process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit;
   const given = heapMibIn([process.env.NODE_OPTIONS, ...process.execArgv].join(" "));
   return given === undefined ? all - YOUNG_BYTES : Math.min(all, given * MIB);
 }

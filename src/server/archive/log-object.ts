@@ -26,7 +26,9 @@ export interface Header {
   readonly marks: readonly Mark[];
 }
 
-const packr = new Packr({ useRecords: false });
+let ownPackr: Packr | undefined;
+/** A member without an archive never loads the package. See scripts/build/rare-packages.mjs. */
+const packr = (): Packr => (ownPackr ??= new Packr({ useRecords: false }));
 
 /** The token of a login would let each reader of the archive use the running cluster. The state does not depend on it. */
 function withoutToken(entry: Entry): Entry {
@@ -42,7 +44,7 @@ export const digestAt = (command: Entry): number => digestOf(withoutToken(comman
 export const areOtherLogs = (a = 0, b = 0): boolean => a !== 0 && b !== 0 && a !== b;
 
 function* frameOf(value: unknown): Generator<Uint8Array> {
-  const body = packr.pack(value);
+  const body = packr().pack(value);
   const head = Buffer.alloc(HEAD_BYTES);
   head.writeUInt32LE(body.length);
   head.writeUInt32LE(crc32c(body), 4);
@@ -113,7 +115,7 @@ export class LogReader {
     const body = await this.#read(head.readUInt32LE());
     if (body.length === 0 || crc32c(body) !== head.readUInt32LE(4)) throw this.#damage("a frame has a wrong checksum");
     try {
-      return packr.unpack(body);
+      return packr().unpack(body);
     } catch (error) {
       throw this.#damage(String(error));
     }

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { WebSocketServer } from "ws";
+import { type ServerOptions, WebSocketServer } from "ws";
 import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { remoteOf } from "../../platform/network/address.ts";
@@ -24,13 +24,15 @@ const HOP_HEADERS: ReadonlySet<string> = new Set(["upgrade", "connection", "http
 
 export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
   const { access, logger, auditLog, maxMessageBytes, serveJson } = options;
-  const sockets = new WebSocketServer({
+  /** Created on demand, because most members never need the package. See scripts/build/rare-packages.mjs. */
+  let sockets: WebSocketServer | undefined;
+  const settings: ServerOptions = {
     noServer: true,
     clientTracking: false,
     maxPayload: maxMessageBytes,
     // Browsers send the token of the user as a protocol: "Bearer, TOKEN".
     handleProtocols: (protocols) => (protocols.has("Bearer") ? "Bearer" : false),
-  });
+  };
   const busy = new WeakSet<Duplex>();
   http.on("request", ({ socket }, response) => {
     busy.add(socket);
@@ -45,6 +47,7 @@ export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
       auditLog?.write(earlyDenial("HTTP", remoteOf(socket), "--cors does not have the origin of the WebSocket"));
       socket.end(FORBIDDEN);
     } else {
+      sockets ??= new WebSocketServer(settings);
       sockets.handleUpgrade(request, socket, head, (webSocket) => {
         serveJson(new WebSocketExchange(request, webSocket)).catch((error: unknown) => {
           logger.debug({ url, error: String(error) }, "a WebSocket failed");

@@ -1,5 +1,6 @@
 /** Finds the command of a command line, parses its flags, runs it, and reports its errors. */
 import { styleText } from "node:util";
+import { CLIENT_FLAG } from "../../server/config/first-word.ts";
 import { nearestName, spellingHint } from "../../server/config/misspelling.ts";
 import { catalogOf } from "./catalog.ts";
 import { type ClientDeps, type Entry, type LoadedCommand, loadCommand, type Program } from "./command.ts";
@@ -11,10 +12,6 @@ import { quotedText } from "./terminal/go-text.ts";
 
 /** Resolves with the exit code. */
 export type Subcommand = (deps: ClientDeps) => Promise<number>;
-
-/** These global flags may stand before the name of a command. Members have no such flags, but `-wal-dir` is no `-w`. */
-const CLIENT_FLAG =
-  /^(--(endpoints|write-out|output|hex|user|password|cacert|cert|key|auth-jwt-token|max-recv-bytes|keepalive-time|(command|dial|keepalive)-timeout|insecure-(transport|discovery|skip-tls-verify))(=|$)|-w(?!al-|arning-|atch-))/;
 
 /** These commands work on the formats of etcd's own files. */
 const ONLY_IN_ETCDUTL: ReadonlyMap<string, string> = new Map([

@@ -118,7 +118,7 @@ describe.runIf(process.platform === "linux")("the program", () => {
       );
       const variables = readFileSync(`/proc/${child.pid}/environ`, "utf8").split("\0");
       expect(variables).toContain(`NODE_OPTIONS=${sizeFlags(thisEngine("")).join(" ")}`);
-      expect(variables).toContain("UV_THREADPOOL_SIZE=16");
+      expect(variables).toEqual(expect.arrayContaining(["UV_THREADPOOL_SIZE=16", "MALLOC_ARENA_MAX=1"]));
       expect(readFileSync(`/proc/${child.pid}/comm`, "utf8")).toBe(`${basename(program)}\n`);
       expect(readdirSync(temporary)).toEqual([]);
       child.kill("SIGHUP");
@@ -127,6 +127,20 @@ describe.runIf(process.platform === "linux")("the program", () => {
       child.kill("SIGTERM");
     }
     expect(await once(child, "exit")).toEqual([null, "SIGTERM"]);
+  });
+
+  test("a member stops when the parent closes its IPC channel", async () => {
+    cluster = await createCluster(1);
+    const { flags, endpoint } = cluster.member(0);
+    const child = spawn(join(built, "quorate"), flags, { stdio: ["ignore", "ignore", "ignore", "ipc"] });
+    const exit = once(child, "exit");
+    try {
+      await until("the member", async () => (await run(quorate, [`--endpoints=${endpoint}`, "get", "k"])).code === 0);
+      child.disconnect();
+      expect(await exit).toEqual([null, "SIGTERM"]);
+    } finally {
+      child.kill("SIGKILL");
+    }
   });
 
   test("the executable contains the console, its page, and the licenses of the page's libraries", async () => {
@@ -153,12 +167,13 @@ describe.runIf(process.platform === "linux")("the program", () => {
     expect([code, snapshots]).toEqual([0, 1]);
   });
 
-  test("a command for data has the heap of a member", async () => {
+  test("a command for data has the heap of a member, and keeps the extra certificates", async () => {
     const probe = join(newFolder(), "probe.cjs");
-    writeFileSync(probe, 'process.on("exit", () => console.log(process.env.NODE_OPTIONS));');
-    const env = { NODE_OPTIONS: `--require=${probe}` };
+    const printed = "process.env.NODE_OPTIONS, process.env.NODE_EXTRA_CA_CERTS";
+    writeFileSync(probe, `process.on("exit", () => console.log(${printed}));`);
+    const env = { NODE_OPTIONS: `--require=${probe}`, NODE_EXTRA_CA_CERTS: "/dev/null" };
     const { stdout } = await run(join(built, "quorate"), ["restore", "none.db"], { env });
-    expect(stdout).toBe(`${[env.NODE_OPTIONS, ...sizeFlags(thisEngine(""))].join(" ")}\n`);
+    expect(stdout).toBe(`${[env.NODE_OPTIONS, ...sizeFlags(thisEngine(""))].join(" ")} /dev/null\n`);
   });
 
   /** Runs a script where nothing is executable but the program in /mnt, and /srv, which is empty. */

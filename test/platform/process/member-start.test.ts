@@ -15,11 +15,17 @@ async function probed(probe: string) {
 
 test.runIf(isTested(process))("the code of a member comes from the code cache", async () => {
   const { caches } = await probed("../../tools/cli/start-probe.cjs");
-  expect(caches).toMatchObject([{ isRejected: false }, { isRejected: false }]);
+  expect(caches).toMatchObject([{ isRejected: false }]);
+});
+
+test("a member does not load the modules of Node that only rare packages need", async () => {
+  const { modules } = await probed("../../tools/cli/start-probe.cjs");
+  expect(modules).toContain("http");
+  expect(["https", "http2", "cluster", "inspector"].filter((name) => modules.includes(name))).toEqual([]);
 });
 
 test.runIf(isTested(process))("a member keeps its heap limit, and a thread gets its own", async () => {
   const { memberMib, threadMib } = await probed("heap-probe.cjs");
-  expect(memberMib).toBe(512 + 3 * 32);
+  expect(memberMib).toBe(512 + 3 * 8);
   expect(threadMib).toBe(20 + 3);
 });

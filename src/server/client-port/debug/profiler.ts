@@ -1,4 +1,4 @@
-import { Session } from "node:inspector/promises";
+import type { Session } from "node:inspector/promises";
 import { setTimeout as wait } from "node:timers/promises";
 
 const DEFAULT_SECONDS = 30;
@@ -34,6 +34,8 @@ export function secondsOf(text: string | null): number {
 
 /** Resolves with undefined if the profiler is running already. Ends early if `until` is aborted. */
 export async function record(profiler: Profiler, seconds: number, until: AbortSignal): Promise<string | undefined> {
+  // Loading this module would slow down every start.
+  const { Session } = await import("node:inspector/promises");
   if (running.has(profiler)) return undefined;
   running.add(profiler);
   const session = new Session();
