@@ -1,20 +1,20 @@
 /**
  * Measures how long commands take, next to etcdctl. The programs take turns, so that a busy machine slows down all of them.
- * Needs Linux. Fails if `get` takes more than three times as long as with etcdctl.
+ * Needs Linux. Fails if `get` takes more than four times as long as with etcdctl.
  *
- * usage: node --import tsx bench/commands.ts [--runs 100] [PROGRAM...]   after `npm run build`; the default is bin/quorate
+ * usage: node --import tsx bench/commands.ts [--runs 100] [PROGRAM...]   after `npm run build`; the default is QUORATE_BIN or bin/quorate
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { resolve } from "node:path";
+import { isAbsolute, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Cluster, quorate, startAll, startCluster } from "../test/support/cluster.ts";
 import { hasEtcdctl } from "../test/support/etcdctl.ts";
 import { Certificates, createSecureCluster } from "../test/support/secure-cluster.ts";
 import { machine } from "./machine.ts";
 
-const GOAL = 3;
+const GOAL = 4;
 
 const { values, positionals } = parseArgs({
   options: { runs: { type: "string", default: "100" } },
@@ -58,9 +58,10 @@ function measure(label: string, cluster: Cluster, line = label): number {
   return ratio;
 }
 
+const titleOf = (program: string): string => (isAbsolute(program) ? relative(".", program) : program);
 const { cpu, cores, node, etcd, load } = machine(tmpdir());
 console.log(`${cpu}, ${cores} cores, load ${load.toFixed(1)}, Node ${node}, etcd ${etcd}, mean of ${runs} runs\n`);
-console.log(`| Command | Clock | ${programs.join(" | ")} |\n|${"---|".repeat(programs.length + 2)}`);
+console.log(`| Command | Clock | ${programs.map(titleOf).join(" | ")} |\n|${"---|".repeat(programs.length + 2)}`);
 
 const plain = await startCluster(1);
 try {

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { inParallel, runProgram, wholeNumber } from "../test/support/harness.ts";
+import { Containers } from "./peers/containers.ts";
 import { meanMemoryMiB, totalCpuUs } from "./peers/costs.ts";
 import { prepareLoad } from "./peers/load.ts";
 import { chosenParts } from "./peers/parts.ts";
@@ -35,12 +36,22 @@ await runProgram(USAGE, async (signal) => {
   const parts = chosenParts(positionals, ["idle", "light", "burst", "restart"]);
   const [rounds, seconds] = [wholeNumber("rounds", values.rounds), wholeNumber("seconds", values.seconds)];
   const firstSeconds = wholeNumber("first", values.first);
-  const stores = storesOf(["etcd", "quorate"], values.versus);
+  const containers = new Containers();
+  const stores = storesOf(["etcd", "quorate"], values.versus, containers.start);
   const [load, table, throttles] = [await prepareLoad(signal), new Table(stores), new Throttles()];
 
   function note(about: string, store: Running, figure: number): void {
     table.add(less(about), store, figure);
     console.error(`${store.title}: ${about}: ${figure.toFixed(2)}`);
+  }
+
+  function noteMemory(ofWhat: string, store: Running): void {
+    note(`Resident memory ${ofWhat}, MiB`, store, meanMemoryMiB(store));
+    try {
+      note(`Working set ${ofWhat}, MiB`, store, containers.meanWorkingSetMiB(store.cluster));
+    } catch (error) {
+      table.omit("the working set", error);
+    }
   }
 
   async function cpuDuring<T>(when: string, store: Running, work: () => Promise<T>): Promise<T> {
@@ -54,7 +65,7 @@ await runProgram(USAGE, async (signal) => {
     const rest = (seconds: number) => () => sleep(1_000 * seconds, undefined, { signal });
     await cpuDuring(`when idle in the first ${firstSeconds} s`, store, rest(firstSeconds));
     for (let round = 0; round < rounds; round++) await cpuDuring("when idle later", store, rest(seconds));
-    note("Memory of an idle member, MiB", store, meanMemoryMiB(store));
+    noteMemory("of an idle member", store);
   }
 
   async function light(store: Running): Promise<void> {
@@ -66,21 +77,16 @@ await runProgram(USAGE, async (signal) => {
     }
     await period(`in the first ${firstSeconds} s`, firstSeconds);
     for (let round = 0; round < rounds; round++) await period("later", seconds);
-    note("Memory of a member after these puts, MiB", store, meanMemoryMiB(store));
+    noteMemory("of a member after these puts", store);
   }
 
   async function burst(all: readonly Running[]): Promise<void> {
     for (const store of all) {
       await load(store, BURST);
-      note(
-        `Memory of a member after ${BURST.seconds} s with ${BURST.clients} clients, MiB`,
-        store,
-        meanMemoryMiB(store),
-      );
+      noteMemory(`of a member after ${BURST.seconds} s with ${BURST.clients} clients`, store);
     }
     await sleep(1_000 * REST_SECONDS, undefined, { signal });
-    for (const store of all)
-      note(`The same after at least ${REST_SECONDS} s of rest, MiB`, store, meanMemoryMiB(store));
+    for (const store of all) noteMemory(`after at least ${REST_SECONDS} s of rest`, store);
   }
 
   async function restart(all: readonly Running[]): Promise<void> {
@@ -119,6 +125,7 @@ await runProgram(USAGE, async (signal) => {
     );
     console.log(`\n${table.markdown()}`);
     throttles.remove();
+    containers.remove();
   }
   return 0;
 });

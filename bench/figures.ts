@@ -20,6 +20,8 @@ const SECTIONS = {
   fleet: ["fleet.ts", 6],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   everyday: ["everyday.ts", 6],
+  starts: ["starts.ts", 1.5],
+  commands: ["commands.ts --runs 50", 0.5],
   "large-store": ["large-store.ts --keys 200000 large-values", 5],
   "many-keys": ["large-store.ts --keys 1000000 start", 3],
   comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
@@ -37,7 +39,7 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds Quorate, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 80 minutes.
+Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 80 minutes.
 Needs Linux, Go, Java, Maven, Python, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
 The sections are: ${NAMES.join(", ")}.
 Further words in the same argument go to the section's program, as in "everyday idle light".`;
@@ -75,6 +77,13 @@ function useShippedNode(): void {
   });
 }
 
+/** The image and the Debian package run the single executable, so the figures are those of that program. */
+function useExecutable(): void {
+  const folder = join(root, ".tools", "executable");
+  execFileSync("node", ["scripts/build/executable.mjs", folder], { cwd: root, stdio: "inherit" });
+  process.env["QUORATE_BIN"] = join(folder, "quorate");
+}
+
 await runProgram(USAGE, async (interrupted) => {
   const requests = parseArgs({ allowPositionals: true }).positionals.map((request) => request.trim().split(/\s+/));
   const furtherWords = new Map(requests.map(([name = "", ...words]) => [name, words]));
@@ -82,6 +91,7 @@ await runProgram(USAGE, async (interrupted) => {
   say("building and installing");
   useShippedNode();
   execFileSync("npm", ["run", "--silent", "build"], { cwd: root, stdio: "inherit" });
+  useExecutable();
   const etcd = unpack("etcd", VERSIONS.etcd);
   Object.assign(process.env, { ETCD_BIN: join(etcd, "etcd"), PATH: `${etcd}${delimiter}${process.env["PATH"]}` });
   // A missing tool ends the run before the page changes.

@@ -11,6 +11,7 @@ import { FAULT_NAMES } from "../test/chaos/situations/faults.ts";
 import { hasPassed, Judge, lineOf } from "../test/chaos/situations/judge.ts";
 import { buildHelpers } from "../test/chaos/situations/runs.ts";
 import { drawSituation, nameOf, parseSituation, type Situation } from "../test/chaos/situations/situation.ts";
+import { quorate as quorateProgram } from "../test/support/cluster.ts";
 import { exitCodeOf, inParallel, runProgram, UsageError, wholeNumber } from "../test/support/harness.ts";
 import { machine } from "./machine.ts";
 import { chosenParts } from "./peers/parts.ts";
@@ -30,7 +31,7 @@ Needs a build, Go, Java, Maven, Python and Linux 5.19. Exits with 1 if a situati
   --situation TEXT   run this situation; the flag can be repeated. Only the fault is required:
                        members=1|3|5,fault=NAME,victims=leader|follower|two|two-followers|all,
                        lasts=2|4|10|good|flapping,ttl=SECONDS,timeout=SECONDS
-  --quorate FILE     run this instead of bin/quorate
+  --quorate FILE     run this instead of QUORATE_BIN or bin/quorate
   --kinds LIST       the kinds of client (default: ${KIND_NAMES})
   --jobs N           runs at a time (default: 4)
   --out FOLDER       where the logs and the verdicts go (default: a new folder in chaos-runs/)
@@ -89,7 +90,7 @@ async function judgeAll(waiting: Situation[], flags: Flags, interrupted: AbortSi
   const minutes = flags.minutes === undefined ? Infinity : wholeNumber("minutes", flags.minutes);
   provide(["ip", "nft", "namespaces", "newest etcd", "shipped node"]);
   const programs = {
-    quorate: resolve(flags.quorate ?? join(root, "bin/quorate")),
+    quorate: resolve(flags.quorate ?? quorateProgram),
     etcd: process.env["NEWEST_ETCD_BIN"] ?? "",
   };
   const origin = await originOf(flags.quorate, programs.etcd);

@@ -11,7 +11,9 @@ import { ApiClient } from "./client.ts";
 import { freePorts } from "./ports.ts";
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
-export const quorate = join(root, "bin", "quorate");
+export const quorateScript = join(root, "bin", "quorate");
+/** The benchmarks name the single executable in QUORATE_BIN. */
+export const quorate = process.env["QUORATE_BIN"] || quorateScript;
 const READY = "ready to serve client requests";
 const LOG_SHOWN = 8_000;
 
