@@ -1,6 +1,5 @@
 /** The system loads native modules only from files, so the single executable has to unpack its own. */
-import { randomUUID } from "node:crypto";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { getAsset, getRawAsset } from "node:sea";
@@ -12,14 +11,15 @@ export class UnpackError extends Error {}
 /**
  * Loads the native modules, for `nativeModule` in all threads. Packages and the image have them in the folder native/ next
  * to the executable. Otherwise each is a file for a moment: in a temporary directory or, if none allows that, in the
- * first of `ownDirectories` that does.
+ * first of `ownDirectories` that does. `prefix` selects packages by their names.
  */
-export async function loadNativeModules(ownDirectories: () => Promise<readonly string[]>): Promise<void> {
-  const assets: NativeFiles = JSON.parse(getAsset("native.json", "utf8"));
+export async function loadNativeModules(ownDirectories: () => Promise<readonly string[]>, prefix = ""): Promise<void> {
+  const all: NativeFiles = JSON.parse(getAsset("native.json", "utf8"));
+  const assets = Object.entries(all).filter(([name]) => name.startsWith(prefix));
   const refusals = new Map<string, string>();
   const loadIn = (directory: string, load: (directory: string, asset: string) => string): boolean => {
     try {
-      useNativeFiles(Object.fromEntries(Object.entries(assets).map(([name, asset]) => [name, load(directory, asset)])));
+      useNativeFiles(Object.fromEntries(assets.map(([name, asset]) => [name, load(directory, asset)])));
       return true;
     } catch (error) {
       refusals.set(directory, reasonOf(error));
@@ -41,13 +41,30 @@ export async function loadNativeModules(ownDirectories: () => Promise<readonly s
 
 function loadInstalled(directory: string, asset: string): string {
   const path = join(directory, asset);
-  if (!readFileSync(path).equals(bytesOf(asset))) throw new Error(`${asset} belongs to another build`);
+  if (!hasContent(path, bytesOf(asset))) throw new Error(`${asset} belongs to another build`);
   loadNativeFile(path);
   return path;
 }
 
+/** Reads in pieces, because new memory for all modules would take milliseconds of each start. */
+function hasContent(path: string, expected: Buffer): boolean {
+  const piece = Buffer.allocUnsafeSlow(64 << 10);
+  const file = openSync(path, "r");
+  try {
+    for (let at = 0; ; ) {
+      const length = readSync(file, piece);
+      if (length === 0) return at === expected.length;
+      if (!piece.subarray(0, length).equals(expected.subarray(at, at + length))) return false;
+      at += length;
+    }
+  } finally {
+    closeSync(file);
+  }
+}
+
 function loadUnpacked(directory: string, asset: string): string {
-  const path = join(directory, `.quorate-${randomUUID()}.node`);
+  // The global loads node:crypto only now, which takes milliseconds.
+  const path = join(directory, `.quorate-${crypto.randomUUID()}.node`);
   try {
     writeFileSync(path, bytesOf(asset), { flag: "wx", mode: 0o500 });
     loadNativeFile(path);

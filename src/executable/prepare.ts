@@ -30,7 +30,6 @@ export async function prepareMember(words: readonly string[]): Promise<void> {
  * replaces itself once, with the sizes in NODE_OPTIONS.
  */
 async function prepare(engine: Engine, ownDirectories: () => Promise<readonly string[]>): Promise<void> {
-  const loadModules = () => loadOrExit(ownDirectories);
   // bin/start.sh has the reason.
   process.env.UV_THREADPOOL_SIZE ||= "16";
   const missing = sizeFlags(engine).filter((flag) => !engine.options.split(" ").includes(flag));
@@ -38,9 +37,11 @@ async function prepare(engine: Engine, ownDirectories: () => Promise<readonly st
     // As in bin/quorate, Node need not see this variable. `setUpProcess` gives it back.
     const { NODE_EXTRA_CA_CERTS: extra, ...variables } = process.env;
     const NODE_OPTIONS = [engine.options, ...missing].join(" ").trim();
-    await replaceProcess({ ...variables, ...(extra && { QUORATE_EXTRA_CA_CERTS: extra }), NODE_OPTIONS }, loadModules);
+    await replaceProcess({ ...variables, ...(extra && { QUORATE_EXTRA_CA_CERTS: extra }), NODE_OPTIONS }, () =>
+      loadOrExit(ownDirectories, "@koromix/koffi"),
+    );
   }
-  await loadModules();
+  await loadOrExit(ownDirectories);
 }
 
 /** Prints the help or the error and exits if the flags ask for help or are wrong. That needs no native module. */
@@ -51,10 +52,10 @@ async function dataDirectoryOf(words: readonly string[]): Promise<string[]> {
   return config === undefined ? process.exit() : [config.dataDir];
 }
 
-async function loadOrExit(ownDirectories: () => Promise<readonly string[]>): Promise<void> {
+async function loadOrExit(ownDirectories: () => Promise<readonly string[]>, prefix?: string): Promise<void> {
   const { loadNativeModules, UnpackError } = await import("./native-files.ts");
   try {
-    await loadNativeModules(ownDirectories);
+    await loadNativeModules(ownDirectories, prefix);
   } catch (error) {
     if (!(error instanceof UnpackError)) throw error;
     process.stderr.write(`${error.message}\n`);

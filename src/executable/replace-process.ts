@@ -7,12 +7,12 @@ const F_SETFD = 2;
 const node = process as { execve?(path: string, words: string[], variables: NodeJS.ProcessEnv): never };
 
 /** Starts this executable anew in the same process, with the same arguments and descriptors. */
-export async function replaceProcess(variables: NodeJS.ProcessEnv, loadModules: () => Promise<void>): Promise<never> {
+export async function replaceProcess(variables: NodeJS.ProcessEnv, unpackKoffi: () => Promise<void>): Promise<never> {
   const words = [process.argv0, ...process.argv.slice(2)];
   const inherited = inheritedDescriptors();
   if (inherited.length === 0) node.execve?.(process.execPath, words, variables);
 
-  await loadModules();
+  await unpackKoffi();
   const koffi = (await import("../platform/process/koffi.ts")).loadKoffi();
   const libc = koffi.load(null);
   const fcntl = libc.func("int fcntl(int fd, int command, ...)");

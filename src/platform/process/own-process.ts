@@ -6,8 +6,9 @@ export function setUpProcess(): void {
   nameProcess();
   // etcd ignores this signal. Node would open its debugger, which lets every local user run code in this process.
   process.on("SIGUSR1", () => undefined);
-  if (isSea()) surviveHangUp();
-  // bin/quorate and the executable hide this variable from Node, which would read the file at every start.
+  if (!isSea()) return;
+  surviveHangUp();
+  // src/executable/prepare.ts hides this variable from Node, which would read the file at every start.
   const { env } = process;
   if (env.QUORATE_EXTRA_CA_CERTS !== undefined) env.NODE_EXTRA_CA_CERTS = env.QUORATE_EXTRA_CA_CERTS;
   delete env.QUORATE_EXTRA_CA_CERTS;
