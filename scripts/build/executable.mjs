@@ -8,6 +8,8 @@ import {
   chmodSync,
   copyFileSync,
   cpSync,
+  createReadStream,
+  createWriteStream,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -18,6 +20,7 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { fileURLToPath } from "node:url";
 import { require as loadTypeScript } from "tsx/cjs/api";
 import { root } from "../ensure.mjs";
@@ -58,7 +61,12 @@ async function buildExecutable(folder) {
     // Another Node may have made the caches in dist/.
     cpSync(program, work, { recursive: true });
     await writeCodeCache(work);
-    inject(assetsOf(native, work), work, executable);
+    const injected = join(work, "injected");
+    inject(assetsOf(native, work), work, injected);
+    // Linux caches a file that was written at once in pieces of 2 MiB, and makes a whole piece resident for one byte. This copy
+    // is written in small pieces, as tar and dpkg would install it.
+    await pipeline(createReadStream(injected), createWriteStream(executable));
+    chmodSync(executable, 0o755);
     execFileSync(executable, ["--version"], { stdio: ["ignore", "ignore", "inherit"] });
     writeSbom(join(folder, "quorate.cdx.json"), executable, nativePackages, Object.values(native));
     // An older one may be running.
