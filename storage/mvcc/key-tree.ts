@@ -144,7 +144,7 @@ export class KeyTree {
         count += node.live;
         return true;
       },
-      takePart(leaf, first, end) {
+      acceptPart(leaf, first, end) {
         if (leaf.changedAt <= revision && leaf.live === leaf.count) {
           count += end - first;
           return true;
@@ -167,7 +167,7 @@ export class KeyTree {
         count += node.count;
         return true;
       },
-      takePart(_, first, end) {
+      acceptPart(_, first, end) {
         count += end - first;
         return true;
       },
@@ -213,7 +213,7 @@ interface Coverer {
   /** Is offered a node whose keys are all in the range. Returns false to get its children or its keys instead. */
   takesWhole(node: Node): boolean;
   /** Gets the keys `first` to `end` - 1 of a leaf. Returns false to stop. */
-  takePart(leaf: PackedLeaf, first: number, end: number): boolean;
+  acceptPart(leaf: PackedLeaf, first: number, end: number): boolean;
 }
 
 /** Passes a range on in ascending order, as few large nodes. An undefined bound is outside the node. Returns false if stopped. */
@@ -221,7 +221,7 @@ function cover(node: Node, from: string | undefined, to: string | undefined, cov
   if (from === undefined && to === undefined && coverer.takesWhole(node)) return true;
   if (node instanceof PackedLeaf) {
     const first = from === undefined ? 0 : node.lowerBound(from);
-    return coverer.takePart(node, first, to === undefined ? node.count : Math.max(first, node.lowerBound(to)));
+    return coverer.acceptPart(node, first, to === undefined ? node.count : Math.max(first, node.lowerBound(to)));
   }
   const first = from === undefined ? 0 : childFor(node.keys, from);
   const last = to === undefined ? node.children.length - 1 : childFor(node.keys, to);

@@ -22,7 +22,7 @@ import { isSource, type ListedMember, type Source, type SourceTimeline } from ".
 /** Peers may name any number of URLs. */
 const MAX_URLS = 128;
 
-const SOURCE: UntimedQuestion<Source> = {
+export const SOURCE: UntimedQuestion<Source> = {
   method: "GET",
   path: SOURCE_PATH,
   read: ({ body }) => parseAs(isSource, body),

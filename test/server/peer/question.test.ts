@@ -22,6 +22,7 @@ import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
 import { CAPACITY } from "../../../src/server/member/upkeep/disk-quota.ts";
 import { ask, askWithin, MEMBER_HEADER, type UntimedQuestion } from "../../../src/server/peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../../src/server/peer/transport.ts";
+import { SOURCE } from "../../../src/server/recovery/survey.ts";
 import { MEMBERS } from "../../../src/server/replication/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT } from "../../../src/server/replication/snapshots/snapshot-format.ts";
 import { projectFiles } from "../../support/project-files.ts";
@@ -71,6 +72,12 @@ const rows: Record<string, Row> = {
     valid: (voter) => ({ voter, claim: "new", standing: "has run", entries: [], index: 5, revision: 1, keys: 0 }),
     answer: { index: 5 },
     invalid: '{"claim":"new"}',
+  },
+  SOURCE: {
+    question: SOURCE,
+    valid: '{"kind":"empty","name":"m1"}',
+    answer: { kind: "empty" },
+    invalid: '{"kind":"new"}',
   },
   LINKS: { question: LINKS, valid: (member) => ({ member, delayMs: 3 }), answer: { delayMs: 3 }, invalid: "{}" },
   MEMBERS: { question: MEMBERS, valid: MEMBER_LIST, answer: [{ id: 7n }], invalid: "[7]" },

@@ -39,7 +39,7 @@ export function withMemberCode(run: (code: MemberCode, invocation: Invocation) =
 }
 
 /** The member would find the same mistakes, but it knows neither the flags of the command nor its help. */
-function checkSyntax({ args, command }: Invocation): void {
+export function checkSyntax({ args, command }: Invocation): void {
   const ownNames = (command.flags ?? []).map(({ name }) => name);
   try {
     readCommandLine(args, ownNames);

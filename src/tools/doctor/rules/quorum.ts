@@ -149,7 +149,7 @@ export const neverStarted: Rule = (evidence) =>
       title: `The ${role !== "voter" ? "learner" : "member"} ${name} was added, but has never started`,
       meaning: `The cluster waits for it at ${listed(peerUrls)}.${role !== "voter" ? "" : " It already counts for the majority."}`,
       ifIgnored: role !== "voter" ? "The cluster may refuse to add another learner." : reserveText(evidence),
-      nextStep: `If \`quorate heal\` has added it, start it as usual. For a new member, do as follows. ${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} If it runs already, its log says what it waits for. If it was added by mistake, remove it:`,
+      nextStep: `${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} But if \`quorate heal\` has added it, start it with that data and its usual settings. If it runs already, its log says what it waits for. If it was added by mistake, remove it:`,
       command: commandOf(evidence, ["member", "remove", id]),
       manual: addManual(evidence),
       members: [name],

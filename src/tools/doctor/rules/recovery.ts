@@ -71,6 +71,9 @@ function withStart(problems: readonly Problem[], { step, text, ifLost }: NextSte
   const otherwise = ifLost ? `${condition} ${ifLost.text}` : "";
   const start = `Start ${step.start.join(", ")}, or repair the network to them.`;
   return problems.map((problem) => {
+    // The endpoints may simply be wrong.
+    if (problem === first && ifLost && problem.kind.startsWith("unreachable-"))
+      return { ...problem, nextStep: `${problem.nextStep} ${text}${otherwise}`, step, stepIfLost: ifLost.step };
     if (problem === first && ifLost)
       return { ...problem, nextStep: `${start} ${text}${otherwise}`, manual: MANUAL, step, stepIfLost: ifLost.step };
     if (problem === first)

@@ -15,12 +15,15 @@ import { restoreMember } from "../../../../server/recovery/restore-member.ts";
 import type { RunWithStores } from "../../command.ts";
 import { refuseRunningMember } from "../../data/stopped-member.ts";
 import { badArguments } from "../../failure.ts";
+import { checkSyntax } from "../../repair/member-commands.ts";
 import { askUnlessGiven, FINISHED, printResult } from "./make.ts";
 import { NO_DATA_DIR, NO_SOURCE } from "./make-flags.ts";
 import { rootHashOf } from "./restore-directory.ts";
 import { refuseSplitBrain } from "./split-brain.ts";
 
-export const restoreWithSettings: RunWithStores = async ({ args, flags, deps }) => {
+export const restoreWithSettings: RunWithStores = async (invocation) => {
+  const { args, flags, deps } = invocation;
+  checkSyntax(invocation);
   const config = configOf(args, readFileSync);
   if (config === undefined) return Number(process.exitCode ?? 0);
   const { disk, readOnlyDisk: sourceDisk, openBackend } = deps;
