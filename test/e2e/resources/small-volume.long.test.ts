@@ -11,7 +11,7 @@ import { onVolume } from "../../support/volume.ts";
 
 const MIB = 2 ** 20;
 const VOLUME_MIB = 512;
-const SMALL_VOLUME_MIB = 128;
+const SMALL_VOLUME_MIB = 256;
 const SETTING = "--auto-compaction-before-quota";
 /** Random bytes do not compress. */
 const VALUE = randomBytes(MIB);
@@ -100,4 +100,12 @@ test("three members with the same small disk raise the alarm, and stay up", { ti
     expect((await cluster.client(member).range({ key: "key" })).count).toBe(1);
     expect(member.log).not.toContain("disk is full");
   }
+});
+
+test("with the setting, three members with the same small disk take overwrites", { timeout: 300_000 }, async () => {
+  const cluster = await startOnSmallVolumes(3, 3, [SETTING]);
+  await inParallel(3, async (writer) => {
+    for (let i = 0; i < SMALL_VOLUME_MIB; i++) await put(cluster.client(cluster.member(writer)), String(writer));
+  });
+  for (const member of cluster.members) expect(member.log).not.toMatch(/NOSPACE|disk is full/);
 });

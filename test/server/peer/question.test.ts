@@ -94,7 +94,7 @@ const rows: Record<string, Row> = {
     question: CAPACITY,
     valid: (member) => ({ member, bytes: 7 }),
     answer: { bytes: 7 },
-    invalid: '{"member":"a1","bytes":-1}',
+    invalid: '{"member":"a1","bytes":"many"}',
   },
   SERVICE: {
     question: SERVICE,

@@ -52,6 +52,12 @@ export class Defragmenter {
     this.#deps = deps;
   }
 
+  /** Why a recent attempt has failed. A snapshot keeps the original segments, so a small disk has no room for their copies. */
+  get obstacle(): "snapshot" | "other" | undefined {
+    if (!this.#isResting) return undefined;
+    return this.#deps.hasSnapshots() ? "snapshot" : "other";
+  }
+
   /** Reclaims all space at the request of a client (N-3). */
   async defragment(): Promise<void> {
     const { env, log } = this.#deps;

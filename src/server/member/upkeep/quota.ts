@@ -25,7 +25,7 @@ export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "m
   /** `pendingCompaction` is defined while compacted revisions are being removed. */
   readonly history: Pick<Mvcc, "currentRevision" | "compactRevision" | "pendingCompaction">;
   readonly historyLimit: Pick<HistoryLimit, "makeRoom" | "explain">;
-  readonly defragmenter: Pick<Defragmenter, "consider" | "reclaim">;
+  readonly defragmenter: Pick<Defragmenter, "consider" | "reclaim" | "obstacle">;
   readonly requestTimeoutMs: number;
   readonly limits: Limits;
 }
@@ -40,6 +40,8 @@ const COMPACT_ROUNDS = 10;
 const RESPONSE_WAIT_MS = 1_000;
 /** A member that cannot catch up raises the alarm at this multiple of its memory quota. It must stop at twice the quota. */
 const BEHIND_MEMORY_SHARE = 1.5;
+/** A member that waits for a removal lets its store take this much of the reserve on its disk. */
+const OVERDRAFT_BYTES = 16 << 20;
 /** Interval at which the wait for a removal checks its limits. */
 const REMOVAL_CHECK_MS = 20;
 
@@ -54,7 +56,7 @@ const REMOVAL_CHECK_MS = 20;
  *
  * 1. It flushes the store, because the changes that are not flushed count uncompressed. Then it measures the disk again.
  * 2. It catches up with the cluster, because the entries that it has not applied may contain compactions.
- * 3. It waits until the compacted revisions are removed.
+ * 3. It waits until the compacted revisions are removed. On a small disk, it also waits for a backup or a hash that blocks step 4.
  * 4. It reclaims their disk space.
  * 5. With --auto-compaction-before-quota, it compacts the oldest history, and continues with step 2.
  *
@@ -235,7 +237,7 @@ export class Quota {
 
   /** Steps 2 to 4. Concurrent callers share each step. */
   async #fitsFreed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
-    const { caughtUp, history, memory, defragmenter } = this.#deps;
+    const { caughtUp, history, memory, disk, defragmenter } = this.#deps;
     for (let round = 0; round < FREE_ROUNDS; round++) {
       await caughtUp();
       const isRemoved = await this.#removed(fits, callerDeadline);
@@ -248,7 +250,8 @@ export class Quota {
       // Clients have written meanwhile, and their next compaction may be committed already.
       await caughtUp();
       const hasRemovalEnded = !isRemoved && history.pendingCompaction === undefined;
-      const hasMoreToFree = hasRemovalEnded || history.compactRevision !== compactRevision;
+      const wasBlocked = isRemoved && disk.isLimitedByDisk && defragmenter.obstacle !== undefined;
+      const hasMoreToFree = hasRemovalEnded || wasBlocked || history.compactRevision !== compactRevision;
       if (!hasMoreToFree) break;
     }
     // Pending proposals count for more than they take, and the last catch-up may have applied them.
@@ -260,12 +263,15 @@ export class Quota {
    * members with higher quotas fill this member meanwhile. Ends early if there is room for another reason.
    */
   async #removed(fits: () => boolean, callerDeadline: number): Promise<boolean> {
-    const { env, history, knownBytes, memory, limits } = this.#deps;
+    const { env, history, knownBytes, memory, disk, defragmenter, limits } = this.#deps;
     const deadline = env.now() + limits.freeWaitMs;
     // The size is an estimate, whose error grows with the store.
-    const maxBytes = 2 * Math.max(knownBytes(), this.#quotaBytes);
+    const maxBytes = disk.isLimitedByDisk
+      ? this.#quotaBytes + OVERDRAFT_BYTES
+      : 2 * Math.max(knownBytes(), this.#quotaBytes);
     const maxShare = memory.share + limits.freeGrowthShare;
-    while (history.pendingCompaction !== undefined && !fits()) {
+    const isBlocked = (): boolean => disk.isLimitedByDisk && defragmenter.obstacle === "snapshot";
+    while ((history.pendingCompaction !== undefined || isBlocked()) && !fits()) {
       if (this.#deps.scope.hasEnded) throw errors.stopped;
       if (env.now() >= callerDeadline) throw errors.timeout;
       if (env.now() >= deadline || knownBytes() > maxBytes || memory.share > maxShare) return false;

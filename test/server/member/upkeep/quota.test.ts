@@ -51,6 +51,8 @@ let volume: number | Error | undefined;
 let peers: (number | "unsupported" | "silent" | "unmeasured")[];
 let successors: readonly bigint[];
 let diskQuota: DiskQuota;
+let obstacle: "snapshot" | undefined;
+let hasSnapshot: boolean;
 
 function answerOf(peer: (typeof peers)[number] | undefined): Outcome<CapacityAnswer> {
   if (peer === "silent") return { kind: peer, error: new Error("timeout") as PeerCallError };
@@ -119,9 +121,14 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     history,
     historyLimit: { makeRoom: (costBytes) => makeRoom(costBytes), explain: (quota) => ({ advice: `about ${quota}` }) },
     defragmenter: {
+      get obstacle() {
+        return hasSnapshot ? obstacle : undefined;
+      },
       consider: () => undefined,
       reclaim: async () => {
         asked.push("reclaim");
+        obstacle = hasSnapshot ? "snapshot" : undefined;
+        if (hasSnapshot) return;
         disk -= garbage;
         garbage = 0;
         onReclaim();
@@ -150,6 +157,8 @@ beforeEach(async () => {
   volume = undefined;
   peers = [];
   successors = [];
+  obstacle = undefined;
+  hasSnapshot = false;
   garbage = 0;
   history = { currentRevision: 100, compactRevision: 0, pendingCompaction: undefined };
   warnings = [];
@@ -561,6 +570,23 @@ describe("a disk that is smaller than the quota", () => {
       await env.advance(60_000);
       expect([diskQuota.bytes, diskQuota.answer(), alarmChanges()]).toEqual([QUOTA, { member: "5" }, []]);
       expect(warnings).toHaveLength(reported instanceof Error ? 1 : 0);
+    },
+  );
+
+  test.each([
+    [450, []],
+    [480, [RAISE]],
+  ])(
+    "a backup that blocks the defragmentation delays the alarm, unless the store grows: %d MiB",
+    async (mib, changes) => {
+      await openOn(512, 0);
+      hasSnapshot = true;
+      garbage = 200 * MIB;
+      await growTo(450);
+      await growTo(mib);
+      hasSnapshot = false;
+      await env.advance(quotaCheckMs);
+      expect(alarmChanges()).toEqual(changes);
     },
   );
 
