@@ -25,6 +25,8 @@ export interface Unbroken {
   readonly wholeRevision: number;
   /** False if some file has readable rows of later revisions. */
   readonly isAll: boolean;
+  /** The last of these segments ends within a block. */
+  readonly isCut: boolean;
 }
 
 export class StoreRemains {
@@ -126,7 +128,8 @@ export class StoreRemains {
       [lastRevision, wholeRevision] = [intact.last.main, intact.previousRevision || lastRevision];
     }
     const isAll = this.#segments.every(({ intact }) => intact.last.main <= lastRevision);
-    return { lastRevision, wholeRevision, isAll };
+    const isCut = this.#unbrokenSegments(usesTable).at(-1)?.damage !== undefined;
+    return { lastRevision, wholeRevision, isAll, isCut };
   }
 
   #unbrokenSegments(usesTable: boolean): SegmentRemains[] {

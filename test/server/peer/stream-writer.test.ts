@@ -16,7 +16,7 @@ const chunkText = (data: Buffer): string => chunk(data).toString("latin1");
 
 async function stream(member: Member, type: "message" | "msgapp"): Promise<Connection> {
   const reader = connect(member.port, head(`/raft/stream/${type}/2`));
-  await until("the stream", () => reader.text.endsWith("\r\n\r\n"));
+  await until("the stream", () => reader.text.includes("\r\n\r\n"));
   return reader;
 }
 

@@ -112,11 +112,13 @@ function wholeRevisionOf(
 ): number | undefined {
   const { latest = store } = sources;
   if (latest.isCorrupt || (base === "users" && store.isTableOutdated)) return undefined;
-  const { wholeRevision, lastRevision, isAll } = store.unbroken(base !== "empty");
+  const { wholeRevision, lastRevision, isAll, isCut } = store.unbroken(base !== "empty");
   const [index, revision] = base === "store" ? [pointOf(store).index, revisionOf(store)] : [0, 1];
+  const showsMore = latest.hasLostRows || latest.lastRevision > lastRevision;
+  // If no file shows that the segments went on, their last revision is probably whole too, and a client may have seen it.
+  if (isAll && !isCut && !showsMore) return undefined;
   if (continuesWithLog && leadsToEndOfLog(index, revision, latest, sources)) return wholeRevision;
-  // If no file shows that the segments went on, their last revision is probably whole too.
-  return isAll && (latest.hasLostRows || latest.lastRevision > lastRevision) ? wholeRevision : undefined;
+  return isAll && showsMore ? wholeRevision : undefined;
 }
 
 export function pointOf({ table }: Pick<StoreRemains, "table">): LogPoint {
