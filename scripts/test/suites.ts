@@ -44,7 +44,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
       "tools/cli/{adopt,data-commands,channel,restore}",
       "client/{balancer,fake-timers,opening-limit,recipes/recipes,request-queue}",
       "tools/console/command",
-      "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/install,recovery/force-new-cluster,repair/rebuild}",
+      "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/install,force/force-new-cluster,heal/rebuild}",
     ],
     cores: 1,
     isUnit: true,
@@ -183,5 +183,5 @@ export const ISOLATED = [
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
   "server/services/accounting",
   "simulator/{simulator,world,joining/*,mutants/*}",
-  "storage/{disk-usage,hash,history-sizes,long-histories,mvcc,row-cache,synced-writes}",
+  "storage/{disk-usage,hash,history-sizes,long-histories,mvcc,range-counts,row-cache,synced-writes}",
 ];

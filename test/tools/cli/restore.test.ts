@@ -261,7 +261,12 @@ describe("quorate restore", () => {
     expect((await typed(restore(dir, file, `--wal-dir=${join(root, "wal")}`))).code).toBe(0);
     await mkdir(join(dir, "member/state.new"));
     const message = `data-dir "${dir}" not empty or could not be read: choose another one`;
-    expect(await typed(restore(dir))).toEqual(failed(message));
+    const { code, err } = await typed(restore(dir));
+    expect([code, ...err.split("\n", 2)]).toEqual([
+      1,
+      `Error: ${message}`,
+      expect.stringMatching(/^To replace that data/),
+    ]);
     await expect(started(dir)).rejects.toThrow(/contains the data of a member.*: set the --wal-dir of this member/);
   });
 
