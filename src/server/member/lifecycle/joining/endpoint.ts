@@ -129,7 +129,9 @@ export class JoinEndpoint {
       force && !isForced
         ? { refusal: "it has restarted or found a leader meanwhile" }
         : await autopilot?.serve(request);
-    const heardOf = from === undefined && autopilot === undefined ? this.heardOf : undefined;
+    // If all members have new addresses, they may find each other only through an initial member that waits.
+    const needsUrls = from === undefined || from.view !== undefined;
+    const heardOf = needsUrls && autopilot === undefined ? this.heardOf : undefined;
     const reply: JoinReply = { ...verdict, from: { ...this.#presence(), heardOf } };
     const refusal = from === undefined && force === undefined ? this.#forceRefusal : undefined;
     return refusal === undefined ? reply : { ...reply, refusal };

@@ -66,7 +66,7 @@ export interface Presence {
   readonly phase: Phase;
   /** Set while it takes part in Raft. */
   readonly view?: View | undefined;
-  /** In replies to commands: the URLs of the members of which it has heard while it waits. */
+  /** In replies to commands and running members: the URLs of the members of which it has heard while it waits. */
   readonly heardOf?: readonly string[] | undefined;
   /** Set while it asks for a record. */
   readonly application?: Application | undefined;
