@@ -120,11 +120,16 @@ async function loseQuorum(stage: Stage): Promise<void> {
 
 /**
  * An empty initial member joins only a cluster that knows the present addresses of the initial members. A promoted cluster has these addresses
- * only in its --join. So this restarts each replica whose --join is outdated, and returns whether there was one.
+ * only in its --join. So this restarts each replica whose --join is outdated, or that runs without --replica, and returns whether there was one.
  */
 export function updateJoinOfReplicas({ fleet }: Stage): boolean {
   const outdated = fleet.standby.filter(
-    ({ process }) => process && !fleet.initialMembers().every(({ url }) => process.config.join?.founders.includes(url)),
+    ({ process }) =>
+      process &&
+      !(
+        process.config.join?.asReplica &&
+        fleet.initialMembers().every(({ url }) => process.config.join?.founders.includes(url))
+      ),
   );
   for (const { process } of outdated) process?.end("kill");
   return outdated.length > 0;

@@ -1,5 +1,14 @@
 /** What must hold for replicas and for a site that was given up. ../ledger.ts checks the writes and the timelines. */
+
 import type { Message } from "../../../../raft/types.ts";
+import {
+  blockBytesAt,
+  directoryAt,
+  HEADER_BYTES,
+  isIntact,
+  readDirectory,
+  valuesOf,
+} from "../../../../storage/store/block.ts";
 import type { Fleet, Pod } from "../fleet.ts";
 import type { Scene } from "../scene.ts";
 import { type Stage, until, writeAt } from "../stage.ts";
@@ -37,7 +46,30 @@ export function noteCopies({ ledger, checked, fail }: Stage, pods: readonly Pod[
 }
 
 function keysInFiles({ disk }: Pod): string[] {
-  return disk.paths().flatMap((path) => disk.peek(path).toString("latin1").match(/k\d+/g) ?? []);
+  const contentOf = (path: string): Buffer[] => (path.endsWith(".seg") ? valuesIn(disk.peek(path)) : [disk.peek(path)]);
+  return disk
+    .paths()
+    .flatMap(contentOf)
+    .flatMap((bytes) => bytes.toString("latin1").match(/k\d+/g) ?? []);
+}
+
+/** The rows of a segment, up to its first damage. Compression hides some keys in the file itself. */
+function valuesIn(segment: Buffer): Buffer[] {
+  const values: Buffer[] = [];
+  for (let at = 0; at + HEADER_BYTES <= segment.length; at += blockBytesAt(segment, at)) {
+    const block = segment.subarray(at, at + blockBytesAt(segment, at));
+    if (!isIntact(block)) return [...values, segment.subarray(at)];
+    let valueBytes = 0;
+    readDirectory(
+      block,
+      (_main, _change, length) => {
+        valueBytes += length;
+      },
+      directoryAt(block),
+    );
+    values.push(valuesOf(block, valueBytes));
+  }
+  return values;
 }
 
 /** The link between two clusters has returned. After MEETING_MS, the ledger fails the run if one of `yielding` acknowledges a write. */
