@@ -211,7 +211,12 @@ export const flags: readonly Flag[] = [
   ),
   flag("snapshot-catchup-entries", "int", "5000", "applied log entries kept in memory for slow followers"),
   flag("max-wals", "int", "5", "files of the log that are kept for members that were away (0: all)"),
-  flag("wal-segment-bytes", "int", "64000000", "size of a file of the log in bytes; less on a small disk (not in etcd)"),
+  flag(
+    "wal-segment-bytes",
+    "int",
+    "64000000",
+    "size of a file of the log in bytes; less on a small disk (not in etcd)",
+  ),
   flag("memory-limit", "text", "", "memory to stay within, such as 512MiB (default: the container's; not in etcd)"),
   flag("quota-backend-bytes", "int", "0", "maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit"),
   flag(
