@@ -59,9 +59,9 @@ if (`${process.execArgv} ${process.env.NODE_OPTIONS}`.includes("--max-semi-space
 
 /** Does what main.ts does for a member, without the code of the commands. */
 async function serve(words: readonly string[]): Promise<void> {
-  // This comes first, because the executable replaces its process.
-  if (isSea()) await (load("./prepare.js") as typeof import("./executable/prepare.ts")).prepareMember(words);
   setUpProcess();
+  // This precedes all other bundles, because the executable replaces its process.
+  if (isSea()) await (load("./prepare.js") as typeof import("./executable/prepare.ts")).prepareMember(words);
   await (load("./serve.js") as typeof import("./server/serve.ts")).serve(words);
 }
 

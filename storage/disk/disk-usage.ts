@@ -21,13 +21,21 @@ export const nodeDiskUsage: DiskUsage = {
   async freeBytes(directory) {
     const stats = await statfs(directory);
     // Some FUSE file systems report no size.
-    return stats.blocks === 0 ? Number.POSITIVE_INFINITY : stats.bavail * (await blockBytes(directory, stats));
+    if (stats.blocks === 0) return Number.POSITIVE_INFINITY;
+    // Root can still write when ext4 has no blocks left for other users.
+    const usesReserve = stats.bavail === 0 && stats.type === EXT4 && process.geteuid?.() === 0;
+    const blocks = usesReserve ? Math.max(0, stats.bfree - keptByExt4(stats)) : stats.bavail;
+    return blocks * (await blockBytes(directory, stats));
   },
 };
 
 /** The type that Linux reports for FUSE and virtiofs. */
 const FUSE = 0x6573_5546;
+const EXT4 = 0xef53;
 const USUAL_BLOCK_BYTES = 4_096;
+
+/** ext4 counts these blocks as free, but keeps them for its own metadata. */
+const keptByExt4 = ({ blocks }: StatsFs): number => Math.min(4_096, Math.ceil(blocks / 50));
 
 type Statvfs = (path: string, fields: number[]) => Promise<number>;
 let statvfs: Statvfs | undefined;

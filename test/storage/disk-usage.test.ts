@@ -16,3 +16,13 @@ test.runIf(process.platform === "linux").each([
   vi.mocked(statfs).mockResolvedValueOnce({ ...statfsSync("."), bavail: 100, bsize: MIB, ...stats });
   expect(await nodeDiskUsage.freeBytes(".")).toBe(100 * blockBytes);
 });
+
+test.each([
+  [0, 904 * 4_096],
+  [1_000, 0],
+])("on ext4 without blocks for other users, the user %d has %d free bytes", async (uid, bytes) => {
+  const full = { type: 0xef53, bsize: 4_096, blocks: 1_000_000, bfree: 5_000, bavail: 0 };
+  vi.mocked(statfs).mockResolvedValueOnce({ ...statfsSync("."), ...full, frsize: 4_096 } as never);
+  const spy = vi.spyOn(process, "geteuid").mockReturnValue(uid);
+  expect(await nodeDiskUsage.freeBytes(".").finally(() => spy.mockRestore())).toBe(bytes);
+});

@@ -1,4 +1,5 @@
 import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
+import type { BackendSize } from "../../../../storage/backend.ts";
 import { hashCompaction, hashKv, hashStore } from "../../../../storage/mvcc-walk.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
@@ -113,7 +114,7 @@ export class Upkeep implements Part {
       ...commonDeps(replicator),
       configuredBytes: replicator.config.quotaBytes,
       storeBytes: () => replicator.backend.inUseBytes,
-      freeBytes,
+      freeBytes: freeBytes && (async () => withRetiredSegments(await freeBytes(), replicator.backend.size())),
       voters: () => replicator.machine.confState.voters,
       askCapacity: (id) => ask(replicator, id, CAPACITY),
       onDispensable: (others) => this.#leaveLeadershipTo(others, transferLeadership),
@@ -309,4 +310,9 @@ function createDefragmenter(replicator: Replicator, disk: DiskQuota, removed: ()
       }
     },
   });
+}
+
+/** The segments that a backup or a hash still reads are free afterwards, so they must not cause a compaction or an alarm. */
+function withRetiredSegments(freeBytes: number, { total, inUse }: BackendSize): number {
+  return freeBytes > 0 ? freeBytes + total - inUse : freeBytes;
 }

@@ -4,11 +4,13 @@
  * The archive has only committed entries, and the member stores them as if its leader had sent them. So after a crash, it is still
  * a member of the former cluster, with a longer log. The next run of the command continues from there.
  */
+
 import { confChangesIn } from "../../../../../raft/entry-list.ts";
 import { type Entry, NONE } from "../../../../../raft/types.ts";
 import { messageOf } from "../../../../../storage/is-error.ts";
 import type { Wal } from "../../../../../storage/wal/wal.ts";
 import { readIntact } from "../../../../../storage/wal/wal-digest.ts";
+import { fittingBytes } from "../../../../../storage/wal/wal-segment.ts";
 import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
 import { untilAborted } from "../../../archive/archive.ts";
 import { laterEntries } from "../../../archive/later-entries.ts";
@@ -43,7 +45,7 @@ export async function appendArchived(deps: LoopDeps, data: MemberData, end: Time
 async function check(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   const { maxLearners, walDir, walSegmentBytes } = deps.config;
   let cluster = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
-  let neededBytes = 2 * walSegmentBytes;
+  let neededBytes = 2 * (await fittingBytes(deps.disk, walDir, walSegmentBytes));
   for await (const entries of missingEntries(deps, data, end)) {
     if (confChangesIn(entries).length > 0) cluster = membersAfter(cluster, entries, maxLearners);
     // Each write takes room in the log, and then in the store.
