@@ -68,9 +68,10 @@ export ETCDCTL_USER=root:secret`);
   expect(chosen).toContain(`Restores now take timeline ${timeline}`);
   terminal.write(
     "/etc/quorate.yaml",
-    "name: m1\ndata-dir: default.etcd\ninitial-advertise-peer-urls: http://10.0.0.1:2380\n",
+    "name: m1\ndata-dir: default.etcd\ninitial-advertise-peer-urls: http://10.0.0.1:2380\ninitial-cluster: m1=http://10.0.0.1:2380\n",
   );
-  expect(await type(block("bin/quorate restore s3:"))).toMatch(
+  const restore = block("bin/quorate restore s3:");
+  expect(await runRecorded(restore, () => type(`${restore} --discard-own-data`))).toMatch(
     /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );
 });

@@ -163,12 +163,14 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
     isLimitedByDisk(worst) && evidence.voters.length > evidence.majority
       ? ` If a majority has room without ${name}, there is no alarm, and ${name} stops when its disk is full.`
       : "";
+  // Another program can take so much of the disk that the quota falls far below the store.
+  const isOver = shareOf(vitals) > 1;
   return {
     kind: "quota-nearly-full",
     severity: "warning",
-    title: `The store of ${name} takes ${percent(shareOf(vitals))} of its quota`,
+    title: `The store of ${name} takes ${isOver ? "more than" : `${percent(shareOf(vitals))} of`} its quota`,
     meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (${limit}), including the history.${aboutHistory(worst, "disk")}${aboutCrowding(worst, "disk")}`,
-    ifIgnored: `${refusedWrites(full)}${ifAlone}${forecast(evidence, worst, shareOf)}`,
+    ifIgnored: `${refusedWrites(full)}${ifAlone}${isOver ? "" : forecast(evidence, worst, shareOf)}`,
     ...makeRoom(evidence, worst),
     manual: QUOTA,
     members: namesOf(full),
