@@ -21,6 +21,9 @@ export class Shrinking {
   /** The last call from each member, by the id of that member. */
   readonly #calls = new Map<string, { readonly at: number; readonly phase: Presence["phase"] }>();
 
+  /** When a caller last said that it is about to remove this member. This member may be unable to reach that caller at its URL. */
+  #calledSurplusAt = Number.NEGATIVE_INFINITY;
+
   /** This member must have caught up with the leader, so that its member list is current. */
   constructor(context: JoinContext, initialMembers: readonly string[], size: number) {
     this.#context = context;
@@ -31,6 +34,8 @@ export class Shrinking {
   /** Notes the phase of a member that has called. That phase counts if this member cannot reach the caller at its URL. */
   heard({ phase, view }: Presence): void {
     const record = this.#view.records.find(({ id }) => id === view?.memberId);
+    if (record && view?.surplus.includes(this.#view.memberId))
+      this.#calledSurplusAt = this.#context.replicator.env.now();
     // A caller without a leader may be unable to receive, so the others cannot count on it.
     if (record && (view?.leaderId || phase === "stopping"))
       this.#calls.set(record.id, { at: this.#context.replicator.env.now(), phase });
@@ -64,7 +69,9 @@ export class Shrinking {
     const { conditionOf, presences } = await this.#look();
     const { records, memberId } = this.#view;
     const own = records.find(({ id }) => id === memberId);
-    const isSurplus = presences.some(({ view }) => view?.surplus.includes(memberId));
+    const { env, config } = this.#context.replicator;
+    const wasCalled = env.now() - this.#calledSurplusAt < DOWN_ELECTIONS * config.electionMs;
+    const isSurplus = wasCalled || presences.some(({ view }) => view?.surplus.includes(memberId));
     return own !== undefined && isNeeded(records, own, isSurplus, conditionOf);
   }
 
