@@ -30,6 +30,7 @@ export function withDefaultAddresses(command: string): string {
   const [client, peer] = ["http://127.0.0.1:2379", "http://127.0.0.1:2380"];
   const flags: Record<string, string> = {};
   if (/(quorate|snapshot) (restore|import) /.test(command)) {
+    if (command.includes("--config-file")) return command;
     flags["--initial-advertise-peer-urls"] = peer;
     flags["--initial-cluster"] = `default=${peer}`;
   } else if (MEMBER.test(command) && !command.includes("--config-file")) {

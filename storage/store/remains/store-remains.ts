@@ -120,6 +120,16 @@ export class StoreRemains {
     return this.#listed.some((segment) => !hasRows(segment) && (hasCompacted || numberOf(segment) < highest));
   }
 
+  /** Whether the highest revision is in a whole unlisted segment with no gap before its number. A start may have written its first rows again. */
+  get endsInKeptSegment(): boolean {
+    const highest = Math.max(0, ...this.#listed.map(numberOf));
+    const isKept = (segment: SegmentRemains): boolean =>
+      segment.record === undefined && segment.damage === undefined && numberOf(segment) <= highest + 1;
+    const isLast = ({ lastRevision }: SegmentRemains): boolean =>
+      lastRevision === this.lastRevision && lastRevision > this.committedRevision;
+    return this.#segments.some((segment) => isKept(segment) && isLast(segment));
+  }
+
   /** With `usesTable`, the listed segments count even if they are rewrites, because the table says which of their rows are deleted. */
   unbroken(usesTable: boolean): Unbroken {
     let [lastRevision, wholeRevision] = [0, 0];

@@ -112,6 +112,7 @@ function wholeRevisionOf(
 ): number | undefined {
   const { latest = store } = sources;
   if (latest.isCorrupt || (base === "users" && store.isTableOutdated)) return undefined;
+  if (!latest.hasLostRows && latest.endsInKeptSegment) return undefined;
   const { wholeRevision, lastRevision, isAll, isCut } = store.unbroken(base !== "empty");
   const [index, revision] = base === "store" ? [pointOf(store).index, revisionOf(store)] : [0, 1];
   const showsMore = latest.hasLostRows || latest.lastRevision > lastRevision;
