@@ -283,6 +283,9 @@ describe("--listen-metrics-urls", () => {
 describe("compared with a real etcd", () => {
   test("the same requests count the same", async () => {
     const [ours, theirs] = [await startForTest(1), await startForTest(1, [], etcdBinary)];
+    // etcd counts the entry with the version of the cluster, which it proposes after it has become ready.
+    const versions = async () => (await fetch(`http://${theirs.member(0).endpoint}/version`)).text();
+    await until("etcd has a cluster version", async () => !(await versions()).includes("not_decided"));
     const counts = await Promise.all([ours, theirs].map((cluster) => countedBy(cluster, () => use(cluster))));
     const [own, etcds] = counts.map((count) => ({
       ...Object.fromEntries(COUNTED.map((name) => [name, count(name)])),
