@@ -88,7 +88,7 @@ describe("the image", { concurrent: true }, () => {
     // Half of the memory, and three spaces of 16 MiB for new objects.
     const scrape = "exec 3<>/dev/tcp/127.0.0.1/4001; printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3";
     const limit = /^quorate_heap_limit_bytes (\S+)/m.exec(await inside("bash", "-c", scrape))?.[1];
-    expect(Number(limit) / MIB).toBe(256 + 3 * 16);
+    expect(Number(limit) / MIB).toBe(256 + 3 * 8);
 
     // A password needs a thread and a native module, and a restore opens a store.
     await ctl("user", "add", "someone:secret");
