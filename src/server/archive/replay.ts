@@ -94,7 +94,9 @@ export async function replay(
     disk.remove(part),
   );
   const machine = await restoreMachine(backend, config, progress.log, trial?.checkHeap);
-  if (machine.appliedIndex !== base.index) throw new BadObjectError(base.path, "is damaged: it has another state");
+  // The first bases of two timelines often have the same index.
+  if (machine.appliedIndex !== base.index || machine.mvcc.currentRevision !== base.revision)
+    throw new BadObjectError(base.path, "is damaged: it has another state");
   const replayer = new Replayer(machine, backend, route, pointInTime, deps);
   await replayer.run(logs);
   await backend.flush();
