@@ -11,6 +11,8 @@ env:
   PUBLISH_IMAGE: ${{ vars.PUBLISH_IMAGE }}
   PUBLISH_CHART: ${{ vars.PUBLISH_CHART }}
   PUBLISH_SITE: ${{ vars.PUBLISH_SITE }}
+  NPM_NAME: ${{ vars.NPM_NAME }}
+  NPM_CLIENT_NAME: ${{ vars.NPM_CLIENT_NAME }}
   NPM_PROVENANCE: ${{ vars.NPM_PROVENANCE }}
 jobs:
   build:

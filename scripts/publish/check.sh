@@ -6,6 +6,7 @@ set -euo pipefail
 . scripts/publish/targets.sh
 
 [ -z "${PUBLISH_NPM-}" ] || need_npm_target
+[ -z "${PUBLISH_NPM-}" ] || need_npm_names
 [ -z "${PUBLISH_IMAGE-}" ] || need_image_target
 [ -z "${PUBLISH_CHART-}" ] || need_chart_target
 [[ ${PUBLISH_SITE-} =~ ^(true|false)?$ ]] || fail "PUBLISH_SITE is \"$PUBLISH_SITE\". Set it to true or false."

@@ -8,10 +8,10 @@ packed=$(realpath -m "${1:?usage: $0 DIRECTORY}")
 . scripts/publish/targets.sh
 need_npm_target
 
-names=(quorate quorate-client)
+files=("$packed/quorate-$version.tgz" "$packed/quorate-client-$version.tgz")
 registry=${PUBLISH_NPM%/}/
-for name in "${names[@]}"; do
-  [ -f "$packed/$name-$version.tgz" ] || fail "$packed/$name-$version.tgz is missing. Run scripts/publish/npm-pack.sh first."
+for file in "${files[@]}"; do
+  [ -f "$file" ] || fail "$file is missing. Run scripts/publish/npm-pack.sh first."
 done
 
 # npm reads no .npmrc of the project, the user or the machine. It replaces the name of the token by its value.
@@ -25,22 +25,28 @@ options=(--access public "--provenance=${NPM_PROVENANCE:-true}" --loglevel=warn)
 # `npm install` must not choose a prerelease.
 [[ $version != *-* ]] || options+=(--tag next)
 
-# Both packages are checked first, so that a conflict leaves no half of a release.
-missing=()
-for name in "${names[@]}"; do
+# publish FILE: its caller tests the result, so `set -e` has no effect in this function.
+publish() {
+  local name found
+  name=$(tar -xzOf "$1" package/package.json | node -p 'JSON.parse(fs.readFileSync(0, "utf8")).name') ||
+    fail "$1 is not a package. Run scripts/publish/npm-pack.sh again."
   if found=$(npm view "${settings[@]}" "$name@$version" gitHead 2>error); then
     expect_this_commit "$name@$version" "$found"
     say "$name@$version is already published"
   elif grep -q 'code E404' error; then
-    missing+=("$name")
+    npm publish "${settings[@]}" "${options[@]}" "$1" ||
+      fail "cannot publish $name@$version. NPM_TOKEN or a trusted publisher must allow it, and provenance needs the workflow of" \
+        "a public repository. Correct the cause, and run this step again. If the name belongs to another project, set NPM_NAME" \
+        "or NPM_CLIENT_NAME, and run all jobs again."
   else
     cat error >&2
     fail "cannot find out whether $registry has $name@$version. Check PUBLISH_NPM and NPM_TOKEN, and run this step again."
   fi
-done
+}
 
-for name in "${missing[@]}"; do
-  npm publish "${settings[@]}" "${options[@]}" "$packed/$name-$version.tgz" ||
-    fail "cannot publish $name@$version. NPM_TOKEN or a trusted publisher must allow it, and provenance needs the workflow of" \
-      "a public repository. Correct the cause, and run this step again."
+# The packages do not depend on each other. Each has a subshell, so that its failure does not stop the other.
+status=0
+for file in "${files[@]}"; do
+  (publish "$file") || status=1
 done
+exit $status

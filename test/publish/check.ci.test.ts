@@ -54,6 +54,14 @@ test.each([
   expect(await check({ [name]: value })).toMatchObject(failure(`${name} is "${value}". Set it to`));
 });
 
+test.each([
+  [{ NPM_NAME: "Quorate" }, 'NPM_NAME is "Quorate". Set it to'],
+  [{ NPM_CLIENT_NAME: "owner/client" }, 'NPM_CLIENT_NAME is "owner/client". Set it to'],
+  [{ NPM_CLIENT_NAME: "quorate" }, "both packages would be quorate"],
+])("the names of the packages cannot be %j", async (names, message) => {
+  expect(await check({ PUBLISH_NPM: "https://npm.example/", ...names })).toMatchObject(failure(message));
+});
+
 test("the chart needs the image, and another name than the image", async () => {
   const PUBLISH_CHART = "oci://images.example/owner";
   expect(await check({ PUBLISH_CHART })).toMatchObject(failure("PUBLISH_IMAGE is not set"));

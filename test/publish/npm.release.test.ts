@@ -7,7 +7,11 @@ import { freePort } from "../support/ports.ts";
 import { npmToken, type Registry, startNpmRegistry } from "./registries.ts";
 import { failure, Rehearsal, succeeded } from "./rehearsal.ts";
 
-const NAMES = ["quorate", "quorate-client"];
+/** The owner renames one package, and the other keeps its default name. */
+const [MAIN, CLIENT] = ["@owner/store", "quorate-client"];
+const NAMES = [MAIN, CLIENT];
+/** The names in imports and of the packed files, with the published name of each. */
+const ALIASES = { quorate: MAIN, "quorate-client": CLIENT };
 
 const rehearsal = new Rehearsal();
 const { version, commit } = rehearsal;
@@ -16,10 +20,10 @@ let settings: Record<string, string>;
 let partialToken: string;
 
 beforeAll(async () => {
-  registry = await startNpmRegistry(rehearsal, { quorate: "owner partial", "quorate-client": "owner" });
+  registry = await startNpmRegistry(rehearsal, { [MAIN]: "owner", [CLIENT]: "owner partial" });
   partialToken = await npmToken(registry, "partial");
   const NPM_TOKEN = await npmToken(registry, "owner");
-  settings = { PUBLISH_NPM: `http://${registry.host}`, NPM_TOKEN, NPM_PROVENANCE: "false" };
+  settings = { PUBLISH_NPM: `http://${registry.host}`, NPM_NAME: MAIN, NPM_TOKEN, NPM_PROVENANCE: "false" };
   // The user's settings name another registry, and have a valid login for this one. The script must use neither.
   const npmrc = `registry=http://127.0.0.1:${await freePort()}/\n//${registry.host}/:_authToken=${NPM_TOKEN}\n`;
   rehearsal.write("home/.npmrc", npmrc);
@@ -59,21 +63,21 @@ test("does not take a registry that is down for an empty one", async () => {
   expect(result).toMatchObject(failure("cannot find out whether"));
 });
 
-test("completes a release that has failed between the two packages", async () => {
-  expect(await publish({ NPM_TOKEN: partialToken })).toMatchObject(failure(`cannot publish quorate-client@${version}`));
-  expect(await published()).toEqual(["quorate"]);
-  expect(succeeded(await publish()).stderr).toContain(`quorate@${version} is already published`);
+test("publishes the second package although the first fails, and completes the release later", async () => {
+  expect(await publish({ NPM_TOKEN: partialToken })).toMatchObject(failure(`cannot publish ${MAIN}@${version}`));
+  expect(await published()).toEqual([CLIENT]);
+  expect(succeeded(await publish()).stderr).toContain(`${CLIENT}@${version} is already published`);
   expect(await published()).toEqual(NAMES);
-  expect(succeeded(await publish()).stderr).toContain(`quorate-client@${version} is already published`);
+  expect(succeeded(await publish()).stderr).toContain(`${MAIN}@${version} is already published`);
 });
 
 test("refuses a version that the registry has from another commit", async () => {
   onTestFinished(() => rehearsal.reset());
   rehearsal.retag();
-  expect(await publish()).toMatchObject(failure(`the registry has quorate@${version} from the commit "${commit}"`));
+  expect(await publish()).toMatchObject(failure(`the registry has ${MAIN}@${version} from the commit "${commit}"`));
 });
 
-test("the packages of the registry name the repository, and work together", async () => {
+test("the packages of the registry name the repository, and work together under their aliases", async () => {
   const folder = await emptyFolder(rehearsal.directory, "project");
   // This registry lacks the dependencies, so the installation is a second step.
   const wanted = NAMES.map((name) => `${name}@${version}`);
@@ -84,9 +88,11 @@ test("the packages of the registry name the repository, and work together", asyn
     `--pack-destination=${folder}`,
     ...wanted,
   );
-  await install(folder, "--ignore-scripts", ...NAMES.map((name) => `./${name}-${version}.tgz`));
-  for (const name of NAMES) {
-    const { repository } = JSON.parse(readFileSync(join(folder, "node_modules", name, "package.json"), "utf8"));
+  const files = [`quorate@file:owner-store-${version}.tgz`, `./quorate-client-${version}.tgz`];
+  await install(folder, "--ignore-scripts", ...files);
+  for (const [alias, publishedName] of Object.entries(ALIASES)) {
+    const { name, repository } = JSON.parse(readFileSync(join(folder, "node_modules", alias, "package.json"), "utf8"));
+    expect(name).toBe(publishedName);
     expect(repository).toEqual({ type: "git", url: "git+https://forge.example/owner/quorate.git" });
   }
 
@@ -116,12 +122,12 @@ test("a prerelease does not become the latest version", async () => {
   rehearsal.retag();
   rehearsal.git("tag", `v${next}`);
   // Packages without code save a second build.
-  for (const name of NAMES) {
+  for (const [alias, name] of Object.entries(ALIASES)) {
     const folder = dirname(rehearsal.write("empty/package/package.json", JSON.stringify({ name, version: next })));
-    const file = join(rehearsal.directory, `runner/npm/${name}-${next}.tgz`);
+    const file = join(rehearsal.directory, `runner/npm/${alias}-${next}.tgz`);
     await rehearsal.output("tar", "-czf", file, "-C", dirname(folder), "package");
   }
   succeeded(await rehearsal.step("npm-publish.sh", settings, { GITHUB_REF_NAME: `v${next}` }));
-  const tags = await fetch(`http://${registry.host}/-/package/quorate/dist-tags`);
+  const tags = await fetch(`http://${registry.host}/-/package/${CLIENT}/dist-tags`);
   expect(await tags.json()).toEqual({ latest: version, next });
 });
