@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: The leader has changed {{ $value | humanize }} times in 15 minutes.
           description: The usual reasons are a slow disk, a slow network, or a lack of CPU.
-          runbook_url: docs/repair.md#a-member-that-is-only-half-alive
+          runbook_url: docs/repair.md#a-slow-or-partitioned-member
 
       - alert: QuorateMemberTooSlow
         expr: quorate_fit_to_lead{job="quorate"} == 0 unless on (job, instance) quorate_is_replica{job="quorate"} == 1
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} is too slow to lead.
           description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
-          runbook_url: docs/repair.md#a-member-that-is-only-half-alive
+          runbook_url: docs/repair.md#a-slow-or-partitioned-member
 
       - alert: QuorateAlarm
         expr: |
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: The member {{ $labels.name }} (id {{ $labels.server_id }}) has raised the alarm {{ $labels.alarm_type }}.
           description: With NOSPACE, the cluster accepts no writes that need space. With CORRUPT, the member is damaged.
-          runbook_url: docs/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota{{ else }}repair.md#alarm-corrupt{{ end }}
+          runbook_url: docs/{{ if eq $labels.alarm_type "NOSPACE" }}capacity.md#disk-quota-and-the-alarm-nospace{{ else }}repair.md#alarm-corrupt{{ end }}
 
       - alert: QuorateReplicaAlarm
         expr: |
@@ -123,7 +123,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} has damaged data that it could not repair.
           description: Read its log. Stop it, run quorate heal with its flags, and check its disk.
-          runbook_url: docs/repair.md#heal-a-member
+          runbook_url: docs/repair.md#how-a-member-heals-damaged-data
 
       - alert: QuorateCannotRestart
         expr: quorate_restart_obstacle_info{job="quorate"} == 1
@@ -145,7 +145,7 @@ groups:
         annotations:
           summary: The state store of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its quota.
           description: Set --auto-compaction-before-quota, delete keys, or raise the quota. `quorate doctor` says which share is history, and whether the disk or --quota-backend-bytes is the limit.
-          runbook_url: docs/capacity.md#disk-quota
+          runbook_url: docs/capacity.md#disk-quota-and-the-alarm-nospace
 
       - alert: QuorateMemoryAlmostFull
         expr: quorate_state_heap_bytes{job="quorate"} / quorate_state_heap_quota_bytes{job="quorate"} > 0.8
@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: One write in a hundred to the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}.
           description: Every write of a client waits for the log of a majority.
-          runbook_url: docs/capacity.md#sizing
+          runbook_url: docs/capacity.md#hardware-requirements-and-sizing
 
       # Replicas may be far away, because no commit waits for them.
       - alert: QuorateSlowNetwork
@@ -193,7 +193,7 @@ groups:
         annotations:
           summary: The member {{ $labels.instance }} has not applied {{ $value }} committed entries.
           description: It cannot keep up with the writes.
-          runbook_url: docs/capacity.md#sizing
+          runbook_url: docs/capacity.md#hardware-requirements-and-sizing
 
       - alert: QuorateBusy
         expr: rate(quorate_event_loop_busy_seconds_total{job="quorate"}[5m]) > 0.95
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: The certificate {{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
-          runbook_url: docs/secure.md#serve-clients-over-tls
+          runbook_url: docs/secure.md#enable-tls-for-clients
 
       - alert: QuorateAuditLinesDropped
         expr: increase(quorate_audit_dropped_lines_total{job="quorate"}[15m]) > 0
@@ -244,7 +244,7 @@ groups:
         annotations:
           summary: Lines are missing in the audit log of {{ $labels.instance }}.
           description: The disk of --audit-log is full or too slow, or very many calls fail.
-          runbook_url: docs/secure.md#find-who-changed-a-key
+          runbook_url: docs/secure.md#find-who-changed-a-key-in-the-audit-log
 
       - alert: QuorateMemberWithdrawn
         expr: |
@@ -330,4 +330,4 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old.
           description: The job that makes backups fails, or does not run.
-          runbook_url: docs/backup.md#back-up
+          runbook_url: docs/backup.md#back-up-to-a-snapshot-file

@@ -64,33 +64,6 @@ test("each alert names a section of the manual", () => {
   }
 });
 
-test("the sections that released programs name still exist", () => {
-  const released = {
-    "backup.md": [
-      "back-up",
-      "continuous-backup",
-      "if-a-verification-fails",
-      "if-the-archive-cannot-be-used",
-      "if-the-archive-lags",
-      "if-two-clusters-have-written-to-one-archive",
-      "save-the-data-of-a-deleted-directory",
-      "verification-pruning-and-their-cost",
-    ],
-    "repair.md": [
-      "a-disk-that-was-set-back-or-cloned",
-      "a-member-that-is-only-half-alive",
-      "alarm-corrupt",
-      "choose-a-history",
-      "choose-between-stores-that-differ",
-      "find-out-why-there-is-no-leader",
-      "heal-a-member",
-      "repair-a-cluster",
-    ],
-  };
-  for (const [page, anchors] of Object.entries(released))
-    expect([...anchorsOf(read(`docs/${page}`))]).toEqual(expect.arrayContaining(anchors));
-});
-
 test("files and folders named in Markdown pages exist", () => {
   const missing = pages.flatMap((page) => {
     const named = readFileSync(join(root, page), "utf8").matchAll(

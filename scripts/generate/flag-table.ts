@@ -1,17 +1,19 @@
 /** Writes the tables of flags in docs/flags.md from src/server/config/. With --check it only reports whether that is needed. */
-import { readFileSync } from "node:fs";
 import { gates } from "../../src/server/config/feature-gates.ts";
-import { flags } from "../../src/server/config/flags.ts";
 import { otherFlags } from "../../src/server/config/other-flags.ts";
-import { writeGenerated } from "./generated-file.ts";
+import { flagGroups } from "./flag-groups.ts";
+import { writeGeneratedPart } from "./generated-file.ts";
 
-const PAGE = "docs/flags.md";
-const START = "<!-- flags: written by scripts/generate/flag-table.ts -->\n";
-const END = "<!-- end of flags -->";
-
-const isSupported = flags.map(
-  ({ name, fallback, help }) => `| \`--${name}\` | ${fallback === "" ? "" : `\`${fallback}\``} | ${help} |`,
-);
+const supported = flagGroups.flatMap(({ title, flags }) => [
+  `## ${title}`,
+  "",
+  "| Flag | Default | Meaning |",
+  "|---|---|---|",
+  ...flags.map(
+    ({ name, fallback, help }) => `| \`--${name}\` | ${fallback === "" ? "" : `\`${fallback}\``} | ${help} |`,
+  ),
+  "",
+]);
 /** One row for each reason, with all flags that have it. */
 function reasons(treatment: string): string[] {
   const treated = otherFlags.filter((flag) => flag.treatment === treatment);
@@ -22,10 +24,7 @@ function reasons(treatment: string): string[] {
 }
 const gateRows = [...gates].map(([name, { treatment, reason }]) => `| \`${name}\` | ${treatment} | ${reason} |`);
 const table = [
-  "| Flag | Default | Meaning |",
-  "|---|---|---|",
-  ...isSupported,
-  "",
+  ...supported,
   "## Feature gates",
   "",
   "`--feature-gates=InitialCorruptCheck=true,CompactHashCheck=false` sets features of etcd.",
@@ -51,8 +50,4 @@ const table = [
   ...reasons("refused"),
   "",
 ].join("\n");
-const before = readFileSync(new URL(`../../${PAGE}`, import.meta.url), "utf8");
-const from = before.indexOf(START);
-const to = before.indexOf(END);
-if (from < 0 || to < from) throw new Error(`${PAGE} has no marks for the table of flags`);
-writeGenerated(PAGE, before.slice(0, from + START.length) + table + before.slice(to));
+writeGeneratedPart("docs/flags.md", "flags", table);

@@ -12,3 +12,12 @@ export function writeGenerated(file: string, text: string): void {
     process.exitCode = 1;
   } else writeFileSync(path, text);
 }
+
+/** Replaces the text between the marks of `part` in a page whose other text is written by hand. */
+export function writeGeneratedPart(page: string, part: string, text: string): void {
+  const [start, end] = [`<!-- ${part}: written by npm run generate -->\n`, `<!-- end of ${part} -->`];
+  const before = readFileSync(new URL(`../../${page}`, import.meta.url), "utf8");
+  const [from, to] = [before.indexOf(start), before.indexOf(end)];
+  if (from < 0 || to < from) throw new Error(`${page} has no marks for the ${part}`);
+  writeGenerated(page, before.slice(0, from + start.length) + text + before.slice(to));
+}

@@ -6,6 +6,7 @@ import { run } from "../ensure.mjs";
 const GENERATORS = [
   "generate-wire.ts",
   "flag-table.ts",
+  "metric-table.ts",
   "command-reference.ts",
   "member-flags.ts",
   "chart-files.ts",

@@ -4,11 +4,16 @@ import { join, sep } from "node:path";
 import { checkLinks, type Link, linksOf } from "./links.ts";
 
 export interface Group {
-  readonly task: string;
+  /** Such as "Guide". Several groups can belong to one part. */
+  readonly part: string;
+  /** Empty if the pages stand directly below their part. */
+  readonly subject: string;
   readonly pages: readonly { readonly title: string; readonly path: string }[];
 }
 
 const README = "README.md";
+/** The first cell is "Part" or "Part: Subject". */
+const ROW = /^\| ([^:|]+)(?:: ([^|]+))? \| (.*\]\(.*) \|$/gm;
 const isToPage = ({ target }: Link): boolean => target.endsWith(".md");
 const read = (root: string, page: string): string => readFileSync(join(root, page), "utf8");
 
@@ -29,8 +34,9 @@ export function pagesOf(root: string): string[] {
 export function navigationOf(root: string): Group[] {
   const readme = read(root, README);
   const section = readme.split(/^## /m).find((text) => text.startsWith("Documentation\n")) ?? "";
-  const groups = [...section.matchAll(/^\| (.+?) \| (.*\]\(.*) \|$/gm)].map(([, task = "", cell = ""]) => ({
-    task,
+  const groups = [...section.matchAll(ROW)].map(([, part = "", subject = "", cell = ""]) => ({
+    part,
+    subject,
     pages: linksOf(README, cell).map(({ text, target }) => ({ title: capitalized(text), path: target })),
   }));
   const listed = new Set([README, ...groups.flatMap(({ pages }) => pages.map(({ path }) => path))]);
@@ -43,7 +49,7 @@ export function navigationOf(root: string): Group[] {
   const linked = linksOf(README, readme).filter(isToPage);
   const others = [...new Set(linked.map(({ target }) => target))].filter((path) => !listed.has(path));
   const titleOf = (path: string): string => /^# (.*)/m.exec(read(root, path))?.[1] ?? path;
-  return [...groups, { task: "More", pages: others.map((path) => ({ title: titleOf(path), path })) }];
+  return [...groups, { part: "More", subject: "", pages: others.map((path) => ({ title: titleOf(path), path })) }];
 }
 
 function capitalized(text: string): string {

@@ -39,7 +39,8 @@ export function withMessagesAsSections(html: string): string {
 
 /**
  * The factor for a section in the results of a search. A message that is part of the query comes first, because the other words of a
- * pasted line would favour long pages. The pages for users come before the changelog and the pages for contributors.
+ * pasted line would favour long pages. The sections about symptoms come next, then the guide, then the reference, and
+ * last the internals, the changelog and the pages for contributors.
  *
  * VitePress sends the text of this function to the browser, so it cannot use other names of this file.
  */
@@ -49,5 +50,10 @@ export function weightOf(url: string, _term: string, section?: Record<string, un
     const messages = String(section?.["title"]).split(", ");
     if (messages.some((message) => query.includes(message))) return 1000;
   }
-  return /\/docs\/[^/]+$/.test(url) ? 1 : 0.3;
+  const [, page] = /\/docs\/([\w-]+)\.html/.exec(url) ?? [];
+  if (page === undefined || /^(architecture|design|correctness|facts)$/.test(page)) return 0.3;
+  if (url.includes("#message-") || /^(api|commands|flags|metrics|rare-cases)$/.test(page)) return 0.6;
+  // The sections of this page are long, so they have some words of most queries.
+  if (page === "library") return 0.7;
+  return page === "troubleshooting" ? 1.5 : 1;
 }

@@ -1,4 +1,4 @@
-/** Follows "Change the credentials of a running program" in docs/secure.md, while the program works. */
+/** Follows docs/credentials.md, while the program works. */
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

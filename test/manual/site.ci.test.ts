@@ -96,7 +96,7 @@ test("a search for an error message leads to its row in the troubleshooting page
   };
   await until("the row is at the top of the window", isInView);
   await row.getByRole("link", { name: "Make room" }).click();
-  await page.waitForURL(`${urlOf("docs/capacity.md")}#disk-quota`);
+  await page.waitForURL(`${urlOf("docs/capacity.md")}#disk-quota-and-the-alarm-nospace`);
   await page.getByRole("heading", { name: "Disk quota" }).waitFor();
 });
 
@@ -118,6 +118,25 @@ test.each([
   await expect.poll(firstResults).toContainEqual(expect.stringContaining(row));
 });
 
+test.each([
+  ["split brain", "Split brain"],
+  ["OOMKilled", "Out of memory"],
+  ["CrashLoopBackOff", "Crash loop"],
+  ["lost quorum", "Lost quorum"],
+  ["replace a failed node", "Replace a failed member"],
+])("the first result for '%s' is its section", async (symptom, heading) => {
+  const page = await open("README.md");
+  await page.getByRole("button", { name: "Search" }).click();
+  await page.getByRole("searchbox").fill(symptom);
+  await expect.poll(() => page.getByRole("option").first().textContent()).toContain(heading);
+});
+
+test("the former anchor of a heading leads to that heading", async () => {
+  const page = await open("docs/repair.md");
+  const next = page.locator("p:has(> #a-member-that-is-only-half-alive) + h2");
+  expect(await next.textContent()).toContain("A slow or partitioned member");
+});
+
 test("a link to a section below diagrams shows that section", async () => {
   const page = await open("README.md");
   await page.locator('main a[href$="architecture.html#dependencies"]').click();
@@ -127,10 +146,12 @@ test("a link to a section below diagrams shows that section", async () => {
   await expect.poll(async () => Math.abs((await heading.boundingBox())?.y ?? Number.NaN)).toBeLessThan(200);
 });
 
-test("the navigation has the tasks of the README, and each of its links leads to a page", async () => {
+test("the navigation has the parts of the manual, and each of its links leads to a page", async () => {
   const page = await open("README.md");
   const sidebar = page.locator(".VPSidebar");
-  expect(await sidebar.locator("h2").allTextContents()).toEqual(expect.arrayContaining(["Learn", "Operate", "More"]));
+  const parts = ["Guide", "Library", "Reference", "Internals"];
+  expect(await sidebar.locator("h2").allTextContents()).toEqual([...parts, "Develop", "More"]);
+  expect(await page.locator(".VPNavBarMenuLink").allTextContents()).toEqual(parts);
   const links = await Promise.all((await sidebar.locator("a.link").all()).map((link) => link.getAttribute("href")));
   const pages = navigationOf(checkout).flatMap((group) => group.pages);
   expect(links.map((link) => `${origin}${link}`)).toEqual(pages.map(({ path }) => urlOf(path)));

@@ -39,7 +39,7 @@ const LAZY_FROM_BYTES = 64 << 10;
 
 /**
  * Reads the data of a normal entry: an InternalRaftRequest, or a request in the format of the v2 API, which members of
- * etcd 3.5 still write. docs/from-etcd.md lists what a member does with each kind of entry.
+ * etcd 3.5 still write. docs/compatibility.md lists what a member does with each kind of entry.
  *
  * Ignores unknown fields beside a known command, as etcd does, because clients of an etcd member can put such fields into
  * the log. Members use new fields only when the cluster version permits them, and a member stops before a cluster version

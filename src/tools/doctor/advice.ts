@@ -25,7 +25,7 @@ export function byJoin({ answering }: Evidence, withJoin: string, without: strin
 }
 
 export const addManual = ({ answering }: Evidence): string =>
-  commonSetup(answering).join === false ? "change.md#add-a-member" : "change.md#grow-and-shrink";
+  commonSetup(answering).join === false ? "change.md#add-a-member-by-hand" : "change.md#add-replace-and-move-members";
 
 export function replaceAdvice(evidence: Evidence): string {
   const { join, heals } = commonSetup(evidence.answering);

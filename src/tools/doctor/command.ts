@@ -35,7 +35,9 @@ function linesOf({ summary, severity, problems, members, archive, unchecked }: D
     memberLines(members),
     members.length === 0 ? [] : [`archive: ${archive.summary}`],
     unchecked.flatMap((text, at) => labeled(at === 0 ? "Not checked" : "", text)),
-    problems.length === 0 ? [] : ["All findings and error messages are listed in docs/troubleshooting.md."],
+    problems.length === 0
+      ? []
+      : ["docs/findings.md lists all findings, and docs/troubleshooting.md the error messages."],
   ];
   return blocks.filter(({ length }) => length > 0).flatMap((block, at) => (at === 0 ? block : ["", ...block]));
 }

@@ -47,7 +47,7 @@ export interface Problem {
   readonly step?: Step;
   /** The step if the members that `step` starts are lost for good. */
   readonly stepIfLost?: Step;
-  /** A file in docs/ and its anchor, such as "capacity.md#disk-quota". */
+  /** A file in docs/ and its anchor, such as "capacity.md#disk-quota-and-the-alarm-nospace". */
   readonly manual: string;
   /** Names. */
   readonly members: readonly string[];

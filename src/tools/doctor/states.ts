@@ -36,7 +36,7 @@ export const STATE_WORDS = {
     does: "is joining",
     meaning: "A new member first gets a copy of the data. With --join, it then becomes a voter by itself.",
     nextStep: WAIT,
-    manual: "change.md#grow-and-shrink",
+    manual: "change.md#add-replace-and-move-members",
   },
   healing: {
     does: "is healing",
@@ -44,7 +44,7 @@ export const STATE_WORDS = {
     nextStep:
       "Keep the other members running. Its log shows what was wrong with its data, and what it waits for. If no member can " +
       "heal it, run the doctor again in half a minute: it then names the member for `quorate restore` or `quorate force-new-cluster`.",
-    manual: "repair.md#heal-a-member",
+    manual: "repair.md#how-a-member-heals-damaged-data",
   },
   restoring: {
     does: "restores the archive",
@@ -62,14 +62,14 @@ export const STATE_WORDS = {
     does: "has withdrawn from the cluster",
     meaning: "Its log differs from the log of the other members, so it accepts no writes and does not vote.",
     nextStep: `${BRANCH_ADVICE}.`,
-    manual: "repair.md#a-disk-that-was-set-back-or-cloned",
+    manual: "repair.md#a-virtual-machine-or-disk-that-was-rolled-back-or-cloned",
   },
   removed: {
     does: "was removed from the cluster",
     meaning: "Its process still runs, but its data is obsolete.",
     nextStep:
       "Stop it, and take it out of the endpoints of clients. If it should be a member, its log says what keeps it out.",
-    manual: "change.md#grow-and-shrink",
+    manual: "change.md#add-replace-and-move-members",
   },
   stopping: {
     does: "is stopping",

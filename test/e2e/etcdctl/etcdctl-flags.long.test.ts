@@ -10,7 +10,7 @@ import { newerEtcdBinary, newestEtcdBinary, pathOf } from "../../support/etcdctl
 import { failed, typed } from "../../tools/cli/terminal.ts";
 import { commandsOf, type TheirCommand, type TheirFlag } from "./help-pages.ts";
 
-// docs/command-line.md has the reasons for these differences.
+// docs/compatibility.md has the reasons for these differences.
 const MISSING = ["etcdutl backup", "etcdutl check v2store", "etcdutl migrate"];
 const OTHER_DEFAULTS = ["initial-memory-map-size", "timeout"];
 const FOR_FILES = ["snapshot status", "snapshot restore", "hashkv", "defrag"];

@@ -89,7 +89,7 @@ describe("Prometheus with the project's own rules", () => {
     await expect(fill()).rejects.toThrow("database space exceeded");
     await fires("QuorateAlarm", "QuorateStoreAlmostFull");
     const [annotations] = await prometheus.annotationsOf("QuorateAlarm");
-    expect(annotations).toMatchObject({ runbook_url: "docs/capacity.md#disk-quota" });
+    expect(annotations).toMatchObject({ runbook_url: "docs/capacity.md#disk-quota-and-the-alarm-nospace" });
     const [, name, id] = /^The member (m\d) \(id (\w+)\) has/.exec(annotations?.["summary"] ?? "") ?? [];
     const { stdout } = await run(quorate, ["alarm", "list", "--names", `--endpoints=${cluster.endpoints}`, ...patient]);
     expect(stdout).toMatch(new RegExp(`│ NOSPACE │ +${name} │ +${id} │`));

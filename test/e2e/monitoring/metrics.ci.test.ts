@@ -56,6 +56,17 @@ describe("/metrics of three members", () => {
   });
   afterAll(() => cluster?.destroy());
 
+  test("has only metrics that docs/metrics.md lists with their type", async () => {
+    const page = readFileSync("docs/metrics.md", "utf8");
+    const families = new RegExp(`^(${page.match(/(?<=`)\w+(?=\*`)/g)?.join("|")})`);
+    const text = await (await fetch(`http://127.0.0.1:${cluster.members[0]?.clientPort}/metrics`)).text();
+    const served = [...text.matchAll(/^# TYPE (\w+) (\w+)$/gm)].filter(([, name = ""]) => !families.test(name));
+    expect(served.length).toBeGreaterThan(100);
+    expect(served.map(([, name, type]) => `| \`${name}\` | ${type} |`).filter((row) => !page.includes(row))).toEqual(
+      [],
+    );
+  });
+
   test("has every metric and label that etcd's published dashboard and alert rules use", async () => {
     for (const member of cluster.members) {
       const metrics = await metricsOf(member);

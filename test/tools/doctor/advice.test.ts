@@ -34,7 +34,7 @@ test.each([
   expect(problems.find(({ kind }) => kind === "member-not-started")?.nextStep).toMatch(advice);
 });
 
-test("the troubleshooting page has each kind of finding", () => {
+test("docs/findings.md has each kind of finding", () => {
   const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
   const source = projectFiles(/^src\/tools\/doctor\/rules\//)
     .map(read)
@@ -45,7 +45,7 @@ test("the troubleshooting page has each kind of finding", () => {
     ...Object.keys(STATE_WORDS).map((state) => `member-${state}`),
   ];
   expect(kinds).toEqual(expect.arrayContaining(["old-backup", "archive-keys"]));
-  const page = read("docs/troubleshooting.md");
+  const page = read("docs/findings.md");
   expect(kinds.filter((kind) => !page.includes(`\`${kind}\``))).toEqual([]);
 });
 

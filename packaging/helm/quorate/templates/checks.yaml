@@ -28,7 +28,7 @@ Two copies of the chart in one release need different names, and must not select
 It cannot choose a new selector by itself either: under `helm template`, the services of a running cluster would lose their pods.
 */ -}}
 {{- if and (ne .Chart.Name "quorate") .Values.fullnameOverride (not .Values.selectorName) }}
-  {{- fail (printf "set %[1]s.selectorName, so that two copies of this chart in one release do not select each other's pods. For a new cluster, set it to %[2]s. If the StatefulSet %[2]s already exists, set it to quorate, which changes nothing. See \"Several clusters in one release\" in docs/kubernetes.md" .Chart.Name (include "quorate.name" .)) }}
+  {{- fail (printf "set %[1]s.selectorName, so that two copies of this chart in one release do not select each other's pods. For a new cluster, set it to %[2]s. If the StatefulSet %[2]s already exists, set it to quorate, which changes nothing. See \"Several clusters in one release\" in docs/rare-cases.md" .Chart.Name (include "quorate.name" .)) }}
 {{- end }}
 {{- range $label := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/managed-by" "helm.sh/chart" }}
   {{- if hasKey ($.Values.commonLabels | default dict) $label }}
@@ -67,7 +67,7 @@ It cannot choose a new selector by itself either: under `helm template`, the ser
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
   {{- $selectorName := dig "selector" "matchLabels" "app.kubernetes.io/name" "quorate" .spec }}
   {{- if ne $selectorName (include "quorate.selectorName" $) }}
-    {{- fail (printf "Kubernetes allows no change of the selector of the StatefulSet %s. Set selectorName to %s, or see \"Several clusters in one release\" in docs/kubernetes.md" .metadata.name $selectorName) }}
+    {{- fail (printf "Kubernetes allows no change of the selector of the StatefulSet %s. Set selectorName to %s, or see \"Several clusters in one release\" in docs/rare-cases.md" .metadata.name $selectorName) }}
   {{- end }}
   {{- $claim := .spec.volumeClaimTemplates | default list | first | default dict }}
   {{- range $key, $value := $.Values.persistence.annotations }}

@@ -9,7 +9,7 @@ import { STATE_WORDS, wordsFor } from "../states.ts";
 import { isSuperseded } from "../survey.ts";
 import { listed, timeText } from "../wording.ts";
 
-const TLS = "secure.md#serve-clients-over-tls";
+const TLS = "secure.md#enable-tls-for-clients";
 const START = "run.md#run-a-cluster-on-several-machines";
 
 const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: string, manual: string]>> = {
@@ -173,7 +173,7 @@ export const refusedLogin: Rule = ({ survey }) => {
     meaning: "Only the checks that need no login were made.",
     ifIgnored: "Problems that only a user can see stay hidden.",
     nextStep: "Correct --user and --password, or ETCDCTL_USER.",
-    manual: "secure.md#allow-only-certain-users",
+    manual: "secure.md#enable-authentication-users-and-roles",
   };
 };
 

@@ -7,7 +7,7 @@ import { wordsFor } from "../states.ts";
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, percent, spanText } from "../wording.ts";
 
-const HALF_ALIVE = "repair.md#a-member-that-is-only-half-alive";
+const HALF_ALIVE = "repair.md#a-slow-or-partitioned-member";
 /** The mean time of a synced write. A good disk needs a hundredth of it. */
 const SLOW_SYNC_MS = 250;
 /** A slow disk, too, may end no write between two samples. */
@@ -124,7 +124,7 @@ function behind({ answering, leader }: Evidence, member: Answering): Finding | u
         ? WITHOUT_REPLICA
         : "Its clients wait, or read old data. If another member fails, writes wait until it has caught up.",
     nextStep: `If this lasts, read the log of ${name}, and check its network, its disk and its processor.`,
-    manual: "capacity.md#sizing",
+    manual: "capacity.md#hardware-requirements-and-sizing",
     members: [name],
   };
 }
@@ -171,6 +171,6 @@ export const frequentElections: Rule = (evidence) => {
     ifIgnored: "Requests wait or fail during each election.",
     nextStep:
       "Check the disks, the processors and the network of the members. For distant members, raise --election-timeout.",
-    manual: "capacity.md#sizing",
+    manual: "capacity.md#hardware-requirements-and-sizing",
   };
 };

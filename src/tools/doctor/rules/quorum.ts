@@ -211,7 +211,7 @@ export const promotable: Rule = (evidence) => {
         ? "It has --join, and promotes itself when it keeps up. If it stays a learner, read its log, or give it a vote:"
         : "Give it a vote, unless it is meant to stay a learner:",
       command: commandOf(evidence, ["member", "promote", id]),
-      manual: "change.md#add-a-member",
+      manual: "change.md#add-a-member-by-hand",
       members: [name],
     }));
 };

@@ -40,7 +40,7 @@ function tlsFailures({ survey: { looks } }: Evidence): Problem[] {
       ifIgnored: "These members can neither heal nor join, and a recovery would not see their data.",
       nextStep:
         "Their logs name the peer and the error. Correct the peer certificate or --peer-trusted-ca-file, and run the doctor again.",
-      manual: "secure.md#use-tls-between-members",
+      manual: "secure.md#enable-tls-between-members",
       members: [...new Set(sources.map(({ name }) => name))],
     },
   ];

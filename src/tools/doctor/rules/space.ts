@@ -8,7 +8,7 @@ import { configuredQuotaOf, settingOf } from "../setup.ts";
 import type { Vitals } from "../vitals.ts";
 import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
 
-const QUOTA = "capacity.md#disk-quota";
+const QUOTA = "capacity.md#disk-quota-and-the-alarm-nospace";
 const MEMORY = "capacity.md#memory";
 const SETTING = "auto-compaction-before-quota";
 const NEARLY_FULL = 0.8;

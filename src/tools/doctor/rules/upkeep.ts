@@ -140,7 +140,7 @@ export const oldBackup: Rule = (evidence) => {
     ifIgnored: `After a wrong delete or the loss of all disks, ${at === 0 ? "the data" : "every later change"} is lost.`,
     nextStep: `Check the job that makes the backups, and make one now${canSave ? ":" : "."}`,
     ...(canSave && { command: commandOf(evidence, ["backup", directory ?? "backups"]) }),
-    manual: "backup.md#back-up",
+    manual: "backup.md#back-up-to-a-snapshot-file",
   };
 };
 
@@ -160,7 +160,7 @@ export const damagedBackup: Rule = (evidence) => {
     ifIgnored: "A restore refuses this file.",
     nextStep: `Check the disk of the backups, and make a new one${hasLeader ? ":" : "."}`,
     ...(hasLeader && { command: commandOf(evidence, ["backup", (isDirectory && options.backups) || "backups"]) }),
-    manual: "backup.md#back-up",
+    manual: "backup.md#back-up-to-a-snapshot-file",
   };
 };
 
@@ -204,6 +204,6 @@ export const usersOff: Rule = (evidence) => {
     ifIgnored: "Whoever reaches that address can read all keys, delete them, and remove members.",
     nextStep: "Require client certificates, or add users and enable authentication. The first user is root:",
     command: commandOf(evidence, ["user", "add", "root"]),
-    manual: "secure.md#allow-only-certain-users",
+    manual: "secure.md#enable-authentication-users-and-roles",
   };
 };

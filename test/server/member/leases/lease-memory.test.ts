@@ -34,7 +34,7 @@ test("the memory quota counts at least what a lease takes on the heap of a leade
   expect(unsliced((meter) => clock.idsByExpiry(meter))).toHaveLength(leases.size);
   expect(bytes).toBeLessThanOrEqual(leases.heapBytes);
   // Newer versions of V8 need less. The quota is the same on all of them, and operators plan with the figure in the manual.
-  const manual = readFileSync(new URL("../../../../docs/capacity.md", import.meta.url), "utf8");
+  const manual = readFileSync(new URL("../../../../docs/limits.md", import.meta.url), "utf8");
   expect(manual).toContain(`| lease | ${leases.heapBytes / LEASES} |`);
   await backend.close();
 });
