@@ -25,6 +25,8 @@ const PAUSE_MS = 5;
 const MAX_ROUNDS = 16;
 /** Marks the reader that does not wait for the apply. */
 const ONLY_CONFIRMED: CallLimits = { ...PATIENT };
+/** Whether the member itself reads, and not a client. */
+const isOwn = (limits: CallLimits): boolean => limits === PATIENT || limits === ONLY_CONFIRMED;
 
 interface Reader {
   readonly limits: CallLimits;
@@ -96,10 +98,22 @@ export class Reads {
     const isFull = this.#count >= this.#options.limits.pendingReads;
     if (isFull && callLimits !== ONLY_CONFIRMED) throw errors.tooManyRequests;
     this.#count++;
-    const expiresAt = this.#env.now() + this.#options.requestTimeoutMs;
+    const expiresAt = this.#expiryOfNew(callLimits);
     this.#waiting.push({ limits: callLimits, expiresAt, waiter });
     this.#scheduleStart();
   };
+
+  /**
+   * etcd has one round at a time, so a client's read first waits for the timeout of an unanswered round, and then for its own. Clients
+   * depend on that. Their own timeout comes first, and makes them open a new connection, which a balancer can pass to another member.
+   * A client that repeats a failed read elsewhere needs the error sooner.
+   */
+  #expiryOfNew(limits: CallLimits): number {
+    const { requestTimeoutMs } = this.#options;
+    const now = this.#env.now();
+    const before = isOwn(limits) || limits.isMovable ? undefined : this.#rounds[0]?.readers[0];
+    return Math.min(before?.expiresAt ?? now, now + requestTimeoutMs) + requestTimeoutMs;
+  }
 
   barrier(callLimits: CallLimits): Promise<void> {
     return promised((waiter) => this.wait(callLimits, waiter));
@@ -181,7 +195,6 @@ export class Reads {
 
   /** Fails the chosen reads of clients. The reads of the member itself go on. */
   refuseWaiting(error: ApiError, isChosen: (limits: CallLimits) => boolean): void {
-    const isOwn = (limits: CallLimits): boolean => limits === PATIENT || limits === ONLY_CONFIRMED;
     this.#failReaders(({ limits }) => (isOwn(limits) || !isChosen(limits) ? undefined : error));
   }
 

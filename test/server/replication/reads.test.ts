@@ -163,6 +163,17 @@ test("G-14: a read without an answer fails with 'request timed out' after the re
   expect(observer.slowReadRounds).toBe(1);
 });
 
+test("G-14: as in etcd, a client's read waits for the timeout of an unanswered round, and then for its own", async () => {
+  const ends: number[] = [];
+  for (const at of [0, 1_000, 6_000, 8_000]) {
+    await env.advance(at - env.now());
+    reads.barrier(limitsOf(PATIENT.signal, 60_000)).catch(() => ends.push(env.now()));
+  }
+  reads.barrier({ ...PATIENT, isMovable: true }).catch(() => ends.push(env.now()));
+  await env.advance(30_000);
+  expect(ends).toEqual([7_000, 14_000, 14_000, 15_000, 21_000]);
+});
+
 test("G-6: a read ends at the client's deadline, or when the client cancels it", async () => {
   const controller = new AbortController();
   const timed = track(reads.barrier(limitsOf(PATIENT.signal, 300)));
