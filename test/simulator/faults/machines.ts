@@ -16,6 +16,8 @@ function hold(scene: Scene, milliseconds: number): undefined {
   onRunning(scene, (life) => {
     world.note(life.name, "held", `${milliseconds.toFixed()} ms`);
     world.hold(life, milliseconds);
+    // The work on the disk pauses too.
+    life.diskDelays.add(world.now, milliseconds);
     world.schedule(undefined, milliseconds, "goes on", onChange);
   });
 }
