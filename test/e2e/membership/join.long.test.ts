@@ -1,6 +1,10 @@
 import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { hexId } from "../../../src/api/ids.ts";
+import { vacatedUrl } from "../../../src/server/member/lifecycle/joining/join-handler.ts";
+import { quorate } from "../../support/cluster.ts";
+import { run } from "../../support/etcdctl.ts";
 import { until } from "../../support/until.ts";
 import { joinCluster, loseDisk, peerUrlOf, readiness } from "./join-cluster.ts";
 
@@ -57,7 +61,7 @@ test("--stop-wait keeps a member for the majority, but not when all members stop
 }, 180_000);
 
 test("members tell the cluster their new addresses: one, all at once, and one without its data", async () => {
-  const { places, start, startThree, expectKey, list, voters } = await joinCluster();
+  const { places, start, startThree, expectKey, list, voters, idOf } = await joinCluster();
   const [a, b, c] = await startThree();
   const hasAddresses = (...members: (typeof a)[]) =>
     until("the new addresses", async () => {
@@ -68,6 +72,17 @@ test("members tell the cluster their new addresses: one, all at once, and one wi
     });
   await c.kill();
   const moved = start(6, [], "m3");
+  await hasAddresses(a, moved);
+  // A late proposal to vacate the former address has this effect.
+  const id = hexId(await idOf("m3", a));
+  const vacated = await run(quorate, [
+    "member",
+    "update",
+    id,
+    `--peer-urls=${vacatedUrl(id)}`,
+    `--endpoints=${a.endpoint}`,
+  ]);
+  expect(vacated.code).toBe(0);
   await hasAddresses(a, moved);
 
   await Promise.all([a, b, moved].map((member) => member.kill()));

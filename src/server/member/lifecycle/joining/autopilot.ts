@@ -18,7 +18,7 @@ import { isNamedCorrupt } from "../inspect.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
-import { handleJoin, type JoinContext, timely } from "./join-handler.ts";
+import { handleJoin, type JoinContext, timely, vacatedUrl } from "./join-handler.ts";
 import { withoutReplicas } from "./member-records.ts";
 import {
   type Application,
@@ -92,7 +92,7 @@ export class Autopilot implements Part {
     this.#join = must(replicator.config.join, "the flag --join");
     this.#events = events;
     this.#quietLog = new QuietLog(replicator.env, replicator.log);
-    this.application = { memberId: hexId(replicator.memberId), limit: 0, mayReplace: false };
+    this.application = this.#ownApplication();
     this.ready = cluster.ready.then(() => this.#becomeReady());
   }
 
@@ -181,6 +181,10 @@ export class Autopilot implements Part {
       }
     }
     this.phase = "stopped";
+  }
+
+  #ownApplication(): Application {
+    return { memberId: hexId(this.#replicator.memberId), limit: 0, mayReplace: false };
   }
 
   get #hasLeader(): boolean {
@@ -294,9 +298,14 @@ export class Autopilot implements Part {
 
   /**
    * Asks the other members to put this member's peer URLs into the member list. The member does not make that change itself, because
-   * a peer must first check that the new address can be reached. Returns true when the list has the address.
+   * a peer must first check that the new address can be reached.
+   *
+   * It asks again if its record is vacated, because a change of the member list has no condition:
+   * 1. Two members see that another process has the old address, and both propose to vacate the record.
+   * 2. One proposal is applied, and then the new address.
+   * 3. The other proposal has waited for a leader, and is applied now.
    */
-  async #updateAddress(): Promise<boolean> {
+  async #updateAddress(): Promise<false> {
     const { config } = this.#replicator;
     const { channel } = this.#context;
     const view = this.view();
@@ -304,8 +313,10 @@ export class Autopilot implements Part {
     if (record === undefined) return false;
     if (hasUrls(record, config.advertisePeerUrls)) {
       if (this.phase !== "starting") this.application = undefined;
-      return this.application === undefined;
+      return false;
     }
+    if (record.urls.includes(vacatedUrl(record.id))) this.application = this.#ownApplication();
+    if (this.application === undefined) return false;
     const listed = view.records.flatMap(({ urls }) => urls);
     const answers = await channel.surveyAll([...this.#join.founders, ...listed, ...config.advertisePeerUrls]);
     const isAlone = withoutReplicas(view.records).every((each) => each === record);

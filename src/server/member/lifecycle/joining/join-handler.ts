@@ -103,12 +103,15 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   return { recordId: hexId(await membership.admit(name, urls, role, timely(replicator))) };
 }
 
-/** A record needs a URL, so it keeps one that leads nowhere until its member tells the new address. The applicant asks again. */
+/** A record needs a URL, so it keeps one that leads nowhere until its member tells the new address. */
+export const vacatedUrl = (id: string): string => `unix://moved-${id}:0`;
+
+/** The applicant asks again. */
 async function vacate({ replicator, membership }: JoinContext, { id, name, urls }: MemberRecord, taken: string[]) {
   const rest = urls.filter((url) => !taken.includes(url));
   if (rest.length === urls.length)
     return { refusal: `one of its peer URLs is that of ${name}, and does not lead to it` };
-  await membership.update(idOf(id), rest.length > 0 ? rest : [`unix://moved-${id}:0`], timely(replicator));
+  await membership.update(idOf(id), rest.length > 0 ? rest : [vacatedUrl(id)], timely(replicator));
   replicator.log.warn({ name, "peer-id": id, "former-urls": urls }, "another member has taken the address of a member");
   return { refusal: `its peer URL was that of ${name} until now` };
 }
