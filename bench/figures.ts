@@ -31,6 +31,7 @@ const SECTIONS = {
   restarts: ["restarts.ts --restarts 3", 1],
   sites: ["sites.ts", 4],
   paging: ["paging.ts", 4],
+  "key-files": ["key-files.ts", 2],
   "large-requests": ["large-requests.ts delete", 1.5],
 } as const;
 const NAMES = Object.keys(SECTIONS) as (keyof typeof SECTIONS)[];

@@ -22,12 +22,16 @@ export interface Command {
   readonly ignoresGlobalFlags?: true;
   /** The exit code after a UsageError. By default it is 1, as in etcdctl. */
   readonly usageExitCode?: 2;
+  /** The exit code 1 is a result of the command, so the errors that would have it get 2. */
+  readonly hasResultCode?: true;
+  /** A value of --write-out that only this command has. */
+  readonly ownFormat?: string;
   /** Returns another way to parse and run the command, if these words need that. */
   readonly formFor?: (words: readonly string[]) => Form | undefined;
   readonly run: Run;
 }
 
-export type Form = Pick<Command, "flags" | "takesMemberFlags" | "run">;
+export type Form = Partial<Pick<Command, "flags" | "takesMemberFlags" | "hasResultCode" | "run">>;
 
 /** A line of the catalog. */
 export interface Entry {

@@ -67,9 +67,10 @@ async function run(program: Program, words: readonly string[], deps: ClientDeps)
   } catch (error) {
     const message = requestMessage(error);
     if (message !== "") deps.err(`${styleText("red", "Error:", { stream: process.stderr })} ${message}\n`);
-    if (!UsageError.is(error)) return explainFailure(error, deps);
-    deps.err(`Run '${`${program} ${command?.name ?? found.group}`.trimEnd()} --help' for usage.\n`);
-    return await usageExitCodeOf(command, catalog, found.group);
+    const isUsage = UsageError.is(error);
+    if (isUsage) deps.err(`Run '${`${program} ${command?.name ?? found.group}`.trimEnd()} --help' for usage.\n`);
+    const code = isUsage ? await usageExitCodeOf(command, catalog, found.group) : explainFailure(error, deps);
+    return code === Exit.failed && command?.hasResultCode ? 2 : code;
   }
 }
 

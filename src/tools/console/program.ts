@@ -2,7 +2,7 @@
 import type { BundledName, Run } from "../cli/command.ts";
 import { type Action, onCluster } from "../cli/connection/on-cluster.ts";
 
-const ACTIONS: Readonly<Record<BundledName, () => Promise<Action>>> = {
+const ACTIONS: Readonly<Record<BundledName, () => Promise<Action | Action<number>>>> = {
   console: async () => (await import("./command.ts")).serveConsole,
   doctor: async () => (await import("../doctor/command.ts")).doctor,
   edit: async () => (await import("../cli/keys/edit.ts")).edit,

@@ -180,7 +180,7 @@ exit 1`);
     const seen = await SeenPrefix.read({
       connection: { call, closed } as Connection,
       range: wireRange({ prefix }),
-      file: readImportFile(Buffer.from(textOf({ [`${prefix}new`]: "2" }))),
+      file: readImportFile(Buffer.from(textOf({ [`${prefix}new`]: "2" })), ""),
       withLeased: false,
       signal: closed,
     });
@@ -227,22 +227,83 @@ exit 1`);
     },
   );
 
-  testOnce("the example of the manual", async () => {
-    await put({ "/config/color": "blue" });
+  testOnce("a deletion does not reach a neighbouring folder, and a typed word is not read as base64", async () => {
+    const pairs = { "near/a": "1", "near/b": "2", "near2/a": "3", "near-by/a": "4" };
+    await put(pairs);
+    for (const [prefix, content, message] of [
+      ["near", "/a: 1\n", 'would delete "near-by/a"'],
+      ["near", textOf({ "near/a": "1" }), 'would delete "near-by/a"'],
+      ["near/", "/a: 1\n", 'would delete "near/a"'],
+      ["", "a: 1\n", "--delete would delete"],
+      ["near/", textOf({ "near/port": atob("8080") }), 'For the text 8080, write "ODA4MA=="'],
+    ] as const) {
+      const result = await type("apply", prefix, await fileOf(content), "--delete", "--yes");
+      expect(result).toMatchObject({ code: 3, stdout: "", stderr: expect.stringContaining(message) });
+    }
+    expect(await stored("near")).toEqual(pairs);
+  });
+
+  testOnce("with --exit-code, only a difference has the exit code 1", async () => {
+    await put({ "drift/a": "1" });
+    const codeOf = async (content: string, ...words: string[]) =>
+      (await type("apply", "drift/", await fileOf(content), "--exit-code", ...words)).code;
+    expect(await codeOf("a: 1", "--dry-run")).toBe(0);
+    expect(await codeOf("a: 2", "--dry-run")).toBe(1);
+    expect(await codeOf("a:", "--dry-run")).toBe(3);
+    expect(await codeOf("a: 2", "--yes")).toBe(128);
+    expect(await codeOf("a: 2", "--dry-run", "--no-such-flag")).toBe(2);
+    expect(await codeOf(`a: ${"x".repeat(3 << 20)}`, "--dry-run")).toBe(2);
+    expect(await stored("drift/")).toEqual({ "drift/a": "1" });
+  });
+
+  testOnce("the manual, in a git repository", async () => {
     const cwd = directoryForTest();
     const env = {
       ETCDCTL_ENDPOINTS: site.member.endpoint,
       ETCDCTL_COMMAND_TIMEOUT: "60s",
       ETCDCTL_DIAL_TIMEOUT: "60s",
       PATH: `${dirname(quorate)}:${process.env["PATH"]}`,
+      GIT_CONFIG_GLOBAL: "/dev/null",
     };
-    await runRecorded(block("quorate dump /config/"), async (text) => {
-      const { code, stdout, stderr } = await run("bash", ["-eu", "-c", text], { cwd, env });
-      expect(code, stderr).toBe(0);
-      expect(stdout).toContain(block("This was a dry run", "text"));
-    });
-    expect(await readFile(join(cwd, "config.json"), "utf8")).toContain(btoa("blue"));
-    expect(await stored("/config/")).toEqual({ "/config/color": "blue" });
+    const shell = async (text: string, expectedCode = 0): Promise<string> => {
+      const { code, stdout, stderr } = await run("bash", ["-eu", "-o", "pipefail", "-c", text], { cwd, env });
+      expect(code, stderr).toBe(expectedCode);
+      return stdout;
+    };
+    const values = { color: "blue", "db/port": "8080", "nginx.conf": "server { listen 80; }\n", seed: atob("808A") };
+    const below = (prefix: string, pairs: Pairs): Pairs =>
+      Object.fromEntries(Object.entries(pairs).map(([key, value]) => [prefix + key, value]));
+    await put({ ...below("/test/", values), "/live/old": "x", "/live2/old": "x" });
+    await shell("git init -qb main && git config user.name Tester && git config user.email tester@example.com");
+    await runRecorded(block("quorate dump /test/"), shell);
+    expect(await readFile(join(cwd, "config.yaml"), "utf8")).toBe(`${block("seed: !!binary", "yaml")}\n`);
+
+    await shell("git switch -qc colors && sed -i s/blue/no/ config.yaml && git commit -qam color");
+    await shell("git switch -qc ports main && sed -i 's/listen 80/listen 81/' config.yaml && git commit -qam port");
+    await shell("git switch -q main && git merge -q colors && git merge -q --no-edit ports");
+    const merged = below("/live/", { ...values, color: "no", "nginx.conf": "server { listen 81; }\n" });
+
+    const before = await revision();
+    await runRecorded(block("quorate apply /live/ config.yaml --delete --yes"), shell);
+    expect(await stored("/live")).toEqual({ ...merged, "/live2/old": "x" });
+    const drift = block("--exit-code");
+    await runRecorded(drift, shell);
+    await put({ "/live/color": "red", "/live/debug": "on" });
+    expect(await shell(drift, 1)).toBe(`${block("This was a dry run", "text")}\n`);
+    await runRecorded(block("git show main:config.yaml"), shell);
+    expect(await stored("/live/")).toEqual(merged);
+
+    const watch = new CommandSession(
+      quorate,
+      [site.member.endpoint],
+      ["watch", "--prefix", "/live/", `--rev=${before + 1}`, "-w", "json"],
+    );
+    onTestFinished(() => watch.stop());
+    await put({ "/live/end": "" });
+    const events = await watch.until(btoa("/live/end"), 60_000);
+    const revisions = [...events.matchAll(/"mod_revision":(\d+)/g)].map(([, number]) => Number(number) - before);
+    // The first application has five changes, and the second one undoes the two by hand.
+    expect(revisions.slice(0, 9)).toEqual([1, 1, 1, 1, 1, 2, 3, 4, 4]);
   });
 });
 

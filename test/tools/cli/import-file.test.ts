@@ -1,11 +1,16 @@
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import { KeyValue } from "../../../proto/generated/mvccpb.ts";
+import { jsonExport } from "../../../src/tools/cli/key-files/export-file.ts";
 import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
 import { ABSENT, batchesOf, type Present, planImport } from "../../../src/tools/cli/key-files/import-plan.ts";
+import { Random } from "../../simulator/random.ts";
 
-const read = (text: string) => readImportFile(Buffer.from(text));
+const read = (text: string) => readImportFile(Buffer.from(text), "");
 
 const planOf = (text: string, withLeased = false, present: Record<string, Present> = {}) =>
-  planImport(read(text), new Map(Object.entries(present)), { withLeased });
+  planImport(read(text), new Map(Object.entries(present)), { prefix: "", withLeased });
 
 /** As the console of Quorate 0.6 writes it, with keys that have a lease. */
 const EXPORT = `{"header":{"revision":3},"kvs":[
@@ -30,7 +35,7 @@ test("reads etcdctl's output in the encodings that shells write", () => {
     { key: "\xff\0", value: "MQ==" },
     { key: "b", value: "" },
   ];
-  for (const file of files) expect(readImportFile(file)).toMatchObject({ entries: pairs, incomplete: undefined });
+  for (const file of files) expect(readImportFile(file, "")).toMatchObject({ entries: pairs, incomplete: undefined });
 });
 
 test.each([
@@ -48,8 +53,7 @@ test.each([
 test.each([
   ["", "The file is empty."],
   [ETCDCTL.slice(0, -12), "not valid JSON"],
-  ["[]", "no JSON object"],
-  ['{"a":"1"}', 'no list "kvs"'],
+  ['{"header":{},"kvs":1}', '"kvs" (line 1) is no list'],
   ['{"header":{}}', "contains no keys"],
   ['{"kvs":[{"key":"YQ=="},null]}', 'Entry 2 of "kvs" (line 1) is no object'],
   ['{"kvs":[{"value":"YQ=="}]}', "has no key"],
@@ -74,7 +78,7 @@ test.each([
 
 test("an export that is cut anywhere is refused", () => {
   for (let end = 0; end < EXPORT.trimEnd().length; end++) {
-    expect(() => read(EXPORT.slice(0, end))).toThrow(/empty|line \d/);
+    expect(() => read(EXPORT.slice(0, end))).toThrow(/empty|[lL]ine \d/);
   }
 });
 
@@ -88,7 +92,7 @@ test("warns of missing keys, missing values and lost leases", () => {
 
 test("a skipped entry still keeps its key from deletion", () => {
   const present = new Map([["b", { ...ABSENT, modRevision: 9 }]]);
-  expect(planImport(read(EXPORT), present, { withLeased: false, deletes: true }).deletions).toEqual([]);
+  expect(planImport(read(EXPORT), present, { prefix: "", withLeased: false, deletes: true }).deletions).toEqual([]);
 });
 
 test("batches keep to the default limits of a transaction", () => {
@@ -98,11 +102,44 @@ test("batches keep to the default limits of a transaction", () => {
   expect(sizes([1_000_000, 4, 4, 700_000])).toEqual([1, 2, 1]);
 });
 
-test("warns of typed words that happen to be base64, but not of binary values in an export", () => {
-  expect(planOf('{"kvs":[{"key":"YQ==","value":"8080"},{"key":"port","value":"YWJj"}]}').warnings).toEqual([
-    expect.stringMatching(/"8080" in line 1 becomes the bytes \\xf3O4.*"ODA4MA==".* 1 more/),
-  ]);
-  const edited = '{"kvs":[{"key":"YQ==","value":"8080","mod_revision":2}]}';
-  expect(planOf(edited).warnings).toEqual([]);
-  expect(planOf(edited, false, { a: { ...ABSENT, modRevision: 2, isText: true } }).warnings).toHaveLength(1);
+const exportOf = (...values: string[]): string =>
+  JSON.stringify({ kvs: values.map((value, at) => ({ key: btoa(`key${at}`), value, mod_revision: 2 })) });
+
+test.each(["8080", "true", "INFO", "WARN", "prod", "Blue", "100m", "10MB", "eth0", "/tmp", "/var/log", "password"])(
+  "refuses the typed text %s in place of base64, also for a new key and beside a binary value",
+  (word) => {
+    expect(() => planOf(exportOf("3q2+", word))).toThrow(`For the text ${word}, write "${btoa(word)}"`);
+  },
+);
+
+test("refuses a typed key, and warns of other words that may be text", () => {
+  expect(() => planOf('{"kvs":[{"key":"port","value":"YWJj"}]}')).toThrow('"port" in line 1');
+  expect(planOf('{"kvs":[{"key":"YQ==","value":"a1b2"}]}').warnings).toEqual([expect.stringContaining('"a1b2"')]);
+  expect(planOf(exportOf("a1b2")).warnings).toEqual([]);
+  expect(planOf(exportOf("a1b2"), false, { key0: { ...ABSENT, modRevision: 2, isText: true } }).warnings).toHaveLength(
+    1,
+  );
+});
+
+test("bytes that look like a word are accepted from a dump, with the advised escape, and if the key has them already", async () => {
+  const pairs = ["8080", "true", "AAAB"].map((word) =>
+    KeyValue.create({ key: word, value: Buffer.from(word, "base64") }),
+  );
+  const dumped = await text(jsonExport(Readable.from([pairs]), 1));
+  expect(JSON.parse(dumped).kvs.map(({ value }: { value: string }) => value)).toEqual(["8080", "true", "AAAB"]);
+  expect(planOf(dumped)).toMatchObject({
+    puts: [{ value: "8080" }, { value: "true" }, { value: "AAAB" }],
+    warnings: [],
+  });
+  expect(() => planOf(exportOf("8080"))).toThrow('For these bytes, write "\\u0038080".');
+  expect(planOf(exportOf("8080").replace("8080", "\\u0038080")).puts).toMatchObject([{ value: "8080" }]);
+  expect(planOf(exportOf("8080"), false, { key0: { ...ABSENT, modRevision: 2, isSame: true } }).unchanged).toBe(1);
+});
+
+test("a dump of an earlier release with many short random values is accepted", () => {
+  const random = new Random("short values");
+  const values = Array.from({ length: 5_000 }, () =>
+    btoa(String.fromCharCode(...[0, 0, 0].map(() => random.below(256)))),
+  );
+  expect(planOf(exportOf(...values)).puts).toHaveLength(values.length);
 });

@@ -139,6 +139,7 @@ describeConsole("keys", (stage) => {
       );
     const expected = ODD.map(([key, value]) => [key, value]);
     expect(pairsOf(buffer)).toEqual(expected);
+    const yaml = await exported(page, /YAML/);
     const csv = String(await exported(page, /CSV/));
     expect(csv).toContain('\r\n"odd/=1+1","\'=HYPERLINK(""x"",""y"")",');
     expect(csv).toContain('\r\n"odd/שלום","مرحبا\r\n,",');
@@ -158,6 +159,17 @@ describeConsole("keys", (stage) => {
     await click(page, "Write 6 keys");
     await shows(page, "Imported 6 of 6 keys.");
     expect(pairsOf(await command("get", "odd/", "--prefix", "-w", "json"))).toEqual(expected);
+
+    const other = await stage.open("keys?prefix=copy/");
+    await click(other, "Import");
+    await other.locator("[type=file]").setInputFiles({ ...fileOf([]), buffer: yaml });
+    await button(other, "Write 6 keys").waitFor();
+    await picture(other, "import-yaml");
+    await click(other, "Write 6 keys");
+    await shows(other, "Imported 6 of 6 keys.");
+    const copied = pairsOf(await command("get", "copy/", "--prefix", "-w", "json"));
+    expect(copied).toEqual(ODD.map(([key, value]) => [key.replace("odd/", "copy/"), value]));
+    await command("del", "copy/", "--prefix");
   });
 
   stage.testOnce("an import says what it will do, changes nothing before, and can be canceled", async () => {
@@ -168,12 +180,14 @@ describeConsole("keys", (stage) => {
     const input = page.locator("[type=file]");
     await input.setInputFiles(fileOf([["fine", "1"], [""]]));
     await shows(page, 'Entry 2 of "kvs" (line 1) has no key.');
-    const kvs = Object.entries({ port: "8080", motto: btoa("long".repeat(99)), none: "" }).map(([key, value]) => ({
-      key: btoa(key),
-      value,
-    }));
+    const kvs = [{ key: btoa("port"), value: "8080" }];
     await input.setInputFiles({ ...fileOf([]), buffer: Buffer.from(JSON.stringify({ kvs })) });
-    for (const text of ["port = \\xf3O4", "motto = long", 'write "ODA4MA=="']) await shows(page, text);
+    await shows(page, 'For the text 8080, write "ODA4MA=="');
+    await input.setInputFiles({
+      ...fileOf([]),
+      buffer: Buffer.from(`port: 8080\nmotto: ${"long".repeat(99)}\nnone: ""`),
+    });
+    for (const text of ["port = 8080", "motto = long"]) await shows(page, text);
     await picture(page, "import");
     await input.setInputFiles({ ...fileOf([]), buffer });
     for (const text of ["add 1 key", "overwrite 1 key", "as in the file: 3 keys"]) await shows(page, text);

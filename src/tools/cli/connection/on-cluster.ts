@@ -12,23 +12,23 @@ export interface Call extends Invocation, SessionDeps {
   readonly printer: Printer;
 }
 
-/** Rejects with a CommandFailure if the exit code is not 0. */
-export type Action = (call: Call) => Promise<void>;
+/** Rejects with a CommandFailure after an error. A command with `hasResultCode` resolves with its exit code. */
+export type Action<Result = void> = (call: Call) => Promise<Result>;
 
 export const onCluster =
-  (action: Action): Run =>
+  (action: Action | Action<number>): Run =>
   async (invocation) => {
     const { command, flags, deps } = invocation;
     const withVariables = [...(command.flags ?? []).filter(({ hasVariable }) => hasVariable), ...globalFlags];
     readEnvironment(flags, withVariables);
     if (flags.bool("debug")) deps.err(withVariables.map((flag) => settingLine(flag, flags)).join(""));
-    const printer = new Printer(flags.text("write-out"), flags.bool("hex"), deps.out);
+    const format = flags.text("write-out");
+    const printer = new Printer(format === command.ownFormat ? "simple" : format, flags.bool("hex"), deps.out);
     const input = new Input(() => process.stdin, deps.out);
     const { log } = createProgress(deps.err, deps.now);
     const session = new Session(flags, { input, log });
     try {
-      await action({ ...invocation, session, printer, input, log });
-      return 0;
+      return (await action({ ...invocation, session, printer, input, log })) ?? 0;
     } finally {
       session.close();
     }

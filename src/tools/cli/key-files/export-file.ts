@@ -1,6 +1,7 @@
-/** The file that `quorate dump` and the console's export write. */
+/** The keys of an export, and its form in JSON, for `quorate dump` and for the console. */
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { keyBytes } from "../../../client/key-range.ts";
+import { markedAsBytes } from "./base64-words.ts";
 
 export type PairPages = AsyncIterable<readonly KeyValue[]>;
 
@@ -30,7 +31,8 @@ export async function* jsonExport(pages: PairPages, revision: number): AsyncGene
   yield `{"header":{"revision":${revision}},"kvs":[`;
   for await (const pairs of pages) {
     const lines = pairs.map(({ key, value, createRevision, modRevision, version, lease }) => {
-      const data = `"key":"${keyBytes(key).toString("base64")}","value":"${Buffer.from(value).toString("base64")}"`;
+      const content = markedAsBytes(Buffer.from(value).toString("base64"));
+      const data = `"key":"${keyBytes(key).toString("base64")}","value":"${content}"`;
       const numbers = `"create_revision":${createRevision},"mod_revision":${modRevision},"version":${version}`;
       return `${count++ === 0 ? "" : ","}\n{${data},${numbers}${lease === 0n ? "" : `,"lease":${lease}`}}`;
     });

@@ -1,7 +1,8 @@
 /** Decides what an import writes, for `quorate apply` and for the console's page. */
 import { keysText } from "../terminal/count-text.ts";
-import { textOf, visible } from "../terminal/text.ts";
+import { checkWords } from "./base64-words.ts";
 import type { Entry, ImportedPair, ImportFile } from "./import-file.ts";
+import { jointWarning } from "./prefix-check.ts";
 
 /** What the cluster has for a key. */
 export interface Present {
@@ -16,6 +17,8 @@ export interface Present {
 export const ABSENT: Present = { modRevision: 0, isSame: false, isText: false, hasLease: false };
 
 export interface Choices {
+  /** The prefix with which the file was read. */
+  readonly prefix: string;
   /** Whether keys are written and deleted that have a lease, in the file or in the cluster. */
   readonly withLeased: boolean;
   /** Whether keys are deleted that the file lacks. */
@@ -39,12 +42,13 @@ export interface Plan {
 /** The default limit of a transaction is 128 operations and 1.5 MiB. */
 const BATCH = { pairs: 128, characters: 700_000 };
 
-/** `present` has the keys of the file that exist, and may have further keys. */
+/** `present` has the keys of the file that exist, and may have further keys. Throws if the file has text in place of base64. */
 export function planImport(
-  { entries, incomplete, lacksValues }: ImportFile,
+  file: ImportFile,
   present: ReadonlyMap<string, Present>,
-  { withLeased, deletes = false }: Choices,
+  { prefix, withLeased, deletes = false }: Choices,
 ): Plan {
+  const { entries, incomplete, lacksValues } = file;
   const at = (key: string): Present => present.get(key) ?? ABSENT;
   const isLeased = ({ key, wasLeased }: Entry): boolean => wasLeased || at(key).hasLease;
   const different = entries.filter(({ key }) => !at(key).isSame);
@@ -54,8 +58,10 @@ export function planImport(
   const deletable = others.filter((key) => withLeased || !at(key).hasLease);
   const leased = different.filter(isLeased).length + (deletes ? others.filter((key) => at(key).hasLease).length : 0);
   const unleased = written.filter(isLeased).length;
+  const added = written.map(({ key }) => key).filter((key) => at(key).modRevision === 0);
   const warnings = [
-    plainTextWarning(written, at),
+    checkWords(entries, written, (key) => at(key).isText),
+    jointWarning(added, prefix, file),
     incomplete,
     lacksValues ? "The file has no values. If it was made with --keys-only, do not import it." : undefined,
     unleased > 0 ? `${keysText(unleased)} will lose the lease, and never expire.` : undefined,
@@ -70,24 +76,6 @@ export function planImport(
     warnings: warnings.filter((warning) => warning !== undefined),
   };
 }
-
-/** A value in an export is suspect only if it replaces text, because someone may have edited it. */
-function plainTextWarning(entries: readonly Entry[], at: (key: string) => Present): string | undefined {
-  const [first, ...more] = entries.flatMap(({ key, value, line, isTyped }) => {
-    const words = isTyped ? [btoa(key), value] : at(key).isText ? [value] : [];
-    return words.filter(mayBePlainText).map((word) => ({ word, line }));
-  });
-  if (first === undefined) return undefined;
-  const { word, line } = first;
-  return (
-    `Keys and values are read as base64, so "${word}" in line ${line} becomes the bytes ${visible(atob(word))}. ` +
-    `For the text ${word}, write "${btoa(word)}".${more.length > 0 ? ` The file has ${more.length} more like this.` : ""}`
-  );
-}
-
-/** Words such as `8080` and `true` are valid base64, but not that of any text. */
-const mayBePlainText = (base64: string): boolean =>
-  base64.length <= 64 && !base64.endsWith("=") && textOf(atob(base64)) === undefined;
 
 /** Divides puts and deletions into batches that fit the default limits of a transaction. */
 export function* batchesOf<Item extends { readonly key: string; readonly value: ArrayLike<unknown> | undefined }>(

@@ -1,12 +1,13 @@
 /** `quorate apply`: the console's import, for the keys of one prefix. */
-import { readFile, stat } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import type { Connection } from "../../../client/connection.ts";
 import { keyBytes, wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action, Call } from "../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "../failure.ts";
 import { checkWrites, isRefusedInPart, rehearse } from "../key-files/import-batch.ts";
-import { type ImportFile, LARGEST_FILE_BYTES, readImportFile } from "../key-files/import-file.ts";
-import { batchesOf, type Plan, planImport } from "../key-files/import-plan.ts";
+import { type ImportFile, readImportFile, refuseLargeFile } from "../key-files/import-file.ts";
+import { batchesOf, type Choices, type Plan, planImport } from "../key-files/import-plan.ts";
+import { strayKeyAmong } from "../key-files/prefix-check.ts";
 import { SeenPrefix } from "../key-files/seen-prefix.ts";
 import { commit, type Write } from "../key-space/commit.ts";
 import { isCompacted } from "../key-space/replay.ts";
@@ -14,27 +15,22 @@ import { confirm } from "../terminal/confirm.ts";
 import { keysText, numberText } from "../terminal/count-text.ts";
 import { quoted, quotedText } from "../terminal/go-text.ts";
 import { progressLine } from "../terminal/progress-line.ts";
-import { sizeText } from "../terminal/size-text.ts";
 import { firstLinesOf, linesOf } from "./diff.ts";
 import { readPair } from "./revisions.ts";
 
 const SHOWN_KEYS = 50;
 const NAMED_KEYS = 10;
+/** The difference reads so many old values at a time. */
+const READ_KEYS = 50;
 /** Members may have higher limits than the default ones. A transaction beyond these is not even tried. */
 const LARGEST_TRY = { writes: 50_000, bytes: 16 << 20 };
 const AGAIN = "Run the command again to see what differs now.";
 
 type Transactions = readonly (readonly Write[])[];
 
-export const apply: Action = async (call) => {
-  const { args, flags, session, printer, input, deps } = call;
-  const [prefix, path, ...more] = args;
-  if (prefix === undefined || path === undefined || more.length > 0) {
-    throw badArguments('apply needs a prefix and a file; the prefix "" is all keys');
-  }
-  if (printer.format !== "simple") {
-    throw new CommandFailure(Exit.badFeature, `${printer.format} not supported as output format`);
-  }
+export const apply: Action<number> = async (call) => {
+  const { flags, session, input, deps } = call;
+  const { prefix, path } = argumentsOf(call);
   const [withLeased, deletes] = [flags.bool("with-leased"), flags.bool("delete")];
   const file = await fileAt(path, prefix, deletes);
   const connection = await session.connection;
@@ -42,11 +38,7 @@ export const apply: Action = async (call) => {
   const seen = await SeenPrefix.read({ connection, range: wireRange({ prefix }), file, withLeased, signal }).catch(
     explainCompaction,
   );
-  const plan = planImport(file, seen.keys, { withLeased, deletes });
-  if (file.lacksValues && plan.puts.some(({ modRevision }) => modRevision > 0)) {
-    const advice = 'Make the file without --keys-only. To empty a value on purpose, write "value":"".';
-    throw new CommandFailure(Exit.invalidInput, `${path}: The file has no values.`, advice);
-  }
+  const plan = checkedPlan(path, file, seen, { prefix: wireKey(prefix), withLeased, deletes });
   const puts = plan.puts.map(({ key, value, modRevision }) => ({
     key,
     seen: modRevision,
@@ -60,31 +52,64 @@ export const apply: Action = async (call) => {
   for (const warning of plan.warnings) deps.err(`Warning: ${warning}\n`);
   // The deletions come last, so that an interrupted rename loses no value.
   const writes = [...puts, ...deletions];
-  if (writes.length === 0) return;
+  if (writes.length === 0) return 0;
   const transactions = await transactionsOf(connection, writes, signal);
   if (transactions.length > 1) {
     deps.out(
       `This is too much for one transaction, and takes ${numberText(transactions.length)}. Clients will see the states in between.\n`,
     );
   }
-  if (flags.bool("dry-run")) return deps.out("This was a dry run. Nothing was written.\n");
+  if (flags.bool("dry-run")) {
+    deps.out("This was a dry run. Nothing was written.\n");
+    return flags.bool("exit-code") ? 1 : 0;
+  }
   if (!flags.bool("yes")) await confirm(`Change ${keysText(writes.length)}?`, input, deps.out, signal);
   const revision = await write(connection, seen, transactions, signal);
   const how = transactions.length === 1 ? "one transaction" : `${numberText(transactions.length)} transactions`;
   deps.out(`Changed ${keysText(writes.length)} in ${how}. The revision is ${revision}.\n`);
+  return 0;
 };
 
+function argumentsOf({ args, flags, printer }: Call) {
+  const [prefix, path, ...more] = args;
+  if (prefix === undefined || path === undefined || more.length > 0) {
+    throw badArguments('apply needs a prefix and a file; the prefix "" is all keys');
+  }
+  if (printer.format !== "simple") {
+    throw new CommandFailure(Exit.badFeature, `${printer.format} not supported as output format`);
+  }
+  if (flags.bool("exit-code") && !flags.bool("dry-run")) throw badArguments("--exit-code needs --dry-run");
+  if (path === "-" && !flags.bool("dry-run") && !flags.bool("yes"))
+    throw badArguments("apply cannot ask if the file is the standard input: add --dry-run or --yes");
+  return { prefix, path };
+}
+
+const fileRefusal = (path: string, message: string, advice?: string): CommandFailure =>
+  new CommandFailure(Exit.invalidInput, `${path === "-" ? "the standard input" : path}: ${message}`, advice);
+
+/** A pipe has no size that could be checked first. */
+async function bytesAt(path: string): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of path === "-" ? process.stdin : createReadStream(path)) {
+    size += chunk.length;
+    refuseLargeFile(size);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
 async function fileAt(path: string, prefix: string, deletes: boolean): Promise<ImportFile> {
-  const refusal = (message: string, advice?: string) =>
-    new CommandFailure(Exit.invalidInput, `${path}: ${message}`, advice);
+  const refusal = (message: string, advice?: string) => fileRefusal(path, message, advice);
+  const progress = progressLine();
   let file: ImportFile;
   try {
-    if ((await stat(path)).size > LARGEST_FILE_BYTES) {
-      throw new Error(`The file is larger than ${sizeText(LARGEST_FILE_BYTES)}. Dump and apply smaller prefixes.`);
-    }
-    file = readImportFile(await readFile(path));
+    const onProgress = (done: number, total: number): void => progress.show(done, total, "characters read");
+    file = readImportFile(await bytesAt(path), wireKey(prefix), onProgress);
   } catch (error) {
     throw refusal(messageOf(error));
+  } finally {
+    progress.end();
   }
   const start = wireKey(prefix);
   const outside = file.entries.find(({ key }) => !key.startsWith(start));
@@ -103,6 +128,27 @@ async function fileAt(path: string, prefix: string, deletes: boolean): Promise<I
   return file;
 }
 
+function checkedPlan(path: string, file: ImportFile, seen: SeenPrefix, choices: Choices): Plan {
+  let plan: Plan;
+  try {
+    plan = planImport(file, seen.keys, choices);
+  } catch (error) {
+    throw fileRefusal(path, messageOf(error));
+  }
+  if (file.lacksValues && plan.puts.some(({ modRevision }) => modRevision > 0)) {
+    const advice = 'Make the file without --keys-only. To empty a value on purpose, write "value":"".';
+    throw fileRefusal(path, "The file has no values.", advice);
+  }
+  const deleted = plan.deletions.map(({ key }) => key);
+  const stray = strayKeyAmong(deleted, choices.prefix, file);
+  if (stray === undefined) return plan;
+  throw fileRefusal(
+    path,
+    `--delete would delete ${quoted(keyBytes(stray))}, but the file has no key in that folder.`,
+    `Check the prefix ${quoted(keyBytes(choices.prefix))}: that of a folder ends with a slash, and the keys in the file then begin without one. To delete that key, use \`quorate del\`.`,
+  );
+}
+
 function explainCompaction(error: unknown): never {
   throw isCompacted(error) ? new CommandFailure(Exit.failed, "the cluster was compacted meanwhile", AGAIN) : error;
 }
@@ -111,9 +157,18 @@ async function show({ flags, session, deps }: Call, writes: readonly Write[], re
   const connection = await session.connection;
   const isWhole = flags.bool("dry-run");
   const shown = isWhole ? writes : writes.slice(0, SHOWN_KEYS);
-  for (const { key, seen, value } of shown) {
+  const textOf = async ({ key, seen, value }: Write): Promise<string> => {
     const before = seen === 0 ? undefined : (await readPair(connection, { key, revision }, signal)).pair?.value;
-    deps.out(`${(isWhole ? linesOf : firstLinesOf)({ key, before, after: value }).join("\n")}\n`);
+    return `${(isWhole ? linesOf : firstLinesOf)({ key, before, after: value }).join("\n")}\n`;
+  };
+  const progress = progressLine();
+  try {
+    for (let done = 0; done < shown.length; done += READ_KEYS) {
+      deps.out((await Promise.all(shown.slice(done, done + READ_KEYS).map(textOf))).join(""));
+      if (!process.stdout.isTTY) progress.show(done, shown.length, "keys compared");
+    }
+  } finally {
+    progress.end();
   }
   if (shown.length < writes.length) {
     deps.out(`and ${keysText(writes.length - shown.length)} more, which --dry-run shows\n`);

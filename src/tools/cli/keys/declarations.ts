@@ -17,9 +17,14 @@ export const edit: Command = {
 export const dump: Command = {
   args: "PREFIX",
   about: "print the keys of a prefix as a file for `apply`",
-  notes: ["The file is JSON, with keys and values in base64."],
+  notes: [
+    "With -w yaml, the file is a flat map that people can read and edit. Its keys",
+    "are relative to the prefix. Without it, the file is JSON with whole keys, with",
+    "revisions, and in base64.",
+  ],
   flags: [flag("with-leased", "also keys with a lease, such as locks and registrations")],
-  examples: ["/config/"],
+  examples: ["/config/ -w yaml"],
+  ownFormat: "yaml",
   run: inConsoleBundle("dump"),
 };
 
@@ -27,16 +32,22 @@ export const apply: Command = {
   args: "PREFIX FILE",
   about: "give the keys of a prefix the values in a file",
   notes: [
-    "FILE is from `dump`, `get -w json` or the console's export.",
+    'FILE has a line such as "db/port: 8080" for each key below the prefix, as after',
+    "`dump -w yaml`. It can also be the JSON of `dump` or `get -w json`. The FILE -",
+    "is the standard input.",
+    "",
     "It shows the difference and asks, and refuses if the keys change meanwhile.",
     "It writes one transaction, or says that the cluster's limits need several.",
   ],
   flags: [
     flag("delete", "also delete the keys of the prefix that the file lacks"),
     flag("dry-run", "show the whole difference, and write nothing"),
+    flag("exit-code", "with --dry-run: exit with 1 if there is a difference, and higher after an error"),
     flag("yes", "do not ask"),
     flag("with-leased", "also write and delete keys with a lease; written keys never expire"),
   ],
-  examples: ["/config/ config.json", "/config/ config.json --delete --dry-run"],
+  examples: ["/config/ config.yaml", "/config/ config.yaml --delete --dry-run --exit-code"],
+  // The flag counts even if the command line has a mistake.
+  formFor: (words) => (words.some((word) => word.startsWith("--exit-code")) ? { hasResultCode: true } : undefined),
   run: inConsoleBundle("apply"),
 };

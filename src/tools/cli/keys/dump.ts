@@ -1,8 +1,9 @@
 /** `quorate dump`: the console's export, on the standard output. */
-import { wireRange } from "../../../client/key-range.ts";
+import { wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action } from "../connection/on-cluster.ts";
 import { CommandFailure, Exit, onlyArgument } from "../failure.ts";
 import { ExportedKeys, jsonExport } from "../key-files/export-file.ts";
+import { yamlExport } from "../key-files/yaml-export.ts";
 import { pagesOf } from "../key-space/range-reader.ts";
 import { countKeys, latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
@@ -10,17 +11,23 @@ import { keysText } from "../terminal/count-text.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 
 export const dump: Action = async ({ args, flags, session, deps }) => {
-  const ranges = [wireRange({ prefix: onlyArgument(args, 'dump needs one prefix; "" is all keys') })];
+  const prefix = onlyArgument(args, 'dump needs one prefix; "" is all keys');
+  const ranges = [wireRange({ prefix })];
+  const isYaml = flags.text("write-out") === "yaml";
   const connection = await session.connection;
   const options = { revision: await latestRevision(connection, ranges, {}), signal: connection.closed };
   const keys = new ExportedKeys(flags.bool("with-leased"));
   const progress = progressLine();
+  // A part of a file in YAML looks complete, and `apply --delete` would delete the rest. So nothing is printed before the end.
+  const withheld: string[] = [];
   try {
     // This fails before any output if the user may read only a part of the prefix.
     const total = await countKeys(connection, ranges, options);
-    for await (const text of jsonExport(keys.of(pagesOf(connection, ranges, options)), options.revision)) {
-      deps.out(text);
-      if (!process.stdout.isTTY) progress.show(keys.exported + keys.skipped, total, "keys");
+    const pages = keys.of(pagesOf(connection, ranges, options));
+    for await (const text of isYaml ? yamlExport(pages, wireKey(prefix)) : jsonExport(pages, options.revision)) {
+      if (isYaml) withheld.push(text);
+      else deps.out(text);
+      if (isYaml || !process.stdout.isTTY) progress.show(keys.exported + keys.skipped, total, "keys");
     }
   } catch (error) {
     if (!isCompacted(error)) throw error;
@@ -28,6 +35,7 @@ export const dump: Action = async ({ args, flags, session, deps }) => {
   } finally {
     progress.end();
   }
+  for (const text of withheld) deps.out(text);
   deps.err(`Dumped ${keysText(keys.exported)} of revision ${options.revision}.\n`);
   if (keys.skipped > 0) deps.err(`Skipped ${keysText(keys.skipped)} with a lease. --with-leased includes such keys.\n`);
 };

@@ -6,6 +6,7 @@ import { pause } from "../../../platform/abortable.ts";
 import { isRequestError } from "../../cli/failure.ts";
 import { ExportedKeys, jsonExport } from "../../cli/key-files/export-file.ts";
 import { checkPuts, writePuts } from "../../cli/key-files/import-batch.ts";
+import { yamlExport } from "../../cli/key-files/yaml-export.ts";
 import { pagesOf } from "../../cli/key-space/range-reader.ts";
 import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
 import { measureSpace } from "../../cli/key-space/space.ts";
@@ -87,15 +88,20 @@ export const keyRoutes = {
   ),
 
   export: download(
-    { prefix: bytes, format: v.picklist(["json", "csv"]), withLeased: v.optional(v.boolean(), false) },
+    { prefix: bytes, format: v.picklist(["yaml", "json", "csv"]), withLeased: v.optional(v.boolean(), false) },
     async (cluster, { prefix, format, withLeased }, signal) => {
       const ranges = await readableRanges(cluster, prefix, signal);
       const revision = await latestRevision(cluster.connection, ranges, { signal });
       const keys = new ExportedKeys(withLeased);
       const pages = keys.of(pagesOf(cluster.connection, ranges, { revision, signal }));
+      const bodies = {
+        yaml: () => yamlExport(pages, prefix),
+        json: () => jsonExport(pages, revision),
+        csv: () => csvExport(pages),
+      };
       return {
         name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
-        body: format === "json" ? jsonExport(pages, revision) : csvExport(pages),
+        body: bodies[format](),
         note: () => (keys.skipped > 0 ? `Skipped ${keysText(keys.skipped)} with a lease.` : undefined),
       };
     },

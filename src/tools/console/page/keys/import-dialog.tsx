@@ -3,12 +3,11 @@ import { useMemo, useState } from "preact/hooks";
 import {
   type ImportedPair,
   type ImportFile,
-  LARGEST_FILE_BYTES,
   readImportFile,
+  refuseLargeFile,
 } from "../../../cli/key-files/import-file.ts";
 import { batchesOf, type Plan, type Present, planImport } from "../../../cli/key-files/import-plan.ts";
 import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
-import { sizeText } from "../../../cli/terminal/size-text.ts";
 import { call } from "../api.ts";
 import { Button } from "../controls.tsx";
 import { Dialog } from "../dialog.tsx";
@@ -29,13 +28,13 @@ interface Outcome {
   readonly skipped: readonly string[];
 }
 
-export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
+export function ImportKeys({ prefix, onClose }: { readonly prefix: string; readonly onClose: () => void }) {
   const job = useJob();
   const [checked, setChecked] = useState<Checked>();
   const [withLeased, setWithLeased] = useState(false);
   const plan = useMemo(
-    () => checked && planImport(checked.file, checked.present, { withLeased }),
-    [checked, withLeased],
+    () => checked && planImport(checked.file, checked.present, { prefix, withLeased }),
+    [checked, prefix, withLeased],
   );
   const [outcome, setOutcome] = useState<Outcome>();
 
@@ -49,7 +48,7 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
     setOutcome(undefined);
     void job.run(async (signal, report) => {
       try {
-        setChecked(await check(file, signal, report));
+        setChecked(await check(file, prefix, signal, report));
       } catch (error) {
         throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
       }
@@ -79,7 +78,9 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
       <div class="stack">
         <label class="field">
           <span>
-            A JSON export, or the output of <code>etcdctl get -w json</code>
+            A file in YAML or JSON, with a line such as <code>color: blue</code> for each key
+            {prefix !== "" && " below "}
+            {prefix !== "" && <UserText bytes={prefix} />}, or an export in base64
           </span>
           <input
             type="file"
@@ -118,18 +119,18 @@ export function ImportKeys({ onClose }: { readonly onClose: () => void }) {
   );
 }
 
-async function check(chosen: File, ...[signal, report]: Parameters<Work>): Promise<Checked> {
-  if (chosen.size > LARGEST_FILE_BYTES) {
-    throw new Error(`The file is larger than ${sizeText(LARGEST_FILE_BYTES)}. Export and import one prefix at a time.`);
-  }
+async function check(chosen: File, prefix: string, ...[signal, report]: Parameters<Work>): Promise<Checked> {
+  refuseLargeFile(chosen.size);
   report({ label: "Reading the file" });
-  const file = readImportFile(new Uint8Array(await chosen.arrayBuffer()));
+  const file = readImportFile(new Uint8Array(await chosen.arrayBuffer()), prefix);
   const present = new Map<string, Present>();
   for (const batch of batchesOf(file.entries)) {
     report({ label: "Checking", done: present.size, total: file.entries.length });
     const found = await call("keys.checkImport", { puts: batch.map(({ key, value }) => ({ key, value })) }, signal);
     for (const [at, { key }] of batch.entries()) present.set(key, found[at] as Present);
   }
+  // This throws for a file that is refused. The checkbox must not lead to such a plan later.
+  planImport(file, present, { prefix, withLeased: true });
   return { file, present };
 }
 

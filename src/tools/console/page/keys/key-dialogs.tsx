@@ -71,12 +71,13 @@ export function DeletePrefix({ prefix, onClose }: Props) {
 }
 
 const FORMATS = [
-  { format: "json", about: "JSON, which keeps every byte and can be imported" },
+  { format: "yaml", about: "YAML, for reading, editing and importing, also below another prefix" },
+  { format: "json", about: "JSON in base64, with revisions, for scripts and for importing" },
   { format: "csv", about: "CSV, for reading in a spreadsheet" },
 ] as const;
 
 export function ExportKeys({ prefix, onClose }: Props) {
-  const [chosen, setChosen] = useState<"json" | "csv">("json");
+  const [chosen, setChosen] = useState<(typeof FORMATS)[number]["format"]>("yaml");
   const [withLeased, setWithLeased] = useState(false);
   const run: Work = async (signal, report) => {
     let note = "";

@@ -1,0 +1,200 @@
+/** Reads a flat map in YAML or JSON. Each key and value is the text that was typed. */
+import {
+  Composer,
+  type CST,
+  isAlias,
+  isMap,
+  isScalar,
+  Lexer,
+  LineCounter,
+  type ParsedNode,
+  Parser,
+  Scalar,
+  type YAMLError,
+  type YAMLMap,
+} from "yaml";
+import { numberText } from "../terminal/count-text.ts";
+import { sizeText } from "../terminal/size-text.ts";
+import { bytesOf, visible } from "../terminal/text.ts";
+import { isBase64 } from "./base64-words.ts";
+import type { Entry, ImportFile } from "./import-file.ts";
+import { YAML_LIMITS } from "./yaml-export.ts";
+
+const BINARY = "tag:yaml.org,2002:binary";
+const TEXT = "tag:yaml.org,2002:str";
+/** The parser needs up to 300 bytes of memory for a token. A line of a dump has 7 tokens, and one with `!!binary` has 9. */
+const MOST_TOKENS = 12 * YAML_LIMITS.keys;
+/** The parser's stack has the document, the map and a scalar. A mistake is named better if a few more levels are read. */
+const MOST_DEPTH = 20;
+const PROGRESS_TOKENS = 10_000;
+
+const EXAMPLE = 'Write a line such as "color: blue" for each key.';
+const QUOTES = "If the value is text, put it in quotes.";
+const SPLIT = "Use a file for each of several prefixes.";
+const ADVICE: Partial<Record<YAMLError["code"], string>> = {
+  BAD_DQ_ESCAPE: "Write \\\\ for a backslash, or use single quotes.",
+  BAD_INDENT: "Begin each key at the start of its line.",
+  TAB_AS_INDENT: "Indent with spaces.",
+  MULTILINE_IMPLICIT_KEY: "Put a colon and a space after each key.",
+  MISSING_CHAR: "Put a colon and a space after each key, and close each quote.",
+  BLOCK_AS_IMPLICIT_KEY: 'Begin each key at the start of its line, and put a value that contains ": " in quotes.',
+};
+
+export function readYamlFile(
+  source: string,
+  prefix: string,
+  onProgress?: (done: number, total: number) => void,
+): ImportFile {
+  if (source.length > YAML_LIMITS.characters)
+    throw new Error(`The file is larger than ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
+  // Editors and git change line breaks, and add or remove the last one. That must not change a value.
+  const text = `${source.replace(/\r\n?/g, "\n")}\n`.replace(/\n\n$/, "\n");
+  refuseConflict(text);
+  const lines = new LineCounter();
+  const map = mapIn(tokensOf(text, lines, onProgress), text, lines);
+  const entries = new MapReader(lines, prefix).entriesOf(map);
+  return { entries, isRelative: true, incomplete: undefined, lacksValues: false };
+}
+
+function refuseConflict(text: string): void {
+  const marker = /^([<=>|])\1{6}(?= |$)/m.exec(text);
+  if (marker === null) return;
+  const line = (text.slice(0, marker.index).match(/\n/g)?.length ?? 0) + 1;
+  throw new Error(
+    `Line ${line} has ${marker[0]}, the marker of a merge conflict. Keep the lines of one side, and delete the markers.`,
+  );
+}
+
+function* tokensOf(
+  text: string,
+  lines: LineCounter,
+  onProgress?: (done: number, total: number) => void,
+): Generator<CST.Token> {
+  const parser = new Parser(lines.addNewLine);
+  lines.addNewLine(0);
+  let count = 0;
+  for (const lexeme of new Lexer().lex(text)) {
+    yield* parser.next(lexeme);
+    const line = lines.lineStarts.length;
+    if (parser.stack.length > MOST_DEPTH) throw new Error(`Line ${line} has a nested map or list. ${QUOTES}`);
+    if (++count > MOST_TOKENS) throw tooManyKeys(line);
+    if (count % PROGRESS_TOKENS === 0) onProgress?.(parser.offset, text.length);
+  }
+  yield* parser.end();
+}
+
+const tooManyKeys = (line: number): Error =>
+  new Error(`The file is too long from line ${line} on: it may have ${numberText(YAML_LIMITS.keys)} keys. ${SPLIT}`);
+
+function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): YAMLMap.Parsed {
+  const lineAt = (offset: number): number => lines.linePos(Math.min(offset, text.length - 1)).line;
+  const composer = new Composer({
+    schema: "failsafe",
+    resolveKnownTags: false,
+    customTags: [{ tag: BINARY, resolve: (base64: string) => base64 }],
+    merge: false,
+    // The library's own search for repeated keys takes quadratic time.
+    uniqueKeys: false,
+  });
+  const [document, second] = composer.compose(tokens, true, text.length);
+  const [mistake] = document?.errors ?? [];
+  if (mistake !== undefined) {
+    const what = visible(bytesOf(mistake.message));
+    throw new Error(`Line ${lineAt(mistake.pos[0])} is not valid YAML: ${what}. ${ADVICE[mistake.code] ?? QUOTES}`);
+  }
+  if (second !== undefined)
+    throw new Error(
+      `Line ${lineAt(second.range[0])} begins a second document. Remove the --- or ... between the keys.`,
+    );
+  const contents = document?.contents;
+  if (!contents || isMissing(contents) || (isMap(contents) && contents.items.length === 0))
+    throw new Error(`The file contains no keys. ${EXAMPLE}`);
+  if (isMap(contents)) return contents;
+  const what = isScalar(contents) ? "no key with a colon and a space after it" : "a list";
+  throw new Error(`Line ${lineAt(contents.range[0])} has ${what}. ${EXAMPLE}`);
+}
+
+/** Only quotes make an empty text. A block without lines is the sign of a file that was cut. */
+const isMissing = (node: ParsedNode): boolean =>
+  isScalar(node) && node.source === "" && node.type !== Scalar.QUOTE_DOUBLE && node.type !== Scalar.QUOTE_SINGLE;
+
+class MapReader {
+  readonly #lines: LineCounter;
+  readonly #prefix: string;
+  readonly #anchors = new Map<string, string>();
+  /** The line of each anchor that no alias has named yet. */
+  readonly #unusedAnchors = new Map<string, number>();
+  #aliasedBytes = 0;
+
+  constructor(lines: LineCounter, prefix: string) {
+    this.#lines = lines;
+    this.#prefix = prefix;
+  }
+
+  entriesOf({ items }: YAMLMap.Parsed): Entry[] {
+    const firstLines = new Map<string, number>();
+    const entries = items.map(({ key: keyNode, value: valueNode }, at): Entry => {
+      const line = this.#lineOf(keyNode);
+      if (at === YAML_LIMITS.keys) throw tooManyKeys(line);
+      if (isMissing(keyNode)) throw new Error(`Line ${line} has a value without a key. ${EXAMPLE}`);
+      const name = this.#bytesOf(keyNode, "");
+      const key = this.#prefix + name;
+      if (key === "") throw new Error(`Line ${line} has an empty key, which needs a prefix.`);
+      const first = firstLines.get(key);
+      if (first !== undefined)
+        throw new Error(`Line ${line} repeats the key "${visible(name)}" of line ${first}. Remove one of the two.`);
+      firstLines.set(key, line);
+      if (valueNode === null || isMissing(valueNode)) {
+        throw new Error(
+          `The key "${visible(name)}" in line ${line} has no value. Write "" for an empty value, and put a value that begins with # or & in quotes.`,
+        );
+      }
+      return { key, value: btoa(this.#bytesOf(valueNode, name)), line, wasLeased: false, origin: undefined };
+    });
+    // YAML would drop the first word of a text such as "&x y".
+    for (const [name, line] of this.#unusedAnchors)
+      throw new Error(`Line ${line} has the anchor &${visible(bytesOf(name))}, which no alias uses. ${QUOTES}`);
+    return entries;
+  }
+
+  #lineOf({ range }: ParsedNode): number {
+    return this.#lines.linePos(range[0]).line;
+  }
+
+  #bytesOf(node: ParsedNode, key: string): string {
+    const wrong = (what: string): Error => new Error(`Line ${this.#lineOf(node)} has ${what}`);
+    if (isAlias(node)) {
+      const bytes = this.#anchors.get(node.source);
+      if (bytes === undefined)
+        throw wrong(`the alias *${visible(bytesOf(node.source))}, but no such anchor comes before it. ${QUOTES}`);
+      this.#unusedAnchors.delete(node.source);
+      this.#aliasedBytes += bytes.length;
+      if (this.#aliasedBytes <= YAML_LIMITS.characters) return bytes;
+      throw wrong(`an alias too many: all aliases may stand for ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
+    }
+    if (isMap(node)) {
+      const inner = node.items[0]?.key;
+      const path = `${visible(key)}/${isScalar(inner) ? visible(bytesOf(inner.source)) : "name"}`;
+      throw wrong(`a nested map. Write each key with its whole path, as in "${path}: value". ${QUOTES}`);
+    }
+    if (!isScalar(node)) throw wrong(`a list. Write a key for each item, as in "${visible(key)}/1: value". ${QUOTES}`);
+    const bytes = scalarBytes(node, wrong);
+    if (node.anchor !== undefined) {
+      this.#anchors.set(node.anchor, bytes);
+      this.#unusedAnchors.set(node.anchor, this.#lineOf(node));
+    }
+    return bytes;
+  }
+}
+
+function scalarBytes({ tag = TEXT, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
+  if (tag === BINARY) {
+    const base64 = source.replace(/\s/g, "");
+    if (!isBase64(base64)) throw wrong("!!binary before a text that is not in base64. Correct it, or remove !!binary.");
+    return atob(base64);
+  }
+  if (tag !== TEXT) throw wrong(`the tag ${visible(bytesOf(tag.replace("tag:yaml.org,2002:", "!!")))}. ${QUOTES}`);
+  if (/\p{Cs}/u.test(source))
+    throw wrong("half of a surrogate pair. For bytes that are no text, use !!binary and base64.");
+  return bytesOf(source);
+}
