@@ -341,10 +341,13 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
 
 /**
  * Of three voters, the leader is gone and the second lacks entries that this one has. Only this one can win, so it does not
- * wait for its turn. Among more voters, several could do this at once and split the vote.
+ * wait for its turn. If it is a pre-candidate already, it asks again, because the other has probably just started and has missed the
+ * request. Among more voters, several could do this at once and split the vote.
  */
 function campaignEarly(raft: Raft): void {
-  if (!waitsForTurn(raft) || !raft.isFit || raft.voters.length > 3) return;
+  if (!raft.isFit || raft.voters.length > 3) return;
+  if (raft.role === "precandidate") sendPrevotes(raft);
+  if (!waitsForTurn(raft)) return;
   if (raft.log.writes.length === 0) campaign(raft, false);
   // At the first tick after its writes.
   else raft.electionTimeoutTicks = 1;
