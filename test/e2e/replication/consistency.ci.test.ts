@@ -99,8 +99,8 @@ describe("the view of a client at any of the three endpoints", () => {
     // From here on, its proposals wait in its own queue. None is on its way to the old leader.
     while ((await client.status()).leader !== 0n) await sleep(20);
     expect(await client.text("kept", { serializable: true })).toBe("value");
-    // All at once, because each takes a whole timeout.
-    const patient = { timeoutMs: 15_000 };
+    // All at once, because each takes one or two timeouts.
+    const patient = { timeoutMs: 30_000 };
     const said = async (...calls: Promise<unknown>[]) => [...new Set(await Promise.all(calls.map(outcomeOf)))];
     const reads = said(
       client.range({ key: "kept" }, patient.timeoutMs),
