@@ -346,7 +346,7 @@ export function handleVoteRequest(raft: Raft, message: VoteRequest): void {
  */
 function campaignEarly(raft: Raft): void {
   if (!raft.isFit || raft.voters.length > 3) return;
-  if (raft.role === "precandidate") sendPrevotes(raft);
+  if (raft.role === "precandidate" && raft.log.writes.length === 0 && mayCampaign(raft)) sendPrevotes(raft);
   if (!waitsForTurn(raft)) return;
   if (raft.log.writes.length === 0) campaign(raft, false);
   // At the first tick after its writes.

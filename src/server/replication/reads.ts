@@ -104,8 +104,8 @@ export class Reads {
   };
 
   /**
-   * etcd has one round at a time, so a client's read first waits for the timeout of an unanswered round, and then for its own. Clients
-   * depend on that. Their own timeout comes first, and makes them open a new connection, which a balancer can pass to another member.
+   * etcd has one round at a time, so a client's read first waits for the timeout of an unanswered round, and then for its own. The
+   * client's timeout often comes first then, and makes it open a new connection, which a balancer can pass to another member.
    * A client that repeats a failed read elsewhere needs the error sooner.
    */
   #expiryOfNew(limits: CallLimits): number {

@@ -17,6 +17,8 @@ export interface Terminal {
    * shells do for the background jobs of a script, has no effect, except with `evenIfIgnored`.
    */
   readonly interruption: (evenIfIgnored?: boolean) => AbortSignal;
+  /** Replaces the exit code 1 for an output that cannot be written. */
+  readonly setFailureCode?: (code: number) => void;
 }
 
 /** Access to the data of members. */

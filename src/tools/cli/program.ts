@@ -57,6 +57,8 @@ async function run(program: Program, words: readonly string[], deps: ClientDeps)
   const found = await findCommand(program, catalog, words);
   const declared = found.entry && (await loadCommand(found.entry));
   const command = declared && { ...declared, ...declared.formFor?.(found.rest) };
+  const failureCode = command?.hasResultCode ? 2 : Exit.failed;
+  deps.setFailureCode?.(failureCode);
   try {
     if (command === undefined) return await listCommands(program, catalog, found, deps);
     if (!isOnlyInQuorate(command)) refuseOtherBytes(words);
@@ -70,7 +72,7 @@ async function run(program: Program, words: readonly string[], deps: ClientDeps)
     const isUsage = UsageError.is(error);
     if (isUsage) deps.err(`Run '${`${program} ${command?.name ?? found.group}`.trimEnd()} --help' for usage.\n`);
     const code = isUsage ? await usageExitCodeOf(command, catalog, found.group) : explainFailure(error, deps);
-    return code === Exit.failed && command?.hasResultCode ? 2 : code;
+    return code === Exit.failed ? failureCode : code;
   }
 }
 

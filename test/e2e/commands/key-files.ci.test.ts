@@ -252,7 +252,9 @@ exit 1`);
     expect(await codeOf("a:", "--dry-run")).toBe(3);
     expect(await codeOf("a: 2", "--yes")).toBe(128);
     expect(await codeOf("a: 2", "--dry-run", "--no-such-flag")).toBe(2);
-    expect(await codeOf(`a: ${"x".repeat(3 << 20)}`, "--dry-run")).toBe(2);
+    expect(await codeOf("a: 2", "--dry-run", "--max-recv-bytes=1")).toBe(2);
+    const toFullDisk = `"$0" apply drift/ "$1" --dry-run --exit-code --endpoints=${site.member.endpoint} ${patient.join(" ")} > /dev/full`;
+    expect((await run("sh", ["-c", toFullDisk, quorate, await fileOf("a: 1")])).code).toBe(2);
     expect(await stored("drift/")).toEqual({ "drift/a": "1" });
   });
 
@@ -289,7 +291,7 @@ exit 1`);
     const drift = block("--exit-code");
     await runRecorded(drift, shell);
     await put({ "/live/color": "red", "/live/debug": "on" });
-    expect(await shell(drift, 1)).toBe(`${block("This was a dry run", "text")}\n`);
+    expect(await shell(drift, 1)).toBe(`${block("/live/debug (deleted)", "text")}\n`);
     await runRecorded(block("git show main:config.yaml"), shell);
     expect(await stored("/live/")).toEqual(merged);
 

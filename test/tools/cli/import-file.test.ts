@@ -105,12 +105,24 @@ test("batches keep to the default limits of a transaction", () => {
 const exportOf = (...values: string[]): string =>
   JSON.stringify({ kvs: values.map((value, at) => ({ key: btoa(`key${at}`), value, mod_revision: 2 })) });
 
-test.each(["8080", "true", "INFO", "WARN", "prod", "Blue", "100m", "10MB", "eth0", "/tmp", "/var/log", "password"])(
-  "refuses the typed text %s in place of base64, also for a new key and beside a binary value",
-  (word) => {
-    expect(() => planOf(exportOf("3q2+", word))).toThrow(`For the text ${word}, write "${btoa(word)}"`);
-  },
-);
+test.each([
+  "8080",
+  "3600",
+  "db01prod",
+  "true",
+  "INFO",
+  "WARN",
+  "prod",
+  "Blue",
+  "100m",
+  "10MB",
+  "eth0",
+  "/tmp",
+  "/var/log",
+  "password",
+])("refuses the typed text %s in place of base64, also for a new key and beside a binary value", (word) => {
+  expect(() => planOf(exportOf("3q2+", word))).toThrow(`For the text ${word}, write "${btoa(word)}"`);
+});
 
 test("refuses a typed key, and warns of other words that may be text", () => {
   expect(() => planOf('{"kvs":[{"key":"port","value":"YWJj"}]}')).toThrow('"port" in line 1');

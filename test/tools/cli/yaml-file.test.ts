@@ -1,9 +1,10 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import { YAML_LIMITS } from "../../../src/tools/cli/key-files/file-content.ts";
 import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
 import { jointWarning, strayKeyAmong } from "../../../src/tools/cli/key-files/prefix-check.ts";
-import { YAML_LIMITS, yamlExport } from "../../../src/tools/cli/key-files/yaml-export.ts";
+import { yamlExport } from "../../../src/tools/cli/key-files/yaml-export.ts";
 import { bytesOf } from "../../../src/tools/cli/terminal/text.ts";
 import { Random } from "../../simulator/random.ts";
 import { effort } from "../../support/effort.ts";
@@ -126,6 +127,9 @@ test.each(
     ["# nothing\n", "contains no keys"],
     ["{}\n", "contains no keys"],
     ["a: 1\ndb:\n  port: 1\n", 'Line 3 has a nested map. Write each key with its whole path, as in "db/port: value".'],
+    ['{"header":{"a":"1"}}', "Line 1 has a nested map"],
+    [`a: "${"\\q".repeat(5_000_000)}"`, "Line 1 is not valid YAML"],
+    [`a: |\n  1${"\n".repeat(YAML_LIMITS.lines)}`, "more than 2,000,000 lines"],
     ["a: {{ name }}\n", "Line 1 has a nested map"],
     ["a: 1\nb:\n- 1\n", 'Line 3 has a list. Write a key for each item, as in "b/1: value".'],
     ["- a: 1\n", "Line 1 has a list."],
@@ -174,11 +178,16 @@ test.each([
   ["/app", "port: 1", "/app/port", true],
   ["/app/", "/app/port: 1", "/app/port", true],
   ["app", ":port: 1", "app2:port", true],
+  ["/app", "port: 1", "/apple", true],
+  ["/app", '"": 1', "/apple", true],
+  ["/", "db/port: 1", "/registry/pods", true],
+  ["", "color: blue", "other:lock", true],
   ["node", "1: up", "node2", false],
   ["", "db/port: 1", "/registry/pods", true],
   ["", "db/port: 1", "db/host", false],
 ])("with the prefix %j and the file %j, the deletion of %s is refused: %s", (prefix, content, key, isRefused) => {
-  expect(strayKeyAmong([key], prefix, fileOf(content, prefix))).toBe(isRefused ? key : undefined);
+  const exists = (other: string): boolean => ["node1", "/app", "color"].includes(other);
+  expect(strayKeyAmong([key], prefix, fileOf(content, prefix), exists)).toBe(isRefused ? key : undefined);
 });
 
 test.each([

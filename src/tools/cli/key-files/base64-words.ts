@@ -1,20 +1,22 @@
 /** Words such as `8080` and `true` are valid base64. In a JSON export, they can be bytes, or text that someone has typed. */
 import { textOf, visible } from "../terminal/text.ts";
-import type { Entry } from "./import-file.ts";
+import type { Entry } from "./file-content.ts";
 
 const LONGEST_WORD = 64;
 const NUMBER = /^\d+$/;
-/** About one in ten values of three random bytes has such a form, and one in 300 values of six bytes. */
-const USUAL_WORD = /^(?:v?\d+|\d+(?:[a-z]{1,2}|[KMGT][Bi]?)|\/?[A-Z]?[a-z]{2,}(?:\/[a-z]+)*\/?\d*|(?!AA)[A-Z]+)$/;
+/** About one in ten values of three random bytes has such a form, and one in 100 values of six bytes. */
+const USUAL_WORD =
+  /^(?:v?\d+|\d+(?:[a-z]{1,2}|[KMGT][Bi]?)|\/?[A-Z]?[a-z]{2,}(?:\/[a-z]+)*\/?\d*|(?!AA)[A-Z]+|[a-z][a-z\d/]{7,})$/;
 /** If a file has so many other binary values of the same length, one of them may look like a number or like another word by chance. */
 const CHANCE = { number: 100, word: 4 };
 
 export const isBase64 = (value: unknown): value is string =>
   typeof value === "string" && value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value);
 
-/** Whether this is not the base64 of any text, but may itself be text. */
+/** Whether this may itself be text. The base64 of a text does not count, unless it is a number: 3600 is that of "\u07ed4". */
 function mayBeText(base64: string): boolean {
   if (base64.length > LONGEST_WORD || base64.endsWith("=")) return false;
+  if (NUMBER.test(base64)) return true;
   const text = textOf(atob(base64));
   return text === undefined || /[^\P{Cc}\t\r\n]/u.test(text);
 }

@@ -1,6 +1,7 @@
 /** The keys of an export, and its form in JSON, for `quorate dump` and for the console. */
 import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { keyBytes } from "../../../client/key-range.ts";
+import { keysText } from "../terminal/count-text.ts";
 import { markedAsBytes } from "./base64-words.ts";
 
 export type PairPages = AsyncIterable<readonly KeyValue[]>;
@@ -10,6 +11,7 @@ export class ExportedKeys {
   readonly #withLeased: boolean;
   exported = 0;
   skipped = 0;
+  #leased = 0;
 
   constructor(withLeased: boolean) {
     this.#withLeased = withLeased;
@@ -20,8 +22,15 @@ export class ExportedKeys {
       const pairs = page.filter(({ lease }) => this.#withLeased || lease === 0n);
       this.exported += pairs.length;
       this.skipped += page.length - pairs.length;
+      this.#leased += pairs.filter(({ lease }) => lease !== 0n).length;
       yield pairs;
     }
+  }
+
+  /** For a file in YAML, from which an import cannot tell these keys. */
+  get leaseWarning(): string | undefined {
+    if (this.#leased === 0) return undefined;
+    return `The file does not record the lease of ${keysText(this.#leased)}. After an import, such keys never expire.`;
   }
 }
 

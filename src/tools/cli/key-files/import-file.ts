@@ -1,32 +1,8 @@
 /** Reads a file for `quorate apply` or for the console's import. The console's page runs this file too. */
 import { sizeText } from "../terminal/size-text.ts";
+import { type ImportFile, lineBreaksIn } from "./file-content.ts";
 import { isJsonExport, readJsonExport } from "./json-import.ts";
 import { readYamlFile } from "./yaml-import.ts";
-
-/** The key has one character for each byte. The value is in base64. */
-export interface ImportedPair {
-  readonly key: string;
-  readonly value: string;
-}
-
-export interface Entry extends ImportedPair {
-  readonly line: number;
-  /** The key had a lease when it was exported. */
-  readonly wasLeased: boolean;
-  /** Set if the file has base64, which someone may have mistaken for text. Exports have revisions, and typed entries have none. */
-  readonly origin: "exported" | "typed" | undefined;
-}
-
-export interface ImportFile {
-  /** Their keys include the prefix. */
-  readonly entries: readonly Entry[];
-  /** The keys in the file do not include the prefix. */
-  readonly isRelative: boolean;
-  /** Set if the file says that it has only a part of the keys. */
-  readonly incomplete: string | undefined;
-  /** No entry has the field "value", as after `get --keys-only`. */
-  readonly lacksValues: boolean;
-}
 
 /** Browsers and Node cannot have much longer strings. */
 export const LARGEST_FILE_BYTES = 500_000_000;
@@ -54,7 +30,7 @@ function textIn(bytes: Uint8Array): string {
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     const [sound = ""] = new TextDecoder(encoding).decode(bytes).split("\ufffd", 1);
-    const line = (sound.match(/\r\n?|\n/g)?.length ?? 0) + 1;
+    const line = lineBreaksIn(sound) + 1;
     throw new Error(`Line ${line} is not valid ${encoding.toUpperCase()}. Save the file in UTF-8.`);
   }
 }

@@ -1,7 +1,7 @@
 /** Decides what an import writes, for `quorate apply` and for the console's page. */
 import { keysText } from "../terminal/count-text.ts";
 import { checkWords } from "./base64-words.ts";
-import type { Entry, ImportedPair, ImportFile } from "./import-file.ts";
+import type { Entry, ImportedPair, ImportFile } from "./file-content.ts";
 import { jointWarning } from "./prefix-check.ts";
 
 /** What the cluster has for a key. */

@@ -2,13 +2,13 @@
 import { jsonMistake } from "../keys/json-lines.ts";
 import { bytesOf, visible } from "../terminal/text.ts";
 import { isBase64, markedWordsIn } from "./base64-words.ts";
-import type { Entry, ImportFile } from "./import-file.ts";
+import type { Entry, ImportFile } from "./file-content.ts";
 
 const FIELDS = new Set(["key", "value", "lease", "version", "create_revision", "mod_revision"]);
 
 /** No flat map has such a field, because it has only text as values. */
 export const isJsonExport = (text: string): boolean =>
-  /^\s*\{/.test(text) && /"kvs"\s*:\s*\[|"header"\s*:\s*\{/.test(text);
+  /^\s*\{/.test(text) && /"kvs"\s*:\s*\[|"header"\s*:\s*\{\s*(?:\}|"(?:cluster_id|revision)")/.test(text);
 
 export function readJsonExport(text: string): ImportFile {
   const lines = linesIn(text);

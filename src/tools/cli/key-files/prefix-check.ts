@@ -1,24 +1,31 @@
 /** Notices a prefix that does not fit its file, such as `/app` in place of `/app/`, or an empty variable of a script. */
 import { visible } from "../terminal/text.ts";
-import type { ImportFile } from "./import-file.ts";
+import type { ImportFile } from "./file-content.ts";
 
 const isInName = (char = ""): boolean => /^[A-Za-z\d\x80-\xff]$/.test(char);
 
-/** Returns the first folder of a key below the prefix. Without a folder, it is the separator with which the key begins, if any. */
-function branchOf(rest: string): string {
-  const folder = rest.slice(0, rest.indexOf("/") + 1);
-  return folder || (isInName(rest[0]) ? "" : rest.slice(0, 1));
-}
+/** Returns the first folder of a key below the prefix, with its slash. Any other separator counts if the key has no slash. */
+const folderOf = (rest: string): string => /^[^/]*\/|^[A-Za-z\d\x80-\xff]*[^A-Za-z\d\x80-\xff]/.exec(rest)?.[0] ?? "";
 
 const doublesSlash = (prefix: string, { entries, isRelative }: ImportFile): boolean =>
   isRelative && prefix.endsWith("/") && entries.every(({ key }) => key[prefix.length] === "/");
 
-/** Returns a key that the user cannot have meant. If the prefix names no folder, the file must show which folders it stands for. */
-export function strayKeyAmong(deleted: readonly string[], prefix: string, file: ImportFile): string | undefined {
-  const isVague = isInName(prefix.at(-1)) || (file.isRelative && prefix === "") || doublesSlash(prefix, file);
-  if (!isVague) return undefined;
-  const branches = new Set(file.entries.map(({ key }) => branchOf(key.slice(prefix.length))));
-  return deleted.find((key) => key !== prefix && !branches.has(branchOf(key.slice(prefix.length))));
+/**
+ * Returns the first deleted key in a folder in which the file has no key, unless the prefix clearly names one folder. Keys outside of all
+ * folders may be deleted only if the file has such a key that exists already.
+ */
+export function strayKeyAmong(
+  deleted: readonly string[],
+  prefix: string,
+  file: ImportFile,
+  exists: (key: string) => boolean,
+): string | undefined {
+  const isRoot = file.isRelative && (prefix === "" || prefix === "/");
+  if (!isInName(prefix.at(-1)) && !isRoot && !doublesSlash(prefix, file)) return undefined;
+  const folder = (key: string): string => folderOf(key.slice(prefix.length));
+  const keys = file.entries.map(({ key }) => key).filter((key) => key !== prefix);
+  const folders = new Set(keys.filter((key) => folder(key) !== "" || exists(key)).map(folder));
+  return deleted.find((key) => key !== prefix && !folders.has(folder(key)));
 }
 
 /** Returns a warning if a new key has no slash, or two, between the prefix and its name in the file. */

@@ -7,8 +7,8 @@ import { pagesOf } from "../key-space/range-reader.ts";
 import { countKeys, latestRevision } from "../key-space/readable.ts";
 import { isStillAt } from "../keys/revisions.ts";
 import { progressLine } from "../terminal/progress-line.ts";
+import type { ImportFile } from "./file-content.ts";
 import { presentOf } from "./import-batch.ts";
-import type { ImportFile } from "./import-file.ts";
 import type { Present } from "./import-plan.ts";
 
 /** A member reads all keys of a range to check a condition on it, and applies no other write meanwhile. */

@@ -5,9 +5,7 @@
 import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, textOf } from "../terminal/text.ts";
-
-/** Reading a file of this size takes about 1.5 GB of memory. */
-export const YAML_LIMITS = { characters: 100_000_000, keys: 300_000 };
+import { lineBreaksIn, YAML_LIMITS } from "./file-content.ts";
 
 /** YAML allows 1,024 characters for a key without a question mark. */
 const LONGEST_SIMPLE_KEY = 1_000;
@@ -28,13 +26,14 @@ interface Pair {
 
 /** Keys and the prefix have one character for each byte. Throws if the file would be too large for an import. */
 export async function* yamlExport(pages: AsyncIterable<readonly Pair[]>, prefix: string): AsyncGenerator<string> {
-  let [keys, characters] = [0, 0];
+  let [keys, lines, characters] = [0, 0, 0];
   for await (const pairs of pages) {
     const text = pairs.map(({ key, value }) => entryText(key.slice(prefix.length), bytesOf(value))).join("");
     keys += pairs.length;
+    lines += lineBreaksIn(text);
     characters += text.length;
-    if (keys > YAML_LIMITS.keys || characters > YAML_LIMITS.characters) {
-      const limits = `${numberText(YAML_LIMITS.keys)} keys and ${sizeText(YAML_LIMITS.characters)}`;
+    if (keys > YAML_LIMITS.keys || lines > YAML_LIMITS.lines || characters > YAML_LIMITS.characters) {
+      const limits = `${numberText(YAML_LIMITS.keys)} keys, ${numberText(YAML_LIMITS.lines)} lines and ${sizeText(YAML_LIMITS.characters)}`;
       throw new Error(`A file in YAML may have ${limits}. Use a file for each of several prefixes, or use JSON.`);
     }
     yield text;

@@ -2,6 +2,7 @@
 import {
   Composer,
   type CST,
+  type Document,
   isAlias,
   isMap,
   isScalar,
@@ -17,12 +18,11 @@ import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, visible } from "../terminal/text.ts";
 import { isBase64 } from "./base64-words.ts";
-import type { Entry, ImportFile } from "./import-file.ts";
-import { YAML_LIMITS } from "./yaml-export.ts";
+import { type Entry, type ImportFile, lineBreaksIn, YAML_LIMITS } from "./file-content.ts";
 
 const BINARY = "tag:yaml.org,2002:binary";
 const TEXT = "tag:yaml.org,2002:str";
-/** The parser needs up to 300 bytes of memory for a token. A line of a dump has 7 tokens, and one with `!!binary` has 9. */
+/** A line of a dump has 7 tokens, and one with `!!binary` has 9. */
 const MOST_TOKENS = 12 * YAML_LIMITS.keys;
 /** The parser's stack has the document, the map and a scalar. A mistake is named better if a few more levels are read. */
 const MOST_DEPTH = 20;
@@ -49,6 +49,8 @@ export function readYamlFile(
     throw new Error(`The file is larger than ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
   // Editors and git change line breaks, and add or remove the last one. That must not change a value.
   const text = `${source.replace(/\r\n?/g, "\n")}\n`.replace(/\n\n$/, "\n");
+  if (lineBreaksIn(text) > YAML_LIMITS.lines)
+    throw new Error(`The file has more than ${numberText(YAML_LIMITS.lines)} lines. ${SPLIT}`);
   refuseConflict(text);
   const lines = new LineCounter();
   const map = mapIn(tokensOf(text, lines, onProgress), text, lines);
@@ -59,7 +61,7 @@ export function readYamlFile(
 function refuseConflict(text: string): void {
   const marker = /^([<=>|])\1{6}(?= |$)/m.exec(text);
   if (marker === null) return;
-  const line = (text.slice(0, marker.index).match(/\n/g)?.length ?? 0) + 1;
+  const line = lineBreaksIn(text.slice(0, marker.index)) + 1;
   throw new Error(
     `Line ${line} has ${marker[0]}, the marker of a merge conflict. Keep the lines of one side, and delete the markers.`,
   );
@@ -86,8 +88,21 @@ function* tokensOf(
 const tooManyKeys = (line: number): Error =>
   new Error(`The file is too long from line ${line} on: it may have ${numberText(YAML_LIMITS.keys)} keys. ${SPLIT}`);
 
-function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): YAMLMap.Parsed {
-  const lineAt = (offset: number): number => lines.linePos(Math.min(offset, text.length - 1)).line;
+/** A position, a range, or a token. */
+type Place = number | readonly [number, ...number[]] | { readonly offset: number };
+const offsetOf = (place: Place): number =>
+  typeof place === "number" ? place : "offset" in place ? place.offset : place[0];
+
+/** Throws at the first mistake. The library would collect all, which can be one for every second character. */
+function documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offset: number) => number) {
+  let first: Error | undefined;
+  const onError = (place: Place, code: YAMLError["code"], message: string, isWarning = false): void => {
+    if (isWarning) return;
+    const what = visible(bytesOf(message));
+    // The library catches this error once, and reports it as another.
+    first ??= new Error(`Line ${lineAt(offsetOf(place))} is not valid YAML: ${what}. ${ADVICE[code] ?? QUOTES}`);
+    throw first;
+  };
   const composer = new Composer({
     schema: "failsafe",
     resolveKnownTags: false,
@@ -96,12 +111,20 @@ function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): Y
     // The library's own search for repeated keys takes quadratic time.
     uniqueKeys: false,
   });
-  const [document, second] = composer.compose(tokens, true, text.length);
-  const [mistake] = document?.errors ?? [];
-  if (mistake !== undefined) {
-    const what = visible(bytesOf(mistake.message));
-    throw new Error(`Line ${lineAt(mistake.pos[0])} is not valid YAML: ${what}. ${ADVICE[mistake.code] ?? QUOTES}`);
+  Object.assign(composer, { onError });
+  const documents: Document.Parsed[] = [];
+  for (const token of tokens) {
+    if (token.type === "error") onError(token, "UNEXPECTED_TOKEN", token.message);
+    if (documents.push(...composer.next(token)) > 0) break;
   }
+  documents.push(...composer.end(true, length));
+  for (const { pos, code, message } of documents.flatMap(({ errors }) => errors)) onError(pos, code, message);
+  return documents;
+}
+
+function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): YAMLMap.Parsed {
+  const lineAt = (offset: number): number => lines.linePos(Math.min(offset, text.length - 1)).line;
+  const [document, second] = documentsIn(tokens, text.length, lineAt);
   if (second !== undefined)
     throw new Error(
       `Line ${lineAt(second.range[0])} begins a second document. Remove the --- or ... between the keys.`,

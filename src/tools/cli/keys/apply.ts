@@ -4,8 +4,9 @@ import type { Connection } from "../../../client/connection.ts";
 import { keyBytes, wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action, Call } from "../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "../failure.ts";
+import type { ImportFile } from "../key-files/file-content.ts";
 import { checkWrites, isRefusedInPart, rehearse } from "../key-files/import-batch.ts";
-import { type ImportFile, readImportFile, refuseLargeFile } from "../key-files/import-file.ts";
+import { readImportFile, refuseLargeFile } from "../key-files/import-file.ts";
 import { batchesOf, type Choices, type Plan, planImport } from "../key-files/import-plan.ts";
 import { strayKeyAmong } from "../key-files/prefix-check.ts";
 import { SeenPrefix } from "../key-files/seen-prefix.ts";
@@ -53,6 +54,8 @@ export const apply: Action<number> = async (call) => {
   // The deletions come last, so that an interrupted rename loses no value.
   const writes = [...puts, ...deletions];
   if (writes.length === 0) return 0;
+  // A pipeline that looks for drift needs no permission to write.
+  if (flags.bool("exit-code")) return 1;
   const transactions = await transactionsOf(connection, writes, signal);
   if (transactions.length > 1) {
     deps.out(
@@ -61,7 +64,7 @@ export const apply: Action<number> = async (call) => {
   }
   if (flags.bool("dry-run")) {
     deps.out("This was a dry run. Nothing was written.\n");
-    return flags.bool("exit-code") ? 1 : 0;
+    return 0;
   }
   if (!flags.bool("yes")) await confirm(`Change ${keysText(writes.length)}?`, input, deps.out, signal);
   const revision = await write(connection, seen, transactions, signal);
@@ -140,11 +143,11 @@ function checkedPlan(path: string, file: ImportFile, seen: SeenPrefix, choices: 
     throw fileRefusal(path, "The file has no values.", advice);
   }
   const deleted = plan.deletions.map(({ key }) => key);
-  const stray = strayKeyAmong(deleted, choices.prefix, file);
+  const stray = strayKeyAmong(deleted, choices.prefix, file, (key) => seen.keys.has(key));
   if (stray === undefined) return plan;
   throw fileRefusal(
     path,
-    `--delete would delete ${quoted(keyBytes(stray))}, but the file has no key in that folder.`,
+    `--delete would delete ${quoted(keyBytes(stray))}, which may belong to another folder than the keys of the file.`,
     `Check the prefix ${quoted(keyBytes(choices.prefix))}: that of a folder ends with a slash, and the keys in the file then begin without one. To delete that key, use \`quorate del\`.`,
   );
 }

@@ -37,5 +37,6 @@ export const dump: Action = async ({ args, flags, session, deps }) => {
   }
   for (const text of withheld) deps.out(text);
   deps.err(`Dumped ${keysText(keys.exported)} of revision ${options.revision}.\n`);
+  if (isYaml && keys.leaseWarning !== undefined) deps.err(`Warning: ${keys.leaseWarning}\n`);
   if (keys.skipped > 0) deps.err(`Skipped ${keysText(keys.skipped)} with a lease. --with-leased includes such keys.\n`);
 };

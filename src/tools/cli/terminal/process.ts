@@ -20,11 +20,12 @@ export async function runInProcess(run: (terminal: Terminal) => Promise<number>)
     }
     return interrupted.signal;
   };
+  let failureCode = 1;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader has seen enough, as in `quorate get --prefix / | head`. Node ignores the signal that would end the process.
     if (error.code === "EPIPE") process.exit(SIGPIPE_EXIT);
     process.stderr.write(`Error: the output cannot be written: ${error.message}\n`);
-    process.exit(1);
+    process.exit(failureCode);
   });
   const code = await run({
     // `performance` takes two milliseconds to load.
@@ -33,6 +34,9 @@ export async function runInProcess(run: (terminal: Terminal) => Promise<number>)
     out: (text) => process.stdout.write(text),
     err: (text) => process.stderr.write(text),
     interruption,
+    setFailureCode: (code) => {
+      failureCode = code;
+    },
   });
   if (code === 0 || ending === 0) process.exitCode = code;
   else endProcess(ending);

@@ -102,7 +102,10 @@ export const keyRoutes = {
       return {
         name: `${["keys", ...(keyText(prefix).match(/\w+/g) ?? []), `rev${revision}`].join("-")}.${format}`,
         body: bodies[format](),
-        note: () => (keys.skipped > 0 ? `Skipped ${keysText(keys.skipped)} with a lease.` : undefined),
+        note: () => {
+          if (keys.skipped > 0) return `Skipped ${keysText(keys.skipped)} with a lease.`;
+          return format === "yaml" ? keys.leaseWarning : undefined;
+        },
       };
     },
   ),

@@ -1,11 +1,7 @@
 /** An import first checks the whole file against the cluster. It then writes only what it has announced. */
 import { useMemo, useState } from "preact/hooks";
-import {
-  type ImportedPair,
-  type ImportFile,
-  readImportFile,
-  refuseLargeFile,
-} from "../../../cli/key-files/import-file.ts";
+import type { ImportedPair, ImportFile } from "../../../cli/key-files/file-content.ts";
+import { readImportFile, refuseLargeFile } from "../../../cli/key-files/import-file.ts";
 import { batchesOf, type Plan, type Present, planImport } from "../../../cli/key-files/import-plan.ts";
 import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
 import { call } from "../api.ts";

@@ -1,0 +1,35 @@
+/** The content of a file of keys, in either format. */
+
+/** The key has one character for each byte. The value is in base64. */
+export interface ImportedPair {
+  readonly key: string;
+  readonly value: string;
+}
+
+export interface Entry extends ImportedPair {
+  readonly line: number;
+  /** The key had a lease when it was exported. */
+  readonly wasLeased: boolean;
+  /** Set if the file has base64, which someone may have mistaken for text. Exports have revisions, and typed entries have none. */
+  readonly origin: "exported" | "typed" | undefined;
+}
+
+export interface ImportFile {
+  /** Their keys include the prefix. */
+  readonly entries: readonly Entry[];
+  /** The keys in the file do not include the prefix. */
+  readonly isRelative: boolean;
+  /** Set if the file says that it has only a part of the keys. */
+  readonly incomplete: string | undefined;
+  /** No entry has the field "value", as after `get --keys-only`. */
+  readonly lacksValues: boolean;
+}
+
+/** The limits of the flat map. The parser needs up to 30 bytes of memory for a character, 300 for a line, and 2,000 for a key. */
+export const YAML_LIMITS = { characters: 32_000_000, lines: 2_000_000, keys: 300_000 };
+
+export function lineBreaksIn(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at !== -1; at = text.indexOf("\n", at + 1)) count++;
+  return count;
+}
