@@ -16,6 +16,8 @@ const SITUATIONS = [
   drawSituation(197_534_542),
   // A read failed before the client's own timeout, which would have closed its connection through the balancer.
   drawSituation(578_025_184),
+  // The only member that had stayed up was late to campaign when the others returned.
+  drawSituation(352_863_631),
   // A member refused clients that had nowhere to go, and ended their watches.
   parseSituation("fault=partition,victims=follower,lasts=4"),
   parseSituation("fault=disk-slow,victims=follower,lasts=10"),

@@ -24,6 +24,8 @@ export interface Command {
   readonly usageExitCode?: 2;
   /** The exit code 1 is a result of the command, so the errors that would have it get 2. */
   readonly hasResultCode?: true;
+  /** Its output is a file, so it asks for a password on the standard error. etcdctl asks on the standard output. */
+  readonly printsFile?: true;
   /** A value of --write-out that only this command has. */
   readonly ownFormat?: string;
   /** Returns another way to parse and run the command, if these words need that. */

@@ -258,6 +258,26 @@ exit 1`);
     expect(await stored("drift/")).toEqual({ "drift/a": "1" });
   });
 
+  testOnce("a question for a password does not mix with the file", async () => {
+    await put({ "secret/a": "1" });
+    const piped = (input: string, ...words: string[]) =>
+      run("sh", [
+        "-c",
+        `echo ${input} | "$@"`,
+        "sh",
+        quorate,
+        ...words,
+        "--user=root",
+        `--endpoints=${site.member.endpoint}`,
+        ...patient,
+      ]);
+    expect(await piped("password", "dump", "secret/", "-w", "yaml")).toMatchObject({ code: 0, stdout: "a: 1\n" });
+    expect(await piped("a: 2", "apply", "secret/", "-", "--yes")).toMatchObject({
+      code: 128,
+      stderr: expect.stringContaining("ETCDCTL_USER"),
+    });
+  });
+
   testOnce("the manual, in a git repository", async () => {
     const cwd = directoryForTest();
     const env = {

@@ -78,7 +78,7 @@ test.each([
 
 test("an export that is cut anywhere is refused", () => {
   for (let end = 0; end < EXPORT.trimEnd().length; end++) {
-    expect(() => read(EXPORT.slice(0, end))).toThrow(/empty|[lL]ine \d/);
+    expect(() => read(EXPORT.slice(0, end))).toThrow(/empty|line \d/);
   }
 });
 
@@ -109,6 +109,8 @@ test.each([
   "8080",
   "3600",
   "db01prod",
+  "logLevel",
+  "1h30m00s",
   "true",
   "INFO",
   "WARN",

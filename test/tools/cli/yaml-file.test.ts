@@ -109,10 +109,10 @@ test("each value is the text that was typed", () => {
   const file = values.map((value) => `${value}: ${value}\n`).join("");
   for (const start of ["", "%YAML 1.1\n---\n"])
     expect(read(start + file)).toEqual(values.map((value) => [value, value]));
-  expect(read('{\n\t"kvs":1.10,\n\t"header": "{\\/\\ud83d\\ude00",\n\t"c": null\n}')).toEqual([
+  expect(read('{\n\t"kvs":1.10,\n\t"header": "{\\/\\ud83d\\ude00",\n\t"c": false\n}')).toEqual([
     ["kvs", "1.10"],
     ["header", bytesOf("{/😀")],
-    ["c", "null"],
+    ["c", "false"],
   ]);
   expect(read("a: &x 1 # why\nb: *x\nc: !!binary |\n  YW\n  Jj\n").map(([, value]) => value)).toEqual([
     "1",
@@ -139,7 +139,11 @@ test.each(
     ["a: 1\nb:\n", 'The key "b" in line 2 has no value. Write "" for an empty value'],
     ["a: #fff\n", "has no value"],
     ["a: |\n", "has no value"],
-    ["{a}", "has no value"],
+    ['{"a":null}', "has no value"],
+    ['{\n"a": "x", // note\n"b": "y"\n}', "not valid JSON: line 2"],
+    ["# Settings\n{“a”: “b”}", "not valid JSON"],
+    ["a: 1\n\ufeffb: 2\n", "Line 2 has the invisible character U+FEFF"],
+    ["a\u00a0: 1\n", "Line 1 has the invisible character U+00A0"],
     [": 1\n", "Line 1 has a value without a key."],
     ["a: |\n  1\n<<<<<<< HEAD\n  2\n=======\n", "Line 3 has <<<<<<<, the marker of a merge conflict."],
     ["a=1\nb=2\n", "Line 1 has no key with a colon"],
@@ -182,6 +186,7 @@ test.each([
   ["/app", '"": 1', "/apple", true],
   ["/", "db/port: 1", "/registry/pods", true],
   ["", "color: blue", "other:lock", true],
+  ["/live/", "db/port: 1", "/live/app/db/port", true],
   ["node", "1: up", "node2", false],
   ["", "db/port: 1", "/registry/pods", true],
   ["", "db/port: 1", "db/host", false],

@@ -24,7 +24,7 @@ export const onCluster =
     if (flags.bool("debug")) deps.err(withVariables.map((flag) => settingLine(flag, flags)).join(""));
     const format = flags.text("write-out");
     const printer = new Printer(format === command.ownFormat ? "simple" : format, flags.bool("hex"), deps.out);
-    const input = new Input(() => process.stdin, deps.out);
+    const input = new Input(() => process.stdin, command.printsFile ? deps.err : deps.out);
     const { log } = createProgress(deps.err, deps.now);
     const session = new Session(flags, { input, log });
     try {

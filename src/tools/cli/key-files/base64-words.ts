@@ -4,9 +4,15 @@ import type { Entry } from "./file-content.ts";
 
 const LONGEST_WORD = 64;
 const NUMBER = /^\d+$/;
-/** About one in ten values of three random bytes has such a form, and one in 100 values of six bytes. */
-const USUAL_WORD =
-  /^(?:v?\d+|\d+(?:[a-z]{1,2}|[KMGT][Bi]?)|\/?[A-Z]?[a-z]{2,}(?:\/[a-z]+)*\/?\d*|(?!AA)[A-Z]+|[a-z][a-z\d/]{7,})$/;
+/** About one in ten values of three random bytes has one of these forms, and one in 100 values of six bytes. */
+const USUAL_WORDS = [
+  // 8080, v123, 100m, 10MB, 1h30m00s
+  /^(?:v?\d+|\d+(?:[a-z]{1,2}|[KMGT][Bi]?)|(?:\d+[hms])+)$/,
+  // true, Blue, eth0, /var/log, db01prod
+  /^(?:\/?[A-Z]?[a-z]{2,}(?:\/[a-z]+)*\/?\d*|[a-z][a-z\d/]{7,})$/,
+  // INFO, logLevel. Small binary numbers begin with AA.
+  /^(?:(?!AA)[A-Z]+|[A-Z]?[a-z]{2,}(?:[A-Z][a-z]{2,})+)$/,
+];
 /** If a file has so many other binary values of the same length, one of them may look like a number or like another word by chance. */
 const CHANCE = { number: 100, word: 4 };
 
@@ -21,7 +27,7 @@ function mayBeText(base64: string): boolean {
   return text === undefined || /[^\P{Cc}\t\r\n]/u.test(text);
 }
 
-const looksTyped = (base64: string): boolean => mayBeText(base64) && USUAL_WORD.test(base64);
+const looksTyped = (base64: string): boolean => mayBeText(base64) && USUAL_WORDS.some((form) => form.test(base64));
 
 /** Writes the first character of a usual word as an escape. That changes nothing for a reader of JSON, but nobody types it by mistake. */
 export const markedAsBytes = (base64: string): string =>

@@ -14,6 +14,7 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
+import { jsonMistake } from "../keys/json-lines.ts";
 import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, visible } from "../terminal/text.ts";
@@ -29,7 +30,7 @@ const MOST_DEPTH = 20;
 const PROGRESS_TOKENS = 10_000;
 
 const EXAMPLE = 'Write a line such as "color: blue" for each key.';
-const QUOTES = "If the value is text, put it in quotes.";
+const QUOTES = "If the value is text, put it in single quotes.";
 const SPLIT = "Use a file for each of several prefixes.";
 const ADVICE: Partial<Record<YAMLError["code"], string>> = {
   BAD_DQ_ESCAPE: "Write \\\\ for a backslash, or use single quotes.",
@@ -52,6 +53,9 @@ export function readYamlFile(
   if (lineBreaksIn(text) > YAML_LIMITS.lines)
     throw new Error(`The file has more than ${numberText(YAML_LIMITS.lines)} lines. ${SPLIT}`);
   refuseConflict(text);
+  // YAML would read a comment or a typographic quote in JSON as a part of a key.
+  const mistake = /^[^#\s]/m.exec(text.trimStart())?.[0] === "{" ? jsonMistake(text) : undefined;
+  if (mistake !== undefined) throw new Error(`The file is not valid JSON: ${mistake}.`);
   const lines = new LineCounter();
   const map = mapIn(tokensOf(text, lines, onProgress), text, lines);
   const entries = new MapReader(lines, prefix).entriesOf(map);
@@ -141,6 +145,8 @@ function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): Y
 const isMissing = (node: ParsedNode): boolean =>
   isScalar(node) && node.source === "" && node.type !== Scalar.QUOTE_DOUBLE && node.type !== Scalar.QUOTE_SINGLE;
 
+const isNull = (node: ParsedNode): boolean => isScalar(node) && node.type === Scalar.PLAIN && node.source === "null";
+
 class MapReader {
   readonly #lines: LineCounter;
   readonly #prefix: string;
@@ -154,7 +160,7 @@ class MapReader {
     this.#prefix = prefix;
   }
 
-  entriesOf({ items }: YAMLMap.Parsed): Entry[] {
+  entriesOf({ items, flow }: YAMLMap.Parsed): Entry[] {
     const firstLines = new Map<string, number>();
     const entries = items.map(({ key: keyNode, value: valueNode }, at): Entry => {
       const line = this.#lineOf(keyNode);
@@ -167,7 +173,7 @@ class MapReader {
       if (first !== undefined)
         throw new Error(`Line ${line} repeats the key "${visible(name)}" of line ${first}. Remove one of the two.`);
       firstLines.set(key, line);
-      if (valueNode === null || isMissing(valueNode)) {
+      if (valueNode === null || isMissing(valueNode) || (flow && isNull(valueNode))) {
         throw new Error(
           `The key "${visible(name)}" in line ${line} has no value. Write "" for an empty value, and put a value that begins with # or & in quotes.`,
         );
@@ -210,7 +216,7 @@ class MapReader {
   }
 }
 
-function scalarBytes({ tag = TEXT, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
+function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
   if (tag === BINARY) {
     const base64 = source.replace(/\s/g, "");
     if (!isBase64(base64)) throw wrong("!!binary before a text that is not in base64. Correct it, or remove !!binary.");
@@ -219,5 +225,10 @@ function scalarBytes({ tag = TEXT, source }: Scalar.Parsed, wrong: (what: string
   if (tag !== TEXT) throw wrong(`the tag ${visible(bytesOf(tag.replace("tag:yaml.org,2002:", "!!")))}. ${QUOTES}`);
   if (/\p{Cs}/u.test(source))
     throw wrong("half of a surrogate pair. For bytes that are no text, use !!binary and base64.");
+  const [edge] = type === Scalar.PLAIN ? (/^[\s\u200b]|[\s\u200b]$/.exec(source) ?? []) : [];
+  if (edge !== undefined) {
+    const code = edge.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
+    throw wrong(`the invisible character U+${code} beside a key or a value. Remove it, or use quotes.`);
+  }
   return bytesOf(source);
 }

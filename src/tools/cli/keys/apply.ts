@@ -84,6 +84,10 @@ function argumentsOf({ args, flags, printer }: Call) {
   if (flags.bool("exit-code") && !flags.bool("dry-run")) throw badArguments("--exit-code needs --dry-run");
   if (path === "-" && !flags.bool("dry-run") && !flags.bool("yes"))
     throw badArguments("apply cannot ask if the file is the standard input: add --dry-run or --yes");
+  if (path === "-" && /^[^:]+$/.test(flags.text("user")) && flags.text("password") === "")
+    throw badArguments(
+      "apply cannot ask for a password if the file is the standard input: set ETCDCTL_USER=NAME:PASSWORD",
+    );
   return { prefix, path };
 }
 
@@ -119,7 +123,7 @@ async function fileAt(path: string, prefix: string, deletes: boolean): Promise<I
   if (outside !== undefined) {
     throw refusal(
       `The key ${quoted(keyBytes(outside.key))} in line ${outside.line} does not begin with ${quotedText(prefix)}.`,
-      "Remove the key from the file, or name a prefix that all its keys have.",
+      "The keys of this format are whole, and in base64. For another prefix, use the file of `dump -w yaml`.",
     );
   }
   if (deletes && file.incomplete !== undefined) {

@@ -25,6 +25,7 @@ export const dump: Command = {
   flags: [flag("with-leased", "also keys with a lease, such as locks and registrations")],
   examples: ["/config/ -w yaml"],
   ownFormat: "yaml",
+  printsFile: true,
   run: inConsoleBundle("dump"),
 };
 

@@ -24,6 +24,8 @@ export class Input {
 
   /** Returns undefined at the end of the input. */
   async line(): Promise<string | undefined> {
+    // A new reader would wait for an end that has passed, and the process would exit with 0.
+    if (this.#lines === undefined && this.#stream.readableEnded) return undefined;
     const { createInterface } = await import("node:readline");
     this.#lines ??= createInterface({ input: this.#stream, crlfDelay: Number.POSITIVE_INFINITY })[
       Symbol.asyncIterator
