@@ -7,6 +7,8 @@
 export function termsOf(word: string): string[] {
   const term = word.toLowerCase();
   if (/^(a|an|the|to|of|in|is|are|do|does|i|my|how|can|t|s)$/.test(term)) return [];
+  // With a capital letter, it may be the runtime.
+  if (word === "Node") return ["node"];
   if (term === "node" || term === "nodes") return ["member", "nodes"];
   const synonyms = new Map([
     ["datacenter", "site"],
