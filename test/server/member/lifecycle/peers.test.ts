@@ -31,6 +31,33 @@ test("an initial member is no longer empty after a call from a process with the 
   expect(await call("4")).toMatchObject({ from: { phase: "waiting" } });
 });
 
+test("members with new addresses find each other through an initial member that waits", async () => {
+  const deps = depsOf();
+  const endpoint = new JoinEndpoint(deps as never, () => ({
+    finding: { kind: "empty" },
+    autopilot: undefined,
+    archive: undefined,
+  }));
+  const askPeer = async (at: string, _path: string, _ms: number, body: Buffer) =>
+    at === url(1) ? await endpoint.answer(body) : { status: 404, headers: {}, body: Buffer.alloc(0) };
+  const urlsAskedBy = async (n: number) => {
+    // The member list has only the former addresses.
+    const records = [1, 2, 3].map((each) => ({
+      id: `${each}`,
+      name: `m${each}`,
+      urls: [url(each)],
+      role: "voter" as const,
+    }));
+    const view = { clusterId: "c", memberId: `${n}`, records, surplus: [], lastTerm: 2, lastIndex: 9 };
+    const application = { mayReplace: false, memberId: `${n}` };
+    const { presence } = process(n, { phase: "starting", urls: [`http://moved${n}:2380`], view, application });
+    const answers = await new Channel({ ...deps, askPeer } as never, () => presence).surveyAll([url(1)]);
+    return [...answers.keys()];
+  };
+  await urlsAskedBy(2);
+  expect(await urlsAskedBy(3)).toContain("http://moved2:2380");
+});
+
 test("an address that only the settings still have gets no copies from a member that heals", async () => {
   const asked: string[] = [];
   let port: PeerCallbacks | undefined;

@@ -185,6 +185,21 @@ test("a stopping member counts on a peer that it cannot dial only while that pee
   expect(await shrinking.isNeeded()).toBe(true);
 });
 
+test("a surplus member waits for its removal by a caller that it cannot dial, until the calls end", async () => {
+  let now = 0;
+  const replicator = { env: { now: () => now }, config: { electionMs: 1_000 }, transport: { activeSince: () => 0 } };
+  const channel = { survey: async () => answersOf(SILENT) };
+  const viewOfTwo = { records: records(2), leaderId: "1" };
+  const shrinking = new Shrinking({ replicator, channel, ownView: () => member(2, viewOfTwo).view } as never, [], 2);
+  shrinking.heard(member(1, viewOfTwo));
+  expect(await shrinking.isNeeded()).toBe(false);
+  shrinking.heard(member(1, { ...viewOfTwo, surplus: ["2"] }));
+  expect(await shrinking.isNeeded()).toBe(true);
+  now = 3_000;
+  shrinking.heard(member(1, viewOfTwo));
+  expect(await shrinking.isNeeded()).toBe(false);
+});
+
 test("a recovery prefers the later term to the longer log, and refuses while a majority has its data", () => {
   const survivors = [
     member(1, { records: records(5), lastIndex: 99 }),
