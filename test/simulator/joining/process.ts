@@ -86,7 +86,7 @@ export class Process implements Owner {
   }
 
   describe() {
-    return this.#runner.describe();
+    return this.#runner.ownSource.describe();
   }
 
   /** Like SIGTERM. */

@@ -7,13 +7,17 @@ import { NONE } from "../../../../raft/types.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { DATA_LOST, SUPERSEDED } from "../../../api/data-lost.ts";
 import { hexId } from "../../../api/ids.ts";
+import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
+import type { StateName } from "../../../platform/member-state.ts";
 import type { Config } from "../../config/config.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { CORRUPT_LACK, type Source } from "../../recovery/source.ts";
 import { listedMembers, sourceOnDisk, sourceTimeline } from "../../recovery/survey.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { isNamedCorrupt } from "./inspect.ts";
+
+const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
 
 export function sourceOfRunning(replicator: Replicator, timeline: Timeline | undefined): Source {
   const { config, machine, memberId, clusterId, raft, role, withdrawn } = replicator;
@@ -43,11 +47,54 @@ interface Deps {
   readonly config: Config;
   readonly disk: Disk;
   readonly log: Logger;
+  readonly env: Env;
   readonly stopSignal: AbortSignal;
+  readonly hasTlsFailure?: () => boolean;
+}
+
+/** What the loop has at this moment. */
+interface Progress {
+  readonly deps: Deps;
+  /** Undefined unless an incarnation runs. */
+  readonly member: { describe(): Source } | undefined;
+  readonly awaitsRestore: boolean | undefined;
+}
+
+/** Answers the surveys of peers and of the doctor, in every state of the process. */
+export class OwnSource {
+  isHealCommand = false;
+  readonly #progress: () => Progress;
+  /** Set while the member waits for its peers or for an operator. */
+  #waitingData: WaitingData | undefined;
+  #repairsUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(progress: () => Progress) {
+    this.#progress = progress;
+  }
+
+  readonly describe = (): Source => {
+    const { deps, member, awaitsRestore } = this.#progress();
+    const waiting = deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
+    const idle: Source = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: deps.config.name };
+    const hasTlsFailure = deps.hasTlsFailure?.();
+    return member?.describe() ?? { ...idle, isHealCommand: this.isHealCommand, hasTlsFailure };
+  };
+
+  /** The member may still repair its data without its peers, so it answers that it is busy until this time. */
+  expectRepairUntil(time: number): void {
+    this.#repairsUntil = time;
+  }
+
+  /** Called each time that the loop sets its state. `reason` says why the member waits. */
+  onState(former: StateName, name: StateName, reason: string | undefined): void {
+    // A member that stays in its state without a reason has begun to receive data.
+    if (!WAITING_STATES.includes(name) || (name === former && reason === undefined)) this.#waitingData = undefined;
+    else if (reason !== undefined) this.#waitingData ??= new WaitingData(this.#progress().deps);
+  }
 }
 
 /** The data of a member that waits. Only the first question makes it read the disk, so questions cannot keep the disk busy. */
-export class WaitingData {
+class WaitingData {
   readonly #deps: Deps;
   #source: Source | undefined;
   #isReading = false;

@@ -17,7 +17,6 @@ import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/star
 import { release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { JOIN_PATH, SOURCE_PATH } from "../../peer/timeline-claim.ts";
-import type { Source as Description } from "../../recovery/source.ts";
 import type { Member } from "../member.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
@@ -34,7 +33,7 @@ import { ArchivedCluster } from "./joining/archived-cluster.ts";
 import { memberUrlsOf } from "./joining/channel.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
-import { WaitingData } from "./own-source.ts";
+import { OwnSource } from "./own-source.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
 import { SuccessorCheck } from "./timeline/successor-check.ts";
 import { Waiting } from "./waiting.ts";
@@ -44,7 +43,6 @@ const STOP_GRACE_MS = 5_000;
 const RESTART_GRACE_MS = 500;
 /** A repair of damaged parts may uncover more damage. This many can precede one incarnation. */
 const MAX_REPAIRS = 3;
-const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
 
 export function logStart(config: Config, log: Logger): void {
   for (const warning of config.warnings) log.warn({}, warning);
@@ -77,6 +75,7 @@ interface Attempt {
 }
 
 export class MemberRunner {
+  readonly ownSource: OwnSource;
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
   readonly #successorCheck: SuccessorCheck | undefined;
@@ -86,16 +85,12 @@ export class MemberRunner {
   #loop: Promise<void> | undefined;
   #onServing = (): void => undefined;
   #hasRestarted = false;
-  #isHealCommand = false;
   /** Undefined when the disk must be read, and while an incarnation has the data. */
   #inspection: Inspection | undefined;
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
   #current: Attempt;
-  /** Set while the member waits for its peers or for an operator. */
-  #waitingData: WaitingData | undefined;
-  #repairsUntil = Number.NEGATIVE_INFINITY;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
     this.#state = host.state ?? new CurrentState();
@@ -106,17 +101,20 @@ export class MemberRunner {
       state: this.#state,
       stopSignal: this.#stopping.signal,
       setState: this.#setState,
-      expectRepairUntil: (time) => {
-        this.#repairsUntil = time;
-      },
+      expectRepairUntil: (time) => this.ownSource.expectRepairUntil(time),
     };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     if (host.archive && !config.archive?.isReadOnly)
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
     this.#current = this.#prepare();
-    host.answerDoctor?.(this.describe);
+    this.ownSource = new OwnSource(() => ({
+      deps: this.#deps,
+      member: this.member,
+      awaitsRestore: this.#archived?.awaitsRestore,
+    }));
+    host.answerDoctor?.(this.ownSource.describe);
     host.answerPeers?.(async (_method, path, body, _headers, address) => {
-      if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(this.describe()) };
+      if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(this.ownSource.describe()) };
       const name = this.#state.name;
       if (path === JOIN_PATH && !config.join) return undefined;
       // For the others, a member that has withdrawn is down.
@@ -147,7 +145,7 @@ export class MemberRunner {
       this.#endpoint = endpoint;
     };
     const { openPorts, log } = this.#deps;
-    this.#isHealCommand = true;
+    this.ownSource.isHealCommand = true;
     let hasOpened = false;
     const setState: LoopDeps["setState"] = (name, reason) => {
       this.#setState(name, reason);
@@ -158,15 +156,6 @@ export class MemberRunner {
     };
     return new HealCommand({ ...this.#deps, setState, operator, onApplying }).run();
   }
-
-  /** What this process has, for a survey. */
-  readonly describe = (): Description => {
-    const waiting = this.#deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
-    const awaitsRestore = this.#archived?.awaitsRestore;
-    const idle: Description = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: this.#deps.config.name };
-    const hasTlsFailure = this.#deps.hasTlsFailure?.();
-    return this.member?.describe() ?? { ...idle, isHealCommand: this.#isHealCommand, hasTlsFailure };
-  };
 
   /** Undefined unless an incarnation runs. */
   get member(): Member | undefined {
@@ -483,9 +472,7 @@ export class MemberRunner {
   readonly #setState = (name: StateName, reason?: string): void => {
     const former = this.#state.name;
     if (former === "stopping") return;
-    // A member that stays in its state without a reason has begun to receive data.
-    if (!WAITING_STATES.includes(name) || (name === former && reason === undefined)) this.#waitingData = undefined;
-    else if (reason !== undefined) this.#waitingData ??= new WaitingData(this.#deps);
+    this.ownSource.onState(former, name, reason);
     // The probes of a member that heals without --join have a fixed text.
     this.#state.enter(name, name === "healing" && !this.#deps.config.join ? undefined : reason);
     if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");
