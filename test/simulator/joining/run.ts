@@ -21,12 +21,33 @@ import { converge, type Stage } from "./stage.ts";
 
 const WRITE_EVERY_MS = 400;
 
+/** The parts of a result that depend on what was played. */
+type Summary = Pick<RunResult, "faultyMs" | "operations" | "checked" | "plan" | "steps">;
+
+interface Script {
+  readonly setup: Setup;
+  /** Must finish the world. */
+  readonly play: (stage: Stage) => Promise<unknown>;
+  /** Called after the world has finished. */
+  readonly summarize: (stage: Stage) => Summary;
+}
+
 /** Runs one seed of members with --join. `aim` replaces parts of what the seed draws. */
-export async function runJoining(
-  seed: string,
-  { onLine }: RunOptions = {},
-  aim: Partial<Setup> = {},
-): Promise<RunResult> {
+export function runJoining(seed: string, options: RunOptions = {}, aim: Partial<Setup> = {}): Promise<RunResult> {
+  return runScript(seed, options, {
+    setup: { ...drawSetup(seed), ...aim },
+    play: (stage) => Promise.all([play(stage), keepWriting(stage)]),
+    summarize: ({ faults, world, ledger, checked, setup }) => ({
+      faultyMs: Math.min(faults.totalMs, world.now),
+      operations: { put: ledger.acknowledged },
+      checked: checked.counts,
+      plan: JSON.stringify(setup),
+    }),
+  });
+}
+
+/** Plays the script on a new stage, until it ends or a check fails. */
+export async function runScript(seed: string, { onLine }: RunOptions, script: Script): Promise<RunResult> {
   const before = process.cpuUsage();
   let failure: Violation | undefined;
   const fail = (checker: string, message: string): void => {
@@ -35,23 +56,20 @@ export async function runJoining(
   };
   const world: World = new World((owner, error) => fail("uncaught", `${owner?.name ?? "world"}: ${textOf(error)}`));
   world.trace.onLine = onLine;
-  const stage = createStage(seed, { ...drawSetup(seed), ...aim }, world, fail);
-  world.schedule(undefined, 0, "begin", () => void Promise.all([play(stage), keepWriting(stage)]));
+  const stage = createStage(seed, script.setup, world, fail);
+  world.schedule(undefined, 0, "begin", () => void script.play(stage));
   await world.run();
   const { user, system } = process.cpuUsage(before);
   return {
     seed,
     traceHash: world.trace.hash,
     simulatedMs: world.now,
-    faultyMs: Math.min(stage.faults.totalMs, world.now),
     cpuMs: (user + system) / 1_000,
     events: world.events,
-    operations: { put: stage.ledger.acknowledged },
-    checked: stage.checked.counts,
     faults: stage.counts.counts,
     failure,
-    plan: JSON.stringify(stage.setup),
     lastLines: world.trace.lastLines,
+    ...script.summarize(stage),
   };
 }
 
