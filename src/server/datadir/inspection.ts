@@ -20,7 +20,7 @@ import { membershipsOf, notOutdated, scratchCluster } from "./start/members-ahea
 import { rowsBesideKeys } from "./start/restored-machine.ts";
 import { readOwnTimeline, timelineAt } from "./timeline/own-timeline.ts";
 import type { Timeline } from "./timeline/timeline-file.ts";
-import { TIMELINE_ADVICE, timelineText } from "./timeline/timeline-text.ts";
+import { clientKeyCount, TIMELINE_ADVICE, timelineText } from "./timeline/timeline-text.ts";
 
 export interface InspectionDeps {
   readonly disk: Disk;
@@ -158,7 +158,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
     const { members = [], members_removed: removed = [] } = await rowsBesideKeys(backend);
     const cluster = new ClusterState(backend, NO_LIMIT, members, removed);
     const [applied, revision] = [storedPoint(backend), mvcc.currentRevision];
-    const state = { appliedIndex: applied.index, appliedTerm: applied.term, revision, keys: mvcc.keyCount };
+    const state = { appliedIndex: applied.index, appliedTerm: applied.term, revision, keys: clientKeyCount(mvcc) };
     const uncommittedRevision = await backend.integrity.keepUncommitted(revision);
     return { applied, state, cluster, ...(uncommittedRevision && { end: { applied, revision, uncommittedRevision } }) };
   } catch (error) {

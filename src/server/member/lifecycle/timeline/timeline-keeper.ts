@@ -7,6 +7,7 @@ import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { drawTimeline } from "../../../datadir/timeline/own-timeline.ts";
 import { asTimeline, type Timeline } from "../../../datadir/timeline/timeline-file.ts";
+import { clientKeyCount } from "../../../datadir/timeline/timeline-text.ts";
 import { mayExchange, NEW, UNNAMED } from "../../../peer/timeline-claim.ts";
 import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import type { Part } from "../../../replication/part.ts";
@@ -60,7 +61,9 @@ export class TimelineKeeper implements Part {
   }
 
   get summary(): Summary & Pick<Report, "index"> {
-    return { claim: this.#known.claim, history: this.#known.timeline, ...positionOf(this.#replicator.machine) };
+    const { machine } = this.#replicator;
+    const { claim, timeline: history } = this.#known;
+    return { claim, history, ...positionOf(machine), keys: clientKeyCount(machine.mvcc) };
   }
 
   start(): void {
