@@ -15,7 +15,7 @@ test("the report for people has the cause, the next step and the manual, and no 
   expect({ code, stderr }).toEqual({ code: 20, stderr: "" });
   expect(stdout).toMatch(/^No member can be reached: the connection is refused\.\n\nCRITICAL .*\n/);
   expect(stdout).toMatch(
-    /\n {2}Next step +No program listens there\..*\n {2}Manual +docs\/repair\.md#repair-a-cluster\n\nAll findings [^\n]* docs\/troubleshooting\.md\.\n$/s,
+    /\n {2}Next step +No program listens there\..*\n {2}Manual +docs\/repair\.md#repair-a-cluster\n\ndocs\/findings\.md [^\n]* docs\/troubleshooting\.md [^\n]*\n$/s,
   );
 });
 
