@@ -1,7 +1,7 @@
 /** Computes the digests with which members compare their logs (Digest in raft/types.ts). */
 import type { Digest, Entry } from "../../raft/types.ts";
 import { crc32c } from "../crc32c.ts";
-import { type Wal, WalDamagedError } from "./wal.ts";
+import { type Wal, WalDamagedError, type WalEntries } from "./wal.ts";
 
 /** Each round of reads needs the digest of the last entry. For a smaller entry, computing it again is cheaper than keeping it. */
 const KEEP_FROM_BYTES = 4 << 10;
@@ -32,17 +32,22 @@ export async function readDigest(wal: Pick<Wal, "read">, index: number): Promise
   return undefined;
 }
 
-/** Returns no entries if they are damaged, because a comparison must not fail for that. The scrubber reports the damage. */
-export async function readIntact(
+/** A comparison must not fail for damaged entries. The scrubber reports the damage. */
+export async function readUnlessDamaged(
   wal: Pick<Wal, "read">,
   from: number,
   to: number,
   maxBytes = 0,
-): Promise<readonly Entry[]> {
+): Promise<WalEntries | undefined> {
   try {
-    return (await wal.read(from, to, maxBytes))?.entries ?? [];
+    return await wal.read(from, to, maxBytes);
   } catch (error) {
-    if (error instanceof WalDamagedError) return [];
+    if (error instanceof WalDamagedError) return undefined;
     throw error;
   }
+}
+
+/** Returns no entries if they are damaged or cut off. */
+export async function readIntact(...range: Parameters<typeof readUnlessDamaged>): Promise<readonly Entry[]> {
+  return (await readUnlessDamaged(...range))?.entries ?? [];
 }

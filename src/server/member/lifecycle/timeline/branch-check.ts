@@ -108,10 +108,11 @@ export class BranchCheck implements Part {
     // Entries that are not applied yet may be replaced while the log is read.
     const index = replicator.machine.appliedIndex;
     const entries = await sampleLog(replicator, this.#wal, Math.min(around, report.index));
-    const { point } = report;
+    const { point, before } = report;
     const own = point && (await pointOf(replicator, this.#wal, point.index));
     const byDigest = own?.digest && point?.digest && own.term === point.term ? own.digest === point.digest : undefined;
-    const isSame = point && this.#isOutOfOrder(point) ? false : (byDigest ?? compareLogs({ index, entries }, report));
+    const isOutOfOrder = [point, before].some((each) => each && this.#isOutOfOrder(each));
+    const isSame = isOutOfOrder ? false : (byDigest ?? compareLogs({ index, entries }, report));
     if (isSame !== false) return isSame;
     this.#log.warn({ "remote-peer-id": hexId(peer), advice: ADVICE }, "the log of a peer differs from this member's");
     this.#objectsUntil = replicator.env.now() + OBJECTION_ELECTIONS * replicator.config.electionMs;

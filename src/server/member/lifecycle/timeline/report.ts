@@ -6,7 +6,7 @@ import type { Restored } from "../../../../../raft/types.ts";
 import { crc32c } from "../../../../../storage/crc32c.ts";
 import { hasRun } from "../../../../../storage/stored-json.ts";
 import type { LogPoint, Wal } from "../../../../../storage/wal/wal.ts";
-import { readDigest, readIntact } from "../../../../../storage/wal/wal-digest.ts";
+import { readDigest, readIntact, readUnlessDamaged } from "../../../../../storage/wal/wal-digest.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
 import { asTimeline, type Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import { answerIn, ask, type Question } from "../../../peer/question.ts";
@@ -33,6 +33,8 @@ export interface Report extends Position {
   readonly entries: readonly Fingerprint[];
   /** The applied entry that is nearest to the index of the question. Earlier releases may lack this field and those after it. */
   readonly point?: Restored["before"] | undefined;
+  /** The entry before the first one of the log. Only its term is left, which the member still sends to followers. */
+  readonly before?: LogPoint | undefined;
   /** The id of the member, if it is a voter. */
   readonly voter?: string | undefined;
   /** See MemberRecord. */
@@ -73,6 +75,13 @@ export async function pointOf({ raft: { log } }: Replicator, wal: Wal, index: nu
   return entry && { index, term: entry.term, digest: await readDigest(wal, index) };
 }
 
+/** Returns undefined if the log has no applied entry, or if its first one is damaged. */
+export async function beforeLog({ machine }: Replicator, wal: Wal): Promise<LogPoint | undefined> {
+  const first = wal.firstIndex;
+  const read = first <= machine.appliedIndex ? await readUnlessDamaged(wal, first, first) : undefined;
+  return read && { index: first - 1, term: read.prevTerm };
+}
+
 /** `index` is the applied index of the member that asks, or 0 if it needs no entries. A member that heals sends no body. */
 export function parseQuestion(body: Buffer): { readonly from: bigint; readonly index: number } | undefined {
   if (body.length === 0) return { from: 0n, index: 0 };
@@ -95,7 +104,8 @@ export async function askForReport(replicator: Replicator, peer: bigint, index: 
 }
 
 function asReport(answer: Report): Report | undefined {
-  const { claim, standing, entries, index, revision, keys, point, voter, roleChanges, end, hasSeenLeader } = answer;
+  const { claim, standing, entries, index, revision, keys } = answer;
+  const { point, before, voter, roleChanges, end, hasSeenLeader } = answer;
   const timeline = asTimeline(answer.history);
   const isTriple = (each: unknown): boolean =>
     Array.isArray(each) && each.length === 3 && each.every(Number.isSafeInteger);
@@ -107,7 +117,7 @@ function asReport(answer: Report): Report | undefined {
     Array.isArray(entries) &&
     entries.length <= 2 * SPAN + 1 &&
     (point === undefined || isTriple([point?.index, point?.term, point?.digest ?? 0])) &&
-    (end === undefined || [end?.term, end?.index].every(Number.isSafeInteger)) &&
+    [before, end].every((each) => each === undefined || [each?.term, each?.index].every(Number.isSafeInteger)) &&
     [[index, revision, keys], ...entries].every(isTriple);
   return isValid
     ? {
@@ -119,6 +129,7 @@ function asReport(answer: Report): Report | undefined {
         revision,
         keys,
         point,
+        before,
         voter,
         roleChanges,
         end,

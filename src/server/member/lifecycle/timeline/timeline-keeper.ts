@@ -22,7 +22,16 @@ import { BranchCheck } from "./branch-check.ts";
 import type { KnownTimeline } from "./known-timeline.ts";
 import { NewestLogLeads } from "./newest-log-leads.ts";
 import { OtherTimelines, type Summary } from "./other-timelines.ts";
-import { askForReport, endOfLog, parseQuestion, pointOf, type Report, sampleLog, standingOf } from "./report.ts";
+import {
+  askForReport,
+  beforeLog,
+  endOfLog,
+  parseQuestion,
+  pointOf,
+  type Report,
+  sampleLog,
+  standingOf,
+} from "./report.ts";
 import { isRemovedBy, isSameTimeline } from "./same-timeline.ts";
 
 /** The leader of a cluster without an id asks this often whether all members can store one. */
@@ -114,13 +123,14 @@ export class TimelineKeeper implements Part {
     const { machine, memberId, wal } = this.#replicator;
     const nearest = Math.min(Math.max(question.index, wal.firstIndex + 1), summary.index);
     const point = question.index === 0 ? undefined : await pointOf(this.#replicator, this.#data.wal, nearest);
+    const before = question.index === 0 ? undefined : await beforeLog(this.#replicator, this.#data.wal);
     const voter = machine.confState.voters.includes(memberId) ? hexId(memberId) : undefined;
     const roleChanges = machine.cluster.member(memberId)?.roleChanges;
     if (this.#replicator.scope.hasEnded || !(await this.#known.save()))
       return { status: 503, body: "the timeline is not on disk\n" };
     const { hasSeenLeader } = this.firstElection;
     const end = endOfLog(this.#replicator);
-    const report: Report = { ...summary, standing, entries, point, voter, roleChanges, end, hasSeenLeader };
+    const report: Report = { ...summary, standing, entries, point, before, voter, roleChanges, end, hasSeenLeader };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 

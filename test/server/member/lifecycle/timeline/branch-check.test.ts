@@ -7,7 +7,7 @@ const timeline = { id: "00000000000000aa", origin: "founded", since: "2030-01-01
 const [OWN, OTHER] = [11, 22];
 
 /** Member 1 compares its log with those of 2 and 3, which answer with these digests in turn. Undefined is no answer. */
-async function withdraws(digests: Record<number, (number | undefined)[]>, voter?: string): Promise<boolean> {
+async function withdraws(digests: Record<number, (number | undefined)[]>, fields: object = {}): Promise<boolean> {
   const point = { index: 5, term: 2 };
   const members = [1n, 2n, 3n].map((id) => ({ id, clientURLs: ["http://127.0.0.1:1"] }));
   const request = async (peer: bigint) => {
@@ -24,7 +24,7 @@ async function withdraws(digests: Record<number, (number | undefined)[]>, voter?
     return {
       status: digest ? 200 : 503,
       headers: {},
-      body: JSON.stringify({ ...report, voter, point: { ...point, digest } }),
+      body: JSON.stringify({ ...report, point: { ...point, digest }, ...fields }),
     };
   };
   const replicator = {
@@ -59,5 +59,10 @@ test("a rival that heals during the comparison does not make this member withdra
 });
 
 test("a rival that also answers at the name of another member counts only once", async () => {
-  expect(await withdraws({ 2: [OTHER, OTHER, OTHER], 3: [OTHER, OTHER] }, "2")).toBe(false);
+  expect(await withdraws({ 2: [OTHER, OTHER, OTHER], 3: [OTHER, OTHER] }, { voter: "2" })).toBe(false);
+});
+
+test("a log that begins just after the last entry of this member shows another branch by the term of that entry", async () => {
+  const cut = { index: 20, point: { index: 7, term: 3, digest: OTHER }, before: { index: 5, term: 3 } };
+  expect(await withdraws({ 2: [OTHER], 3: [OTHER] }, cut)).toBe(true);
 });
