@@ -111,7 +111,7 @@ describe("the packed file of quorate", { timeout: TIMEOUT_MS }, () => {
     const needed = [
       /^(LICENSE|README\.md|package\.json|(bin|entries|systemd)\/[a-z.-]+)$/,
       /^dist\/(program|library)\/([^/]+\.js|LICENSES\.txt)$/,
-      /^dist\/program\/((main|local|serve)\.cache|(bundled|package)\.json)$/,
+      /^dist\/program\/((main|local|serve|prepare)\.cache|(bundled|package)\.json)$/,
       /^dist\/library\/([^/]+\.js\.map|package\.json)$/,
       /^dist\/quorate\.cdx\.json$/,
       /^docs\/(library|api)\.md$/,
