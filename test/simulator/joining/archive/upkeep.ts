@@ -127,7 +127,7 @@ async function restartDaily(stage: Stage): Promise<void> {
     pod.flags = { ...FEW_HEARTBEATS, "archive-retention": `${RETENTION_DAYS * DAY_MS}ms` };
   for (let day = 0; day < days; day++) {
     // Without a time service, the clocks would drift apart by more than a retention of the other episodes.
-    for (const { clock } of fleet.wanted) clock.wallOffsetMs = (1 - clock.rate) * world.now;
+    for (const { clock } of fleet.all) clock.wallOffsetMs = (1 - clock.rate) * world.now;
     restartAll(stage);
     await converge(stage, "a daily restart");
     for (let write = 0; write <= writesPerDay; write++) {
