@@ -173,11 +173,14 @@ describe("the next step", () => {
   });
 });
 
-const MUCH_LOG = { sinceBase: { index: 10, learnedAt: 0, logBytes: 512 << 20 } };
+const MUCH_LOG = { sinceBase: { index: 10, logBytes: 512 << 20 } };
+const RESTARTED_AFTER_A_DAY = { sealedAge: { ms: 24 * HOUR, learnedAt: FACTS.now } };
+const FUTURE_BASE = { bases: [{ ...BASE, time: 1_000 * HOUR }] };
 
 test.each<[string, Changes, ReturnType<typeof reasonForBase>]>([
   ["an empty timeline", { position: { bases: [], end: undefined } }, "no log to continue"],
   ["a day by the wall clock", { facts: { time: 24 * HOUR } }, "age"],
+  ["a day with restarts, and a base from the future", { state: RESTARTED_AFTER_A_DAY, position: FUTURE_BASE }, "age"],
   ["half of a short retention", { facts: { retentionMs: 10_000 } }, "age"],
   ["a day without entries", { facts: { time: 24 * HOUR, appliedIndex: 10 } }, undefined],
   ["a day with a corrupt store", { facts: { time: 24 * HOUR, isCorrupt: true } }, undefined],

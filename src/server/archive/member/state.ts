@@ -31,8 +31,8 @@ export interface State {
   /** The last verification that has passed. Followers copy it from the leader, so that the next leader need not repeat it. */
   verified: { readonly passedAt: number; readonly isReplayed: boolean; readonly through: TimelinePoint } | undefined;
   hasVerificationFailed: boolean;
-  /** The newest base, when this member learned of it, and how much log this member has uploaded since. */
-  sinceBase: { readonly index: number; readonly learnedAt: number; logBytes: number };
+  /** The newest base, and how much log this member has uploaded since. */
+  sinceBase: { readonly index: number; logBytes: number };
   /** A base that is being uploaded. After a gap, the archived log will continue from its index. */
   baseInFlight: { readonly index: number; readonly restartsLog: boolean } | undefined;
   /** The last entry that could not be read from this member's log, because the log was cut or is damaged. */
@@ -161,7 +161,7 @@ export function initialState(now: number): State {
     content: undefined,
     verified: undefined,
     hasVerificationFailed: false,
-    sinceBase: { index: 0, learnedAt: now, logBytes: 0 },
+    sinceBase: { index: 0, logBytes: 0 },
     baseInFlight: undefined,
     unreadableIndex: 0,
     unsureSince: undefined,

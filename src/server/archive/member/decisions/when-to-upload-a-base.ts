@@ -1,4 +1,4 @@
-import { canContinueLog, isFailing, isOver, type Position, type State } from "../state.ts";
+import { canContinueLog, isFailing, isOver, type Position, type State, timelineAgeMs } from "../state.ts";
 import type { Facts } from "./facts.ts";
 
 /** A base is due after this much log, or twice the size of the store if that is more. That bounds the time of a replay. */
@@ -24,8 +24,8 @@ export function reasonForBase(state: State, position: Position, facts: Facts): B
 
   const hasNewEntries = facts.appliedIndex > newest.index;
   if (!hasNewEntries) return undefined;
-  // The wall clock also counts the time before a restart. The monotonic clock also counts if the base has a time in the future.
-  const ageMs = Math.max(facts.time - newest.time, facts.now - state.sinceBase.learnedAt);
+  // The wall clock also counts while the cluster is down. The age of the timeline also counts if the base has a time in the future.
+  const ageMs = Math.max(facts.time - newest.time, timelineAgeMs(state, facts.now) - newest.seal.ageMs);
   if (ageMs >= Math.min(BASE_EVERY_MS, facts.retentionMs / 2)) return "age";
   if (position.objectsSinceBase >= BASE_AFTER_OBJECTS) return "long log";
   return state.sinceBase.logBytes >= Math.max(BASE_AFTER_BYTES, 2 * facts.storeBytes) ? "long log" : undefined;

@@ -25,7 +25,7 @@ export async function survey(tools: Tools): Promise<void> {
 
   const base = tip?.bases.at(-1);
   if (tip?.end === undefined || base === undefined) return;
-  if (base.index !== state.sinceBase.index) state.sinceBase = { index: base.index, learnedAt: now, logBytes: 0 };
+  if (base.index !== state.sinceBase.index) state.sinceBase = { index: base.index, logBytes: 0 };
   state.content = contentOf(tip.bases);
   await acceptShipped(tools, { history, index: tip.end.index }, tip.ageMs);
 }

@@ -138,7 +138,7 @@ async function shipBase(
   // After damage, only a base that records the gap keeps later verifications away from the damaged objects.
   if (snapshot.followsGap || upkeep.neededBase === "plain") upkeep.neededBase = undefined;
   state.content = contentOf(position.bases);
-  state.sinceBase = { index, learnedAt: replicator.env.now(), logBytes: 0 };
+  state.sinceBase = { index, logBytes: 0 };
   replicator.log.info({ archive: archive.url, "history-id": position.place.history, revision }, "archived a base");
 }
 
