@@ -157,9 +157,9 @@ test("continue alone after the loss of quorum", async () => {
 test("restore the backup in place, and heal another member", async () => {
   const flagsOfM1 = flagsOf("quorate", 0).replaceAll(/=quorate1\b/g, "=m1");
   useSettings(flagsOfM1);
-  expect(await terminal.type(`${block("restore backup.db --config-file").trimEnd()} --discard-own-data`)).toContain(
-    "(m1) of 1",
-  );
+  const restore = block("restore backup.db --config-file");
+  const output = await runRecorded(restore, () => terminal.type(`${restore.trimEnd()} --discard-own-data`));
+  expect(output).toContain("(m1) of 1");
   const alone = await terminal.serve(`bin/quorate ${flagsOfM1}`);
   await expectGreetingAt(alone);
   const healed = await terminal.type(`bin/quorate heal ${flagsOf("quorate", 1)} --discard-own-data`);
