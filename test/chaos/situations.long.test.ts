@@ -32,7 +32,7 @@ const kinds = Object.keys(KINDS) as ClientKind[];
 const programs = { quorate: join(root, "bin/quorate"), etcd: process.env["NEWEST_ETCD_BIN"] ?? "" };
 let helpers: Helpers;
 
-vi.setConfig({ maxConcurrency: 2, testTimeout: 900_000 });
+vi.setConfig({ testTimeout: 900_000 });
 
 beforeAll(async () => {
   if (programs.etcd === "") throw new Error("NEWEST_ETCD_BIN is not set: run `npm run test:all -- situations`");
@@ -42,7 +42,9 @@ beforeAll(async () => {
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
-test.concurrent.for(cases)("%s", async ([, situation], { expect, signal }) => {
+// One situation at a time. Beside three other clusters and their clients on two cores, a killed member needs longer to start than a
+// flapping fault leaves it. bench/results.md names that weakness, and the verdict would hide the defects that these seeds guard.
+test.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
   const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
   expect(hasPassed(judgement), `${lineOf(judgement)}\nThe logs are in ${out}`).toBe(true);
