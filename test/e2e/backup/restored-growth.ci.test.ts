@@ -91,7 +91,9 @@ describe("data that etcdutl has restored", () => {
     }
     await patiently([full.endpoint], "alarm", "disarm");
     for (const member of cluster.members) expect(await keysAt(member)).toEqual(KEYS);
-    // The log of this member is complete, and leads to a state without the keys.
-    expect(await startWithoutStore(empty[0])).toContain("the log cannot replace it");
+    // The log of this member leads to a state without the keys. It is complete, unless the cluster wrote an entry while the member
+    // was down: the log then restarted after the copied state.
+    const refusal = /the log cannot replace it|it begins at entry \d+, and the state store is missing/;
+    expect(await startWithoutStore(empty[0])).toMatch(refusal);
   });
 });
