@@ -1,4 +1,4 @@
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream, createWriteStream, existsSync } from "node:fs";
 import { readdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, parse } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -26,10 +26,16 @@ interface Backup {
 const GZIP = ".gz";
 const TIME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/;
 
-/** Returns the name that etcd gives to an old log file: etcd.log becomes etcd-2026-01-02T15-04-05.678.log. */
+/**
+ * Returns the name that etcd gives to an old log file: etcd.log becomes etcd-2026-01-02T15-04-05.678.log. If a backup has that time
+ * already, the name gets the next free millisecond, because the rename would replace that backup.
+ */
 export function backupName(path: string, at: Date, isLocalTime: boolean): string {
   const { dir, name, ext } = parse(path);
-  return join(dir, `${name}-${timeText(at, isLocalTime)}${ext}`);
+  for (let ms = at.getTime(); ; ms++) {
+    const backup = join(dir, `${name}-${timeText(new Date(ms), isLocalTime)}${ext}`);
+    if (!existsSync(backup) && !existsSync(backup + GZIP)) return backup;
+  }
 }
 
 function timeText(at: Date, isLocalTime: boolean): string {

@@ -102,8 +102,8 @@ test("a full disk costs the lines of that time, which are counted, and later lin
 
 describe("rotation", () => {
   test("names old files as etcd does, and loses no line", async () => {
-    expect(backupName("/var/log/etcd.log", new Date("2026-01-02T15:04:05.678Z"), false)).toBe(
-      "/var/log/etcd-2026-01-02T15-04-05.678.log",
+    expect(backupName(path, new Date("2026-01-02T15:04:05.678Z"), false)).toBe(
+      join(directory, "etcd-2026-01-02T15-04-05.678.log"),
     );
     const log = await openLog({ level: "info", outputs: [path], rotation: ROTATION });
     await fill(log, 0, 35);
@@ -113,6 +113,14 @@ describe("rotation", () => {
     ]);
     expect(numbersIn(files().map(read).join(""))).toEqual(range(0, 35));
     for (const file of files()) expect(read(file).length).toBeLessThanOrEqual(ROTATION.maxBytes);
+  });
+
+  test("does not give the name of a backup again if the clock shows the same time", () => {
+    writeFileSync(join(directory, "etcd-2026-01-02T15-04-05.998.log.gz"), "");
+    writeFileSync(join(directory, "etcd-2026-01-02T15-04-05.999.log"), "");
+    expect(backupName(path, new Date("2026-01-02T15:04:05.998Z"), false)).toBe(
+      join(directory, "etcd-2026-01-02T15-04-06.000.log"),
+    );
   });
 
   test("deletes backups that are too old or too many, compresses the others, and leaves other files alone", async () => {
