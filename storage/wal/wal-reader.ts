@@ -17,6 +17,7 @@ export class WalReader {
   /** The least recently used file is first. */
   readonly #files = new Map<number, DiskFile>();
   #reading: Promise<unknown> = Promise.resolve();
+  #closed = false;
 
   constructor(disk: Disk, index: WalIndex, segment: (sequence: number) => SegmentName | undefined) {
     this.#disk = disk;
@@ -33,7 +34,12 @@ export class WalReader {
       if (from < this.#index.firstReadable || from > this.#index.last) return undefined;
       const prevTerm = this.#index.termAt(from - 1);
       assert(prevTerm !== undefined, `no term for entry ${from - 1}`);
-      return { prevTerm, entries: await this.#read(from, through, maxBytes) };
+      try {
+        return { prevTerm, entries: await this.#read(from, through, maxBytes) };
+      } finally {
+        // An answer to a peer may still read while the member stops. Nobody else would close its files.
+        if (this.#closed) await this.#closeFiles();
+      }
     });
   }
 
@@ -51,8 +57,12 @@ export class WalReader {
     await file?.close();
   }
 
-  async close(): Promise<void> {
-    await this.#reading;
+  close(): Promise<void> {
+    this.#closed = true;
+    return this.between(() => this.#closeFiles());
+  }
+
+  async #closeFiles(): Promise<void> {
     for (const file of this.#files.values()) await file.close();
     this.#files.clear();
   }

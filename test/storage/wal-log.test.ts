@@ -299,6 +299,15 @@ describe("replay", () => {
 });
 
 describe("read", () => {
+  test("leaves no file open if it comes after the close", async () => {
+    const { disk, wal } = await newLog();
+    await wal.append(batch(entries(2, 1, 1)));
+    await wal.close();
+    const count = counter(disk);
+    expect((await wal.read(2, 2, 1000))?.entries).toEqual(entries(2, 1, 1));
+    expect([count("open"), count("close")]).toEqual([1, 1]);
+  });
+
   test("returns any part of a log with replacements over several segments, before and after a restart", async () => {
     const choose = chooser(11);
     const disk = new MemoryDisk();
