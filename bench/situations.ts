@@ -1,8 +1,10 @@
+import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { provide, SHIPPED_NODE_VERSION } from "../scripts/install/tools.ts";
+import { BUILD } from "../scripts/test/tiers.ts";
 import { appendLine } from "../test/chaos/events.ts";
 import { output } from "../test/chaos/network.ts";
 import { root } from "../test/chaos/programs.ts";
@@ -23,7 +25,7 @@ const KIND_NAMES = Object.keys(KINDS) as ClientKind[];
 const USAGE = `usage: node --import tsx bench/situations.ts [FLAG...]
 
 Runs situations on Quorate and on etcd, and compares what the clients saw. test/chaos/README.md has the method.
-Needs a build, Go, Java, Maven, Python and Linux 5.19. Exits with 1 if a situation is worse, wrong or invalid.
+Needs Go, Java, Maven, Python and Linux 5.19. Exits with 1 if a situation is worse, wrong or invalid.
 
   --seeds LIST       draw the situations of these seeds
   --count N          draw N situations with fresh seeds
@@ -89,6 +91,9 @@ async function judgeAll(waiting: Situation[], flags: Flags, interrupted: AbortSi
   const jobs = wholeNumber("jobs", flags.jobs);
   const minutes = flags.minutes === undefined ? Infinity : wholeNumber("minutes", flags.minutes);
   provide(["ip", "nft", "namespaces", "newest etcd", "shipped node"]);
+  // The build has a code cache only for the Node that has made it. Without the cache, a member starts later than the one that ships.
+  const [node, ...building] = BUILD.command;
+  execFileSync(node, building, { cwd: root, stdio: "inherit" });
   const programs = {
     quorate: resolve(flags.quorate ?? quorateProgram),
     etcd: process.env["NEWEST_ETCD_BIN"] ?? "",

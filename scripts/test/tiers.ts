@@ -20,7 +20,7 @@ export class UsageError extends Error {}
 
 const SOAK_MINUTES = 60;
 const VITEST = ["node", "node_modules/vitest/vitest.mjs", "run"] as const;
-const BUILD: Step = {
+export const BUILD: Step = {
   name: "build",
   command: ["node", "--input-type=module", "-e", 'import { build } from "./scripts/ensure.mjs"; build()'],
   cores: ALL_CORES,
