@@ -1,17 +1,24 @@
-import { type Check, parseAs, shape, text } from "../../platform/json-shape.ts";
+import { type Check, count, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
 import type { Question } from "../peer/question.ts";
 
 export interface SettingsAnswer {
   readonly member: string;
   /** See shared-settings.ts. Another release may have other settings. */
   readonly settings: Readonly<Record<string, unknown>>;
+  /** The election timeout, which may differ between members. Quorate before 0.7 does not tell it. */
+  readonly electionMs?: number | undefined;
   /** The wall clock of the member. */
   readonly now: number;
 }
 
 /** The archive may take over this time and add to it, and the result must still be a date. */
 const time: Check = (value) => typeof value === "number" && value >= 0 && !Number.isNaN(new Date(2 * value).getTime());
-const isAnswer = shape<SettingsAnswer>({ member: text, settings: shape<object>({}), now: time });
+const isAnswer = shape<SettingsAnswer>({
+  member: text,
+  settings: shape<object>({}),
+  electionMs: optional(count),
+  now: time,
+});
 
 /** Members of etcd and of Quorate before 0.4 do not have this route. */
 export const SETTINGS: Question<SettingsAnswer> = {

@@ -171,7 +171,8 @@ function createParts(
     requestTimeoutMs: requestTimeoutMs(config),
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
-  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
+  const peers = new KnownPeers(replicator);
+  const leases = new LeaseKeeper(replicator, clock, peers, (): boolean => cluster.service.whyUnready !== undefined);
   const upkeep: Upkeep = new Upkeep(replicator, {
     clock,
     heapBytes,
@@ -191,7 +192,6 @@ function createParts(
   const restart = new RestartCheck(replicator, deps);
   const isServing = (): boolean =>
     !cluster.departure.isLeaving && cluster.service.refusal === undefined && cluster.service.absence === undefined;
-  const peers = new KnownPeers(replicator);
   const settings = new SettingsCheck(replicator, peers, deps.sharedSettings ?? (() => sharedSettings(config)));
   const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });

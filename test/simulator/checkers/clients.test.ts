@@ -246,6 +246,18 @@ describe("leases", () => {
     expect(messages(check(fast))).toBe("");
   });
 
+  test.each([
+    [500, ""],
+    [1_500, "a keep-alive renewed lease 7, which was not there"],
+  ])("a keep-alive may miss the revoke by a new leader only soon after its election: %i ms", (afterMs, message) => {
+    const cluster = granted();
+    cluster.probe({ kind: "leader", member: 2, term: 3 });
+    cluster.ask({ kind: "leaseRevoke", id: 7n });
+    cluster.now += afterMs;
+    cluster.askWrong(keepAlive, { ttlSeconds: 10 });
+    expect(messages(check(cluster))).toBe(message);
+  });
+
   test.each<[string, ...((cluster: FakeCluster) => void)[]]>([
     ["heard that lease 7 is unknown", (c) => c.askWrong(keepAlive, { ttlSeconds: 0 })],
     ["3 s instead of 10 s", (c) => c.askWrong(keepAlive, { ttlSeconds: 3 })],

@@ -137,9 +137,30 @@ export const regressions: readonly Regression[] = [
   {
     name: "batch-renewed-by-a-deposed-leader",
     file: "src/server/member/leases/lease-requests.ts",
-    from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
-    to: `if (this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
+    from: `this.#calls.confirms(headers) ? undefined : await this.#confirmFor(ids);`,
+    to: `this.#calls.confirms(headers) ? await this.#confirmFor(ids) : undefined;`,
     scenario: ["server/member/leases/lease-requests", "late response does not answer a later renewal"],
+  },
+  {
+    name: "last-answer-after-the-election-timeout",
+    file: "src/server/member/leases/last-answers.ts",
+    from: `const COVERED_SHARE = 0.9;`,
+    to: `const COVERED_SHARE = 2;`,
+    scenario: ["simulator/schedules/last-answers", "an election timeout after the last confirmation"],
+  },
+  {
+    name: "last-answer-by-the-own-election-timeout",
+    file: "src/server/member/leases/last-answers.ts",
+    from: `this.#told.set(id, electionMs ?? 0)`,
+    to: `this.#told.set(id, Math.max(electionMs ?? 0, replicator.config.electionMs))`,
+    scenario: ["simulator/schedules/last-answers", "the shortest election timeout"],
+  },
+  {
+    name: "new-leader-adds-no-election-timeout",
+    file: "src/server/member/leases/lease-clock.ts",
+    from: `start.electedAt + seconds * 1000 + this.#deps.electionMs;`,
+    to: `start.electedAt + seconds * 1000;`,
+    scenario: ["simulator/schedules/last-answers", "even if the next leader is elected at once"],
   },
   {
     name: "revoke-ends-the-next-lease",

@@ -49,8 +49,9 @@ export class SettingsCheck implements Part {
 
   /** Serves SETTINGS. */
   answer(): SettingsAnswer {
-    const { env, memberId } = this.#replicator;
-    return { member: hexId(memberId), settings: Object.fromEntries(this.own()), now: env.wallClock() };
+    const { env, config, memberId } = this.#replicator;
+    const settings = Object.fromEntries(this.own());
+    return { member: hexId(memberId), settings, electionMs: config.electionMs, now: env.wallClock() };
   }
 
   ticked(): void {

@@ -13,6 +13,8 @@ import { sortInSlices } from "../../state/slices.ts";
 import { AwaitedRevokes } from "./awaited-revokes.ts";
 import { type Deadline, hasExpired, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
+import type { LastAnswers } from "./last-answers.ts";
+import { RenewalGroups } from "./renewal-groups.ts";
 
 export interface LeaseClockDeps {
   readonly env: Pick<Env, "now" | "scheduler">;
@@ -25,6 +27,7 @@ export interface LeaseClockDeps {
   readonly minTtlSeconds: number;
   /** Resolves when a quorum has confirmed, after the call, that this member leads. Rejects otherwise. */
   readonly confirmLeadership: () => Promise<void>;
+  readonly lastAnswers: Pick<LastAnswers, "covers" | "add">;
   /**
    * Proposes LeaseRevoke, which only this member may append, as the leader of this term. Resolves when the revoke is
    * applied. Rejects if it was not applied or its outcome is unknown.
@@ -46,17 +49,6 @@ interface Start {
   readonly spread: ExpirySpread | undefined;
 }
 
-interface Renewal {
-  readonly id: bigint;
-  readonly waiter: Waiter<number>;
-  readonly held: Deadline | undefined;
-}
-
-interface Group {
-  readonly confirmed: Promise<void>;
-  readonly renewals: Renewal[];
-}
-
 /** With at least this many leases, a new leader spreads their expiry over time (L-9). */
 const SPREAD_FROM = 1000;
 const SPREAD_PER_SECOND = 750;
@@ -72,7 +64,7 @@ const SPREAD_PER_SECOND = 750;
  * 3. A answers. B counts the full time-to-live from its own election.
  *
  * A follower that forwards a renewal confirms A by that. B is then elected after the client has sent the renewal, which is
- * the time from which the client counts.
+ * the time from which the client counts. A leader that steps down may answer without step 2 (last-answers.ts).
  *
  * The leader proposes the revoke of an expired lease only after a quorum has confirmed, after the expiry, that it leads.
  * That alone is not enough:
@@ -99,9 +91,8 @@ export class LeaseClock {
     () => this.#isConfirmed(),
     (deadline) => this.#revoke(deadline),
   );
+  readonly #groups: RenewalGroups;
   #term = 0;
-  /** Renewals that wait for the latest confirmation of the leadership. */
-  #group: Group | undefined;
   #timer: Timer | undefined;
   #revoking = 0;
   #checkpoints = 0;
@@ -111,6 +102,22 @@ export class LeaseClock {
 
   constructor(deps: LeaseClockDeps) {
     this.#deps = deps;
+    this.#groups = new RenewalGroups(deps.lastAnswers, {
+      confirmed: ({ id, waiter, held }) => {
+        this.#release(held);
+        this.#answer(id, waiter);
+      },
+      unconfirmed: ({ id, waiter, held }) => {
+        this.#release(held);
+        const ttlSeconds = this.answerUnconfirmed(id);
+        if (ttlSeconds === undefined) waiter.fail(errors.notLeader);
+        else waiter.succeed(ttlSeconds);
+      },
+      failed: ({ waiter, held }, error) => {
+        this.#release(held);
+        waiter.fail(error);
+      },
+    });
   }
 
   get leading(): boolean {
@@ -200,8 +207,7 @@ export class LeaseClock {
   renew(id: bigint, waiter: Waiter<number>): void {
     const held = this.#hold(id);
     const confirmed = this.#deps.confirmLeadership();
-    if (this.#group?.confirmed !== confirmed) this.#group = this.#newGroup(confirmed);
-    this.#group.renewals.push({ id, waiter, held });
+    this.#groups.add({ id, waiter, held }, confirmed);
   }
 
   /** Like `renew`, if a quorum has already confirmed this leader since the client sent the renewal. */
@@ -229,6 +235,12 @@ export class LeaseClock {
     }
     observer.leasesRenewed++;
     return this.ttlSeconds(lease);
+  }
+
+  /** Like `answerNow`, for a covered renewal. A lease that this leader does not know may have been granted by the next one. */
+  answerUnconfirmed(id: bigint): number | undefined {
+    const ttlSeconds = this.answerNow(id);
+    return ttlSeconds === 0 ? undefined : ttlSeconds;
   }
 
   /** Keeps the leases from expiring while their renewals wait for `work`. */
@@ -261,23 +273,6 @@ export class LeaseClock {
     const held = this.#hold(id);
     this.#release(held);
     return held !== undefined;
-  }
-
-  /** Subscribes only once to the promise that many renewals share. */
-  #newGroup(confirmed: Promise<void>): Group {
-    const group: Group = { confirmed, renewals: [] };
-    const ended = (tell: (renewal: Renewal) => void): void => {
-      if (this.#group === group) this.#group = undefined;
-      for (const renewal of group.renewals) {
-        this.#release(renewal.held);
-        tell(renewal);
-      }
-    };
-    confirmed.then(
-      () => ended(({ id, waiter }) => this.#answer(id, waiter)),
-      (error: unknown) => ended(({ waiter }) => waiter.fail(error)),
-    );
-    return group;
   }
 
   /** Called when a quorum has confirmed this leader for the renewal. */

@@ -1,16 +1,18 @@
 import { commitIndex, isConfirmedBy } from "../../../../raft/raft.ts";
-import type { Entry, SoftState } from "../../../../raft/types.ts";
+import { type Entry, NONE, type SoftState } from "../../../../raft/types.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Meter, Sliced } from "../../../platform/scheduling/meter.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import { minLeaseTtlSeconds } from "../../datadir/start/restored-machine.ts";
+import type { KnownPeers } from "../../replication/known-peers.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { CheckpointRemovals } from "./checkpoint-removals.ts";
+import { LastAnswers } from "./last-answers.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
@@ -31,17 +33,19 @@ export class LeaseKeeper implements Part {
   readonly #replicator: Replicator;
   readonly #checkpoints: LeaseCheckpoints | undefined;
   readonly #workingTime: WorkingTime;
+  readonly #lastAnswers: LastAnswers;
   readonly #isUnready: () => boolean;
   #promotedTerm = 0;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replicator.env`. */
-  constructor(replicator: Replicator, clock: Env, isUnready: () => boolean) {
+  constructor(replicator: Replicator, clock: Env, peers: KnownPeers, isUnready: () => boolean) {
     const { config, env, scope, log, machine, raft, transport } = replicator;
     this.#replicator = replicator;
     this.#isUnready = isUnready;
     this.#workingTime = new WorkingTime(clock, env, config.heartbeatMs + LATE_ELECTIONS * config.electionMs);
+    this.#lastAnswers = new LastAnswers(replicator, peers);
     const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
       const checkpoints = ids.map((ID) => ({ ID, remainingTTL: 0 }));
       return replicator.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replicator, term, []));
@@ -53,6 +57,7 @@ export class LeaseKeeper implements Part {
       leases: machine.leases,
       electionMs: config.electionMs,
       minTtlSeconds: minLeaseTtlSeconds(config),
+      lastAnswers: this.#lastAnswers,
       confirmLeadership: () => replicator.confirmLeadership(),
       revoke: (ID, term) => replicator.propose({ leaseRevoke: { ID } }, leaseGuard(replicator, term, [ID])),
       dropCheckpoint: (id, term) => removals.remove(id, term),
@@ -74,6 +79,7 @@ export class LeaseKeeper implements Part {
       transport,
       softState: () => replicator.role,
       confirmLeadership: () => replicator.confirmLeadership(),
+      lastAnswers: this.#lastAnswers,
       memberId: replicator.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
@@ -106,6 +112,7 @@ export class LeaseKeeper implements Part {
    */
   ticked(): void {
     const { machine, raft } = this.#replicator;
+    this.#lastAnswers.ticked();
     if (machine.appliedIndex < this.#awaitedIndex) return;
     // If the leader is not ready, no member is. A balancer then lets no renewal through.
     if (this.#replicator.isLeader && this.#isUnready()) return;
@@ -123,8 +130,11 @@ export class LeaseKeeper implements Part {
     this.#checkpoints?.lead(term);
   }
 
-  roleChanged({ role }: SoftState): void {
-    if (role !== "leader") this.clock.demote();
+  roleChanged({ role, leader, term }: SoftState): void {
+    if (role !== "leader") {
+      this.#lastAnswers.end(this.clock.leading && leader === NONE && term === this.#promotedTerm);
+      this.clock.demote();
+    }
     this.requests.leaderChanged();
   }
 

@@ -9,6 +9,7 @@ import { waitUntilApplied } from "../../replication/applied-wait.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
+import type { LastAnswers } from "./last-answers.ts";
 import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
 import { TIME_TO_LIVE } from "./lease-questions.ts";
 import { ASK_AGAIN } from "./renewal-batch.ts";
@@ -16,6 +17,7 @@ import { ASK_AGAIN } from "./renewal-batch.ts";
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
   readonly confirmLeadership: () => Promise<void>;
+  readonly lastAnswers: Pick<LastAnswers, "covers" | "add">;
   readonly commitIndex: () => number;
 }
 
@@ -75,20 +77,33 @@ export class LeaseRequests {
 
   /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
   async renewAllHere(ids: readonly bigint[], headers: HttpHeaders): Promise<number[]> {
+    const { clock } = this.#deps;
+    const lastOutcomes = this.#calls.confirms(headers) ? undefined : await this.#confirmFor(ids);
+    return lastOutcomes ?? this.#renewAll(ids, (id) => clock.answerNow(id));
+  }
+
+  #renewAll(ids: readonly bigint[], answer: (id: bigint) => number | undefined): number[] {
     const { clock, changeIndex, appliedIndex } = this.#deps;
-    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);
     if (!clock.leading) throw errors.notLeader;
     return ids.map((id) => {
       clock.extend(id);
-      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (clock.answerNow(id) ?? ASK_AGAIN);
+      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (answer(id) ?? ASK_AGAIN);
     });
   }
 
-  async #confirmFor(ids: readonly bigint[]): Promise<void> {
+  /** Resolves with undefined when this leader is confirmed, or with its last answers if it steps down before that. */
+  async #confirmFor(ids: readonly bigint[]): Promise<number[] | undefined> {
+    const { clock, lastAnswers } = this.#deps;
+    if (!clock.leading) throw errors.notLeader;
     if (this.#unconfirmed + ids.length > MAX_UNCONFIRMED) throw errors.tooManyRequests;
     this.#unconfirmed += ids.length;
     try {
-      await this.#deps.clock.keptDuring(ids, this.#deps.confirmLeadership());
+      const confirmed = this.#deps.confirmLeadership();
+      return await new Promise((resolve, reject) => {
+        const answerLast = (): void => resolve(this.#renewAll(ids, (id) => clock.answerUnconfirmed(id)));
+        if (lastAnswers.covers) lastAnswers.add(confirmed, answerLast);
+        clock.keptDuring(ids, confirmed).then(() => resolve(undefined), reject);
+      });
     } finally {
       this.#unconfirmed -= ids.length;
     }

@@ -1,0 +1,119 @@
+/** A leader that loses its quorum answers only those renewals that no later leader can expire early. */
+import { expect, test } from "vitest";
+import { must } from "../../../raft/assert.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { errors } from "../../../src/api/errors.ts";
+import { promised } from "../../../src/api/waiter.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Stage, until } from "../joining/stage.ts";
+import { startAll } from "./steps.ts";
+
+const LEASE = { ID: 7n, TTL: 10 };
+
+/** Resolves with the time-to-live or the error. */
+function renew({ server }: Host, id = LEASE.ID): Promise<unknown> {
+  return promised<number>((waiter) => server.leaseKeepAlive(id, PATIENT, waiter)).catch((error) => error);
+}
+
+/** Grants the lease and lets it age. A quorum has just confirmed the leader when this returns. */
+async function grant(leader: Host, { sleep }: Stage): Promise<void> {
+  await leader.server.propose({ leaseGrant: LEASE }, PATIENT);
+  await sleep(3_000);
+  await leader.server.readBarrier(PATIENT);
+}
+
+async function withLease(hosts: Hosts, stage: Stage): Promise<Hosts> {
+  const members = await startAll(hosts);
+  await grant(members[0], stage);
+  return members;
+}
+
+test("a leader that loses its quorum answers a renewal that arrives soon afterwards", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [leader, ...followers] = await withLease(hosts, stage);
+    for (const follower of followers) follower.kill();
+    await stage.sleep(800);
+    expect(await renew(leader)).toBe(LEASE.TTL);
+    expect(leader.isLeader).toBe(false);
+  }));
+
+test("the lease of a last answer lasts its full time, even if the next leader is elected at once", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const { world, network, sleep } = stage;
+    const [leader, successor, third] = await withLease(hosts, stage);
+    // The leader can still hand over, and never learns of the result.
+    for (const { number } of [successor, third]) network.cut(number, leader.number);
+    const handedOverAt = world.now;
+    void leader.server.moveLeader(successor.server.memberId, PATIENT).catch(() => undefined);
+    while (!successor.isLeader) await sleep(5);
+    expect(world.now - handedOverAt).toBeLessThan(400);
+    await sleep(handedOverAt + 800 - world.now);
+    const sentAt = world.now;
+    expect(await renew(leader)).toBe(LEASE.TTL);
+    await sleep(sentAt + LEASE.TTL * 1_000 - world.now);
+    expect(successor.server.state.leases.get(LEASE.ID)).toBeDefined();
+    await until(stage, "the lease ends", () => successor.server.state.leases.get(LEASE.ID) === undefined);
+  }));
+
+test("a renewal that arrives an election timeout after the last confirmation gets no last answer", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [leader] = await withLease(hosts, stage);
+    leader.links("cut");
+    // The leader counts its election timeout in ticks, so it still leads after the pause.
+    stage.world.hold(must(leader.pod.process, "a process"), 1_000);
+    await stage.sleep(1_001);
+    expect(leader.isLeader).toBe(true);
+    expect(await renew(leader)).toBe(errors.noLeader);
+  }));
+
+test("a leader whose machine was suspended gives no last answer", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [leader] = await withLease(hosts, stage);
+    leader.links("cut");
+    leader.pod.clock.wallOffsetMs += 60_000;
+    expect(await renew(leader)).toBe(errors.noLeader);
+  }));
+
+test("the shortest election timeout of all members limits the last answers", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [leader, follower] = await startAll(hosts);
+    follower.kill();
+    follower.start("--election-timeout=500");
+    await follower.serves();
+    await grant(leader, stage);
+    leader.links("cut");
+    const early = renew(leader);
+    await stage.sleep(600);
+    expect(leader.isLeader).toBe(true);
+    expect(await Promise.all([early, renew(leader)])).toEqual([LEASE.TTL, errors.noLeader]);
+  }));
+
+test("a leader gives no last answer while the election timeout of a member is unknown", () =>
+  play([INITIAL_MEMBERS], async ([first, second], stage) => {
+    for (const host of [first, second]) host.start();
+    for (const host of [first, second]) await host.serves();
+    const leader = first.isLeader ? first : second;
+    await grant(leader, stage);
+    leader.links("cut");
+    expect(await renew(leader)).toBe(errors.noLeader);
+  }));
+
+test("a last answer never says that a lease is unknown, because the next leader may have granted it", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [leader] = await withLease(hosts, stage);
+    leader.links("cut");
+    expect(await renew(leader, 8n)).toBe(errors.noLeader);
+  }));
+
+test("a leader that learns of its successor forwards the renewal, and so sees a revoke", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const { network, sleep } = stage;
+    const [leader, successor, third] = await withLease(hosts, stage);
+    for (const { number } of [successor, third]) network.cut(number, leader.number);
+    void leader.server.moveLeader(successor.server.memberId, PATIENT).catch(() => undefined);
+    while (!successor.isLeader) await sleep(5);
+    await successor.server.propose({ leaseRevoke: { ID: LEASE.ID } }, PATIENT);
+    const renewal = renew(leader);
+    for (const { number } of [successor, third]) network.mend(number, leader.number);
+    expect(await renewal).toBe(0);
+  }));
