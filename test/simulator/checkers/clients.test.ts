@@ -251,7 +251,7 @@ describe("leases", () => {
     [1_500, "a keep-alive renewed lease 7, which was not there"],
   ])("a keep-alive may miss the revoke by a new leader only soon after its election: %i ms", (afterMs, message) => {
     const cluster = granted();
-    cluster.probe({ kind: "leader", member: 2, term: 3 });
+    cluster.probe({ kind: "leader", member: 2, life: 1, term: 3 });
     cluster.ask({ kind: "leaseRevoke", id: 7n });
     cluster.now += afterMs;
     cluster.askWrong(keepAlive, { ttlSeconds: 10 });
