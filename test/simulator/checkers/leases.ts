@@ -16,7 +16,7 @@ const MAX_KEY_REVISIONS = 64;
  * - Never early: a lease expires no sooner than its time-to-live after its grant, and after the call of every
  *   successful keep-alive, and not before the remaining time in a timeToLive.
  * - Correct responses: a lease that existed during the whole call is not reported as unknown, and vice versa. Only the last
- *   answer of a leader may miss a revoke by its successor (src/server/member/leases/last-answers.ts).
+ *   answer of a leader may have less time, or miss a revoke by its successor (src/server/member/leases/last-answers.ts).
  * - In limited time: after the faults, when the cluster has recovered, a lease without renewals expires in limited time
  *   after its time-to-live. A new leader restarts that time. Before the recovery, the majority may depend on members
  *   that still read their logs.
@@ -60,28 +60,31 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
     const { ttlSeconds, id } = outcome.response;
     const complain = (what: string): void => findings.report(`a keep-alive ${what}`, invoked.at);
     const [only] = own;
+    // A leader that steps down during the call may give a last answer.
+    const former = history.leaders.filter(({ ended }) => ended && ended.seq > invoked.seq && ended.seq < returned.seq);
     if (id !== request.id) complain(`of lease ${request.id} was answered for lease ${id}`);
     else if (ttlSeconds <= 0) {
       if (own.some((life) => existsThroughout(life, invoked, returned))) complain(`heard that lease ${id} is unknown`);
-    } else if (mayMissRevoke(id, invoked)) return;
+    } else if (former.some(({ term }) => isRevokedAfter(term, id, invoked))) return;
     else if (only === undefined) complain(`renewed lease ${id}, which was not there`);
     else if (own.length === 1) {
-      if (ttlSeconds !== only.ttlSeconds) complain(`gave lease ${id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`);
-      promise(only, invoked.at + shortest(ttlSeconds), `a keep-alive called at ${invoked.at}`);
+      if (ttlSeconds < only.ttlSeconds && former.length > 0) {
+        const steppedDownAt = Math.min(...former.map(({ ended }) => ended?.at ?? Infinity));
+        promise(only, steppedDownAt + shortest(ttlSeconds), `a last answer at ${steppedDownAt}`);
+      } else if (ttlSeconds !== only.ttlSeconds)
+        complain(`gave lease ${id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`);
+      promise(only, invoked.at + shortest(only.ttlSeconds), `a keep-alive called at ${invoked.at}`);
     }
   }
 
-  /** Whether a leader was elected less than an election timeout before the call, and a client has revoked the lease since. */
-  function mayMissRevoke(id: bigint, invoked: Stamp): boolean {
-    const election = history.leaders.find(({ at }) => at > invoked.at - history.facts.electionMs);
-    if (election === undefined) return false;
-    return (lives.get(id) ?? []).some(
-      ({ ended }) =>
-        ended !== undefined &&
-        !expiries.has(ended) &&
-        ended.applied.seq > election.seq &&
-        ended.applied.seq < invoked.seq,
-    );
+  /** Whether a leader after this term was elected less than an election timeout before the call, and has since revoked the lease for a client. */
+  function isRevokedAfter(term: number, id: bigint, invoked: Stamp): boolean {
+    const election = history.leaders.find((leader) => leader.term > term);
+    if (election === undefined || election.at <= invoked.at - history.facts.electionMs) return false;
+    return (lives.get(id) ?? []).some(({ ended }) => {
+      if (ended === undefined || expiries.has(ended)) return false;
+      return ended.applied.seq > election.seq && ended.applied.seq < invoked.seq;
+    });
   }
 
   function timeToLive({ request, outcome, invoked, returned }: Operation): void {

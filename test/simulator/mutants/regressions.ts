@@ -151,9 +151,16 @@ export const regressions: readonly Regression[] = [
   {
     name: "last-answer-by-the-own-election-timeout",
     file: "src/server/member/leases/last-answers.ts",
-    from: `this.#told.set(id, electionMs ?? 0)`,
-    to: `this.#told.set(id, Math.max(electionMs ?? 0, replicator.config.electionMs))`,
+    from: `Math.min(...this.#electionMs.values())`,
+    to: `config.electionMs`,
     scenario: ["simulator/schedules/last-answers", "the shortest election timeout"],
+  },
+  {
+    name: "last-answer-with-the-full-time",
+    file: "src/server/member/leases/last-answers.ts",
+    from: `answer(Math.ceil(lateMs / 1000))`,
+    to: `answer(0)`,
+    scenario: ["simulator/schedules/last-answers", "with a longer election timeout than its successor"],
   },
   {
     name: "new-leader-adds-no-election-timeout",

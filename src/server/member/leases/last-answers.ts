@@ -1,12 +1,15 @@
 import type { KnownPeers } from "../../replication/known-peers.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
-/** The rest of an election timeout is a margin for clocks that run at different rates. */
+/** The share of an election timeout that is covered. The rest is a margin for clocks that run at different rates. */
 const COVERED_SHARE = 0.9;
 
+/** Answers renewals with their time-to-live minus `lateSeconds`. */
+export type LastAnswer = (lateSeconds: number) => void;
+
 /**
- * Lets a leader that loses its quorum answer its last renewals, as a leader of etcd does. Their clients would otherwise count from
- * their previous renewal, and give up their leases sooner than with etcd.
+ * Lets a leader that steps down answer its last renewals without a quorum. A leader of etcd answers them too. Their clients would
+ * otherwise count from their previous renewal, and give up their leases sooner than with etcd.
  *
  * A renewal is *covered* if it arrives within an election timeout after a confirmation. Its lease cannot expire early:
  * 1. A quorum confirms leader A. So the next leader B is elected after this step.
@@ -14,26 +17,33 @@ const COVERED_SHARE = 0.9;
  * 3. B counts the time-to-live from one election timeout after its election (L-9), which is after step 2.
  *
  * The leader answers only when it steps down and knows of no later term. Until then it may still be confirmed, or learn of B.
+ * Some clients count from the answer and not from their request, so the answer lacks the time since the end of the cover.
  */
 export class LastAnswers {
   readonly #replicator: Replicator;
-  /** The election timeout that each peer has told last. A peer that is down may return with it. */
-  readonly #told = new Map<bigint, number>();
-  readonly #waiting = new Set<() => void>();
+  readonly #peers: KnownPeers;
+  readonly #waiting = new Set<LastAnswer>();
+  /** By member. 0 if it is unknown. */
+  #electionMs = new Map<bigint, number>();
   #coveredMs = 0;
 
   constructor(replicator: Replicator, peers: KnownPeers) {
     this.#replicator = replicator;
-    peers.onTold(({ id, electionMs }) => this.#told.set(id, electionMs ?? 0));
+    this.#peers = peers;
   }
 
   /** Step 3 uses the election timeout of B. So nothing is covered while that of any member is unknown. */
   ticked(): void {
-    const { config, machine, memberId } = this.#replicator;
-    const { cluster } = machine;
-    for (const id of this.#told.keys()) if (cluster.member(id) === undefined) this.#told.delete(id);
-    const timeouts = cluster.members().map(({ id }) => (id === memberId ? config.electionMs : this.#told.get(id)));
-    this.#coveredMs = COVERED_SHARE * Math.min(config.electionMs, ...timeouts.map((ms) => ms ?? 0));
+    const { config, machine, memberId, transport } = this.#replicator;
+    const told = this.#peers.all();
+    const electionMsOf = (id: bigint): number | undefined => {
+      if (id === memberId) return config.electionMs;
+      // A peer that cannot be reached may still be elected.
+      if (transport.activeSince(id) === undefined) return this.#electionMs.get(id);
+      return told.find((facts) => facts.id === id)?.electionMs;
+    };
+    this.#electionMs = new Map(machine.cluster.members().map(({ id }) => [id, electionMsOf(id) ?? 0]));
+    this.#coveredMs = this.#electionMs.size === 0 ? 0 : COVERED_SHARE * Math.min(...this.#electionMs.values());
   }
 
   /** Whether a renewal that arrives now is covered. */
@@ -42,16 +52,20 @@ export class LastAnswers {
   }
 
   /** Calls `answer` if this leader steps down before `confirmed` has settled. */
-  add(confirmed: Promise<void>, answer: () => void): void {
+  add(confirmed: Promise<void>, answer: LastAnswer): void {
     this.#waiting.add(answer);
     const forget = (): boolean => this.#waiting.delete(answer);
     confirmed.then(forget, forget);
   }
 
-  /** Called at the end of a leadership, while the deadlines of the leases are still known. */
-  end(isAlone: boolean): void {
-    const waiting = [...this.#waiting];
+  /** Called when this leader steps down, while the deadlines of the leases are still known. */
+  give(): void {
+    const lateMs = Math.max(0, this.#replicator.reads.confirmedAgoMs - this.#coveredMs);
+    for (const answer of this.#waiting) answer(Math.ceil(lateMs / 1000));
+    this.drop();
+  }
+
+  drop(): void {
     this.#waiting.clear();
-    if (isAlone) for (const answer of waiting) answer();
   }
 }

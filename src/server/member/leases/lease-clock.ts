@@ -4,6 +4,7 @@ import type { Waiter } from "../../../api/waiter.ts";
 import { DueQueue } from "../../../platform/due-queue.ts";
 import type { Env, Timer } from "../../../platform/env.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
+import { microtask } from "../../../platform/microtask.ts";
 import { Job } from "../../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../../platform/scheduling/meter.ts";
 import type { Limits } from "../../config/limits.ts";
@@ -107,11 +108,11 @@ export class LeaseClock {
         this.#release(held);
         this.#answer(id, waiter);
       },
-      unconfirmed: ({ id, waiter, held }) => {
+      unconfirmed: ({ id, waiter, held }, lateSeconds) => {
         this.#release(held);
-        const ttlSeconds = this.answerUnconfirmed(id);
-        if (ttlSeconds === undefined) waiter.fail(errors.notLeader);
-        else waiter.succeed(ttlSeconds);
+        const ttlSeconds = this.lastAnswer(id, lateSeconds);
+        // The node first sends and writes what its current turn produced.
+        microtask(() => (ttlSeconds === undefined ? waiter.fail(errors.notLeader) : waiter.succeed(ttlSeconds)));
       },
       failed: ({ waiter, held }, error) => {
         this.#release(held);
@@ -238,9 +239,9 @@ export class LeaseClock {
   }
 
   /** Like `answerNow`, for a covered renewal. A lease that this leader does not know may have been granted by the next one. */
-  answerUnconfirmed(id: bigint): number | undefined {
-    const ttlSeconds = this.answerNow(id);
-    return ttlSeconds === 0 ? undefined : ttlSeconds;
+  lastAnswer(id: bigint, lateSeconds: number): number | undefined {
+    const ttlSeconds = (this.answerNow(id) ?? 0) - lateSeconds;
+    return ttlSeconds > 0 ? ttlSeconds : undefined;
   }
 
   /** Keeps the leases from expiring while their renewals wait for `work`. */

@@ -1,5 +1,5 @@
 import { commitIndex, isConfirmedBy } from "../../../../raft/raft.ts";
-import { type Entry, NONE, type SoftState } from "../../../../raft/types.ts";
+import type { Entry, SoftState } from "../../../../raft/types.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Meter, Sliced } from "../../../platform/scheduling/meter.ts";
@@ -130,9 +130,12 @@ export class LeaseKeeper implements Part {
     this.#checkpoints?.lead(term);
   }
 
-  roleChanged({ role, leader, term }: SoftState): void {
+  roleChanged({ role, term }: SoftState): void {
     if (role !== "leader") {
-      this.#lastAnswers.end(this.clock.leading && leader === NONE && term === this.#promotedTerm);
+      // A member that withdraws may no longer belong to the cluster's timeline.
+      if (this.clock.leading && term === this.#promotedTerm && !this.#replicator.withdrawn.aborted)
+        this.#lastAnswers.give();
+      else this.#lastAnswers.drop();
       this.clock.demote();
     }
     this.requests.leaderChanged();

@@ -9,7 +9,7 @@ import { waitUntilApplied } from "../../replication/applied-wait.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
-import type { LastAnswers } from "./last-answers.ts";
+import type { LastAnswer, LastAnswers } from "./last-answers.ts";
 import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
 import { TIME_TO_LIVE } from "./lease-questions.ts";
 import { ASK_AGAIN } from "./renewal-batch.ts";
@@ -100,7 +100,7 @@ export class LeaseRequests {
     try {
       const confirmed = this.#deps.confirmLeadership();
       return await new Promise((resolve, reject) => {
-        const answerLast = (): void => resolve(this.#renewAll(ids, (id) => clock.answerUnconfirmed(id)));
+        const answerLast: LastAnswer = (late) => resolve(this.#renewAll(ids, (id) => clock.lastAnswer(id, late)));
         if (lastAnswers.covers) lastAnswers.add(confirmed, answerLast);
         clock.keptDuring(ids, confirmed).then(() => resolve(undefined), reject);
       });

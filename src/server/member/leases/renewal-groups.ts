@@ -12,7 +12,7 @@ export interface Renewal {
 export interface RenewalOutcomes {
   confirmed(renewal: Renewal): void;
   /** The renewal is covered, and the leader steps down (last-answers.ts). */
-  unconfirmed(renewal: Renewal): void;
+  unconfirmed(renewal: Renewal, lateSeconds: number): void;
   failed(renewal: Renewal, error: unknown): void;
 }
 
@@ -46,7 +46,8 @@ export class RenewalGroups {
       if (this.#newest === group) this.#newest = undefined;
       for (const renewal of group.renewals.splice(0)) tell(renewal);
     };
-    if (isCovered) this.#lastAnswers.add(confirmed, () => end((renewal) => this.#outcomes.unconfirmed(renewal)));
+    if (isCovered)
+      this.#lastAnswers.add(confirmed, (late) => end((renewal) => this.#outcomes.unconfirmed(renewal, late)));
     confirmed.then(
       () => end((renewal) => this.#outcomes.confirmed(renewal)),
       (error: unknown) => end((renewal) => this.#outcomes.failed(renewal, error)),

@@ -3,6 +3,7 @@ import type { SoftState } from "../../../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../../../../src/api/call-limits.ts";
 import { errors } from "../../../../src/api/errors.ts";
 import { promised } from "../../../../src/api/waiter.ts";
+import type { LastAnswer } from "../../../../src/server/member/leases/last-answers.ts";
 import { RETRY_MS } from "../../../../src/server/member/leases/leader-calls.ts";
 import type { LeaseClock } from "../../../../src/server/member/leases/lease-clock.ts";
 import { RENEWALS } from "../../../../src/server/member/leases/lease-questions.ts";
@@ -38,9 +39,9 @@ let dropCheckpoint: () => Promise<void>;
 let roundTripMs: number | undefined;
 /** The term in which the follower and the leader are a majority. */
 let confirmingTerm: number | undefined;
-let lastAnswers: { covers: boolean; add: (confirmed: Promise<void>, answer: () => void) => void };
+let lastAnswers: { covers: boolean; add: (confirmed: Promise<void>, answer: LastAnswer) => void };
 /** What the leader calls when it steps down. */
-let atStepDown: (() => void)[];
+let atStepDown: LastAnswer[];
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -230,14 +231,14 @@ describe.each(["leader", "follower"])("a leader that steps down, with a renewal 
     await env.advance(1_500);
     expect(renewal.state).toBe("waiting");
     meanwhile();
-    for (const answer of atStepDown) answer();
+    for (const answer of atStepDown) answer(2);
     clock.demote();
     await env.settle();
     return renewal.state;
   }
 
-  test("answers it if it is covered", async () => {
-    expect(await lastAnswer()).toBe(60);
+  test("answers it if it is covered, without the seconds since the end of the cover", async () => {
+    expect(await lastAnswer()).toBe(58);
   });
 
   test("does not answer it if it was not covered when it arrived", async () => {
