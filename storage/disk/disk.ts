@@ -40,7 +40,7 @@ export type WriteRepeater = (write: () => Promise<void>) => Promise<void>;
 
 export const writeOnce: WriteRepeater = (write) => write();
 
-export type ReadableFile = Pick<DiskFile, "size" | "read" | "close">;
+export type ReadableFile = Pick<DiskFile, "size" | "read" | "readUncached" | "close">;
 
 export interface DiskFile {
   size(): Promise<number>;
@@ -51,6 +51,8 @@ export interface DiskFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** The same, but blocks the event loop. Ten times as fast if the system has the data in memory. */
   readNow(into: Uint8Array, position: number): number;
+  /** Like `read`, but bypasses the page cache where the system allows that. A disk without a cache does not have this method. */
+  readUncached?(into: Uint8Array, position: number): Promise<number>;
   /** Writes all of `from`. The data is readable at once, and durable after `sync`. */
   write(from: Uint8Array, position: number): Promise<void>;
   /**

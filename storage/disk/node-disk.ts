@@ -90,7 +90,16 @@ class NodeFile implements DiskFile {
     return named("stat", this.path, async () => (await this.#handle.stat()).size);
   }
 
-  async read(into: Uint8Array, position: number): Promise<number> {
+  read(into: Uint8Array, position: number): Promise<number> {
+    return this.#readCached(into, position);
+  }
+
+  async readUncached(into: Uint8Array, position: number): Promise<number> {
+    const read = await named(`read at ${position} of`, this.path, () => readUncached(this.#handle, into, position));
+    return read ?? (await this.#readCached(into, position));
+  }
+
+  async #readCached(into: Uint8Array, position: number): Promise<number> {
     return named(`read at ${position} of`, this.path, async () => {
       let done = 0;
       while (done < into.length) {
@@ -147,16 +156,8 @@ class NodeFile implements DiskFile {
 }
 
 class UncachedFile extends NodeFile {
-  readonly #handle: fs.FileHandle;
-
-  constructor(path: string, handle: fs.FileHandle) {
-    super(path, handle);
-    this.#handle = handle;
-  }
-
-  override async read(into: Uint8Array, position: number): Promise<number> {
-    const read = await named(`read at ${position} of`, this.path, () => readUncached(this.#handle, into, position));
-    return read ?? (await super.read(into, position));
+  override read(into: Uint8Array, position: number): Promise<number> {
+    return this.readUncached(into, position);
   }
 }
 

@@ -74,10 +74,18 @@ export function asDamage(path: string, offset: number): (error: unknown) => neve
 
 /** Returns the file with reads that throw WalDamagedError if the disk has lost the data. */
 export function reportingDamage(file: ReadableFile, path: string): Reads {
-  return { read: (into, position) => file.read(into, position).catch(asDamage(path, position)) };
+  return {
+    read: (into, position) => file.read(into, position).catch(asDamage(path, position)),
+    readUncached: (into, position) => readOnce(file, into, position).catch(asDamage(path, position)),
+  };
 }
 
-export type Reads = Pick<DiskFile, "read">;
+export type Reads = Pick<DiskFile, "read" | "readUncached">;
+
+/** For bytes that are not needed again. Filling the page cache with them can take several times as long as reading them. */
+function readOnce(file: Reads, into: Uint8Array, position: number): Promise<number> {
+  return file.readUncached?.(into, position) ?? file.read(into, position);
+}
 
 export async function segmentsIn(disk: Disk, directory: string): Promise<SegmentName[]> {
   return segmentsAmong(directory, await disk.list(directory));
@@ -207,7 +215,7 @@ export async function endOfContent(file: Reads, start: number, size: number): Pr
   const zeros = Buffer.alloc(buffer.length);
   let end = start;
   for (let at = start; at < size; at += buffer.length) {
-    const length = await file.read(buffer.subarray(0, Math.min(buffer.length, size - at)), at);
+    const length = await readOnce(file, buffer.subarray(0, Math.min(buffer.length, size - at)), at);
     if (length === 0) break;
     if (buffer.compare(zeros, 0, length, 0, length) === 0) continue;
     let last = length - 1;

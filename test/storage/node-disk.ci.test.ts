@@ -198,6 +198,19 @@ describe("a log on this file system", () => {
       expect((await fs.readFile(path)).equals(changed)).toBe(true);
     }
   });
+
+  test("is refused if synced records follow megabytes that have become zeros", async () => {
+    const directory = join(root, "member/wal");
+    const options = { ...SMALL, segmentBytes: 8_000_000 };
+    const wal = await createWal(nodeDisk, directory, METADATA, batch(entries(1, 3, 1), state(1, 1)), options);
+    for (let i = 4; i <= 9; i++) await wal.append(batch(entries(i, 1, 1, 600_000), state(1, i - 1)));
+    await wal.close();
+    const path = join(directory, (await nodeDisk.list(directory)).find((name) => name.endsWith(".wal")) as string);
+    const content = await fs.readFile(path);
+    const large = framesIn(content).filter(({ start, end }) => end - start > 600_000);
+    await fs.writeFile(path, content.fill(0, large[0]?.start, large[4]?.start));
+    await expect(openWal(nodeDisk, directory, NOTHING_APPLIED, options)).rejects.toThrow("proves that it was synced");
+  });
 });
 
 describe("a log that etcd wrote", () => {
