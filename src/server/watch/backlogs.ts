@@ -1,6 +1,6 @@
 import type { ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
 import type { Mvcc, RevisionLimits } from "../../../storage/mvcc/mvcc.ts";
-import { type CollectLimits, collect, type EventBatch } from "./batches.ts";
+import { type CollectLimits, collect, type RevisionBatch } from "./batches.ts";
 import { RangeSet } from "./range-set.ts";
 import { headerOf } from "./responses.ts";
 import type { Backlog, StreamLimits, Watcher } from "./stream.ts";
@@ -22,7 +22,7 @@ interface Hub {
   /** The last published revision. */
   readonly current: () => number;
   /** Delivers the events below `end`, and then adds, parks or deletes the watcher. */
-  readonly advance: (watcher: Watcher, batch: EventBatch | undefined, end: number, header: ResponseHeader) => void;
+  readonly advance: (watcher: Watcher, batch: RevisionBatch | undefined, end: number, header: ResponseHeader) => void;
   /** Has the watcher's next revision, which is large, delivered in parts. Parks or deletes the watcher. */
   readonly defer: (watcher: Watcher, header: ResponseHeader) => void;
   /** Ends and deletes a watcher whose next events a compaction has removed. */

@@ -10,6 +10,11 @@ export interface EventBatch {
   readonly bytes: number;
 }
 
+/** A batch of whole revisions. */
+export interface RevisionBatch extends EventBatch {
+  readonly lastRevision: number;
+}
+
 /** The part of a watcher that decides which events it gets, and in which form. */
 export interface Selection {
   readonly range: KeyRange;
@@ -27,7 +32,7 @@ export interface CollectLimits {
 }
 
 export interface Collected<Watcher> {
-  readonly batches: ReadonlyMap<Watcher, EventBatch>;
+  readonly batches: ReadonlyMap<Watcher, RevisionBatch>;
   /** The size of all batches together. */
   readonly givenBytes: number;
   /**
@@ -52,7 +57,7 @@ export function collect<Watcher extends Selection>(
   isEnough: (givenBytes: number) => boolean,
   limits: CollectLimits,
 ): Collected<Watcher> {
-  const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number }>();
+  const batches = new Map<Watcher, { events: Uint8Array[]; bytes: number; lastRevision: number }>();
   let givenBytes = 0;
   let shared: SharedEvent;
   let matches = 0;
@@ -64,10 +69,12 @@ export function collect<Watcher extends Selection>(
     const bytes = eventFieldBytes(encoded);
     givenBytes += bytes;
     const batch = batches.get(watcher);
-    if (batch === undefined) batches.set(watcher, { events: [encoded], bytes });
+    const lastRevision = shared.event.revision.main;
+    if (batch === undefined) batches.set(watcher, { events: [encoded], bytes, lastRevision });
     else {
       batch.events.push(encoded);
       batch.bytes += bytes;
+      batch.lastRevision = lastRevision;
     }
   };
   let revision = events[0]?.revision.main;
@@ -99,25 +106,25 @@ export function wants(watcher: Selection, event: KeyEvent): boolean {
 export function shareOne<Watcher extends Selection>(
   source: Pick<Mvcc, "previous">,
   event: KeyEvent,
-  give: (watcher: Watcher, batch: EventBatch) => void,
+  give: (watcher: Watcher, batch: RevisionBatch) => void,
 ): (watcher: Watcher) => void {
   const shared = new SharedEvent(source, event);
-  let plain: EventBatch | undefined;
-  let withPrevious: EventBatch | undefined;
+  let plain: RevisionBatch | undefined;
+  let withPrevious: RevisionBatch | undefined;
   return (watcher) => {
     if (!wants(watcher, event)) return;
     if (watcher.prevKv) {
-      withPrevious ??= batchOf(shared.withPrevious());
+      withPrevious ??= batchOf(shared.withPrevious(), event);
       give(watcher, withPrevious);
     } else {
-      plain ??= batchOf(shared.plain());
+      plain ??= batchOf(shared.plain(), event);
       give(watcher, plain);
     }
   };
 }
 
-function batchOf(event: Uint8Array): EventBatch {
-  return { events: [event], bytes: eventFieldBytes(event) };
+function batchOf(encoded: Uint8Array, { revision }: KeyEvent): RevisionBatch {
+  return { events: [encoded], bytes: eventFieldBytes(encoded), lastRevision: revision.main };
 }
 
 /** An event and its encoded forms. Each form is encoded when it is first needed. */

@@ -3,7 +3,7 @@ import { assert } from "../../../raft/assert.ts";
 import type { KeyEvent, Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { ITEM_WORK, Meter, type Sliced } from "../../platform/scheduling/meter.ts";
 import { Audience } from "./audience.ts";
-import { type CollectLimits, collect, type EventBatch, shareOne } from "./batches.ts";
+import { type CollectLimits, collect, type RevisionBatch, shareOne } from "./batches.ts";
 import { contains, type RangeSet } from "./range-set.ts";
 import { headerOf } from "./responses.ts";
 import type { StreamState, Watcher } from "./stream.ts";
@@ -20,7 +20,7 @@ export interface PublishLimits extends CollectLimits {
 interface Hub {
   readonly streams: () => Iterable<StreamState>;
   /** These two queue the events, or a place for a large revision. They return false if the watcher cannot have them now. */
-  readonly deliver: (watcher: Watcher, batch: EventBatch, header: ResponseHeader) => boolean;
+  readonly deliver: (watcher: Watcher, batch: RevisionBatch, header: ResponseHeader) => boolean;
   readonly defer: (watcher: Watcher, header: ResponseHeader) => boolean;
   /** Has the watcher read the revision from the history later. */
   readonly fallBehind: (watcher: Watcher) => void;
@@ -107,7 +107,7 @@ export class Publisher {
   #giveAtOnce(events: readonly KeyEvent[], header: ResponseHeader): boolean {
     // Collected first, because `fallBehind` changes the tree that the loop visits.
     const behind: Watcher[] = [];
-    const give = (watcher: Watcher, batch: EventBatch): void => {
+    const give = (watcher: Watcher, batch: RevisionBatch): void => {
       if (!this.#hub.deliver(watcher, batch, header)) behind.push(watcher);
     };
     const [only] = events;

@@ -1,5 +1,5 @@
 import type { ResponseHeader, WatchCreateRequest, WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
-import type { EventBatch, Selection } from "./batches.ts";
+import type { EventBatch, RevisionBatch, Selection } from "./batches.ts";
 import type { KeyRange } from "./range-set.ts";
 import { eventResponse, isSplit, NO_WATCH, type Outgoing, progressResponse, split } from "./responses.ts";
 
@@ -281,7 +281,7 @@ export class StreamState {
   }
 
   /** Queues the batch. If there is no room, blocks the stream and returns false. */
-  deliver(watcher: Watcher, batch: EventBatch, header: ResponseHeader): boolean {
+  deliver(watcher: Watcher, batch: RevisionBatch, header: ResponseHeader): boolean {
     if (!this.accepts || this.hasRoom?.(batch.bytes, this.isTight) === false) {
       this.blocked = true;
       return false;
@@ -294,8 +294,7 @@ export class StreamState {
       }
     } else this.pushEvents(watcher, batch, header);
     watcher.quiet = false;
-    // Events from the history are older than their header.
-    watcher.resumesAt = (watcher.state === "synced" ? header.revision : watcher.next) + 1;
+    watcher.resumesAt = batch.lastRevision + 1;
     return true;
   }
 

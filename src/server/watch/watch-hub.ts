@@ -4,7 +4,7 @@ import type { KeyEvent, Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { errors } from "../../api/errors.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import { Backlogs, type History, type SliceLimits } from "./backlogs.ts";
-import type { EventBatch } from "./batches.ts";
+import type { RevisionBatch } from "./batches.ts";
 import { type LargeLimits, LargeRevisions } from "./large-revisions.ts";
 import { Publisher, type PublishLimits } from "./publisher.ts";
 import { type KeyRange, RangeSet, rangeEndOf, watchedRange } from "./range-set.ts";
@@ -443,7 +443,7 @@ export class WatchHub {
   }
 
   /** Delivers `batch` and moves the watcher to `end`. If the stream has no room, the watcher stays at its position. */
-  #advance(watcher: Watcher, batch: EventBatch | undefined, end: number, header: ResponseHeader): void {
+  #advance(watcher: Watcher, batch: RevisionBatch | undefined, end: number, header: ResponseHeader): void {
     if (!this.#check(watcher)) return;
     if (batch !== undefined && !watcher.stream.deliver(watcher, batch, header)) {
       this.#backlogs.park(watcher);

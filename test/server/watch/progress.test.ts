@@ -97,3 +97,17 @@ test("W-12 W-17 a client that does not read is owed one notification a watch, no
   bench.hub.notifyProgress();
   expect(client.drain()).toEqual([progress(1, 0n)]);
 });
+
+test("W-19 a watch that has caught up resumes after its last event, so a compaction before that needs no progress response", () => {
+  const bench = createBench();
+  for (const key of ["a", "b", "b", "a", "b", "b"]) bench.put(key);
+  const client = bench.open({ key: "a", startRevision: 2 });
+  bench.settle();
+  expect(brief(client.drain().slice(1))).toEqual(["put a@2", "put a@5"]);
+  bench.store.compact(6);
+  client.stream.prepareResumption();
+  expect(client.drain()).toEqual([]);
+  bench.store.compact(7);
+  client.stream.prepareResumption();
+  expect(client.drain()).toEqual([progress(7, 0n)]);
+});
