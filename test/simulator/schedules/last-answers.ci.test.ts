@@ -55,6 +55,18 @@ test("a leader that loses its quorum answers a renewal that arrives soon afterwa
     expect(leader.isLeader).toBe(false);
   }));
 
+test.each([0, 250, 500, 750])(
+  "an idle leader gives last answers too, %i ms after a whole second without requests",
+  (ms) =>
+    play([INITIAL_MEMBERS], async (hosts, stage) => {
+      const [leader, ...followers] = await withLease(hosts, stage);
+      await stage.sleep(1_000 + ms);
+      for (const follower of followers) follower.kill();
+      await stage.sleep(650);
+      expect(await renew(leader)).toBeGreaterThanOrEqual(LEASE.TTL - 2);
+    }),
+);
+
 test("the lease of a last answer does not expire early, even if the next leader is elected at once", () =>
   play([INITIAL_MEMBERS], async (hosts, stage) => {
     const members = await withLease(hosts, stage);

@@ -4,6 +4,9 @@ import type { Replicator } from "../../replication/replicator.ts";
 /** The share of an election timeout that is covered. The rest is a margin for clocks that run at different rates. */
 const COVERED_SHARE = 0.9;
 
+/** An idle leader with leases gets a new confirmation after this share of the cover, so that most of the cover lies after a fault. */
+const REFRESH_SHARE = 0.2;
+
 /** Answers renewals with their time-to-live minus `lateSeconds`. */
 export type LastAnswer = (lateSeconds: number) => void;
 
@@ -26,14 +29,28 @@ export class LastAnswers {
   /** By member. 0 if it is unknown. */
   #electionMs = new Map<bigint, number>();
   #coveredMs = 0;
+  #isRefreshing = false;
 
   constructor(replicator: Replicator, peers: KnownPeers) {
     this.#replicator = replicator;
     this.#peers = peers;
   }
 
-  /** Step 3 uses the election timeout of B. So nothing is covered while that of any member is unknown. */
   ticked(): void {
+    this.#measureCover();
+    const { isLeader, machine, reads } = this.#replicator;
+    const isNeeded = isLeader && machine.leases.size > 0 && machine.confState.voters.length > 1 && this.#coveredMs > 0;
+    if (!isNeeded || this.#isRefreshing || reads.confirmedAgoMs < REFRESH_SHARE * this.#coveredMs) return;
+    this.#isRefreshing = true;
+    // After a failure, the next tick asks again.
+    const ended = (): void => {
+      this.#isRefreshing = false;
+    };
+    reads.sharedConfirmation().then(ended, ended);
+  }
+
+  /** Step 3 uses the election timeout of B. So nothing is covered while that of any member is unknown. */
+  #measureCover(): void {
     const { config, machine, memberId, transport } = this.#replicator;
     const told = this.#peers.all();
     const electionMsOf = (id: bigint): number | undefined => {
