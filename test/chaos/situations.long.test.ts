@@ -18,12 +18,13 @@ const SITUATIONS = [
   drawSituation(578_025_184),
   // The only member that had stayed up was late to campaign when the others returned.
   drawSituation(352_863_631),
+  // The leader answered no renewal after the loss of its quorum.
+  drawSituation(986_549_960),
   // A member refused clients that had nowhere to go, and ended their watches.
   parseSituation("fault=partition,victims=follower,lasts=4"),
   parseSituation("fault=disk-slow,victims=follower,lasts=10"),
-  // A member closed connections that the balancer could not replace. With a time-to-live of 15 s, jetcd can lose a lease that it
-  // keeps with etcd, whose leader answers one more renewal without a quorum. bench/results.md names that weakness.
-  parseSituation("fault=partition,victims=all,lasts=10,ttl=30"),
+  // A member closed connections that the balancer could not replace.
+  parseSituation("fault=partition,victims=all,lasts=10"),
   // Followers waited for a leader that had stepped down.
   parseSituation("fault=partition,victims=all,lasts=flapping"),
 ];
