@@ -236,7 +236,7 @@ function createParts(
     enqueue: (input) => {
       if (input.kind !== "message" || timeline.firstElection.admits(input.message)) replicator.enqueue(input);
     },
-    routes: routesOf(parts, copies),
+    routes: routesOf(parts, copies, inbox),
     receiveSnapshot: async (message, file) => {
       await timeline.branches.checkSnapshot(message);
       await replicator.snapshotReceiver.receive(message, file);
@@ -371,6 +371,7 @@ function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { dis
 function routesOf(
   { replicator, access, leases, upkeep, cluster, archiver, audit, settings, reconnections }: MemberParts,
   copies: Copies,
+  inbox: PeerInbox,
 ): PeerHttpHandler {
   const { config, env } = replicator;
   const { cluster: members } = replicator.machine;
@@ -402,6 +403,9 @@ function routesOf(
     standing: (request) => cluster.priorities.standings.answer(request),
     service: cluster.service,
     stalls: () => stallsText(replicator),
+    onResigned: (leader, term) => {
+      if (term === replicator.role.term) inbox.onResigned(leader, term);
+    },
     capacity: () => upkeep.disk.answer(),
     receivedFiles: () => replicator.snapshotReceiver.receivedFiles,
     position: () => positionOf(replicator.machine),

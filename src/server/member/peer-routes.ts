@@ -25,7 +25,7 @@ import { VERSION } from "./cluster/cluster-version.ts";
 import { PROMOTION, promotionFailure } from "./cluster/membership.ts";
 import { STANDING, type Standing } from "./cluster/priorities/standing.ts";
 import { HANDSHAKES, type Reconnections } from "./cluster/reconnections.ts";
-import { STALLS } from "./cluster/resignation.ts";
+import { RESIGNED, resignedLeaderIn, STALLS } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
@@ -57,6 +57,7 @@ export interface PeerRouteDeps {
   readonly standing: (request: Buffer) => Standing | undefined;
   readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
   readonly stalls: () => string;
+  readonly onResigned: (leader: bigint, term: number) => void;
   readonly capacity: () => CapacityAnswer;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -138,6 +139,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
+    serve(RESIGNED, ({ body }) => resignedAnswer(deps, body)),
     serveJson(CAPACITY, () => deps.capacity()),
     serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(HANDSHAKES, () => deps.reconnections.answer()),
@@ -168,6 +170,13 @@ function json(body: string, headers: Record<string, string> = {}): PeerHttpAnswe
 
 function wrongMethod(allow: string): PeerHttpAnswer {
   return { ...text(405, "Method Not Allowed"), headers: { Allow: allow } };
+}
+
+function resignedAnswer({ onResigned }: PeerRouteDeps, body: Buffer): PeerHttpAnswer {
+  const leader = resignedLeaderIn(body);
+  if (leader === undefined) return text(400, "the request is not the id and the term of a leader");
+  onResigned(leader.id, leader.term);
+  return text(200, "ok");
 }
 
 function standingAnswer(own: Standing | undefined): PeerHttpAnswer {

@@ -10,7 +10,7 @@ import { VERSION } from "../../../src/server/member/cluster/cluster-version.ts";
 import { PROMOTION } from "../../../src/server/member/cluster/membership.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts";
-import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { RESIGNED, STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
 import { COPIES, WANTED } from "../../../src/server/member/lifecycle/heal/copies.ts";
@@ -102,6 +102,7 @@ const rows: Record<string, Row> = {
     answer: { serves: true },
     invalid: "{}",
   },
+  RESIGNED: { question: RESIGNED, valid: "ok\n", answer: true },
   SETTINGS: {
     question: SETTINGS,
     valid: (member) => ({ member, settings: { archive: "none" }, now: 1 }),

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { RESIGNED, STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { ECHO, LINKS } from "../../../src/server/member/service/service-questions.ts";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
@@ -54,6 +54,16 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
   }),
 );
 
+test("the voters do not wait for an election timeout after a leader has resigned for its link", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    narrow(stage, [leader], others, WRONG_MTU);
+    void tryPut(leader, "stuck", LARGE);
+    while (leader.isLeader) await stage.sleep(10);
+    expect(leader.logged).toContain("gives up the leadership");
+    await stage.sleep(600);
+    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
+  }));
+
 test("a leader that drops large messages resigns as soon for a huge write, and for a second time", () =>
   inCluster(async ([leader, ...others], stage) => {
     narrow(stage, others, others, { bitsPerSecond: 10_000_000 });
@@ -69,8 +79,8 @@ test("a leader that drops large messages resigns as soon for a huge write, and f
   }));
 
 test.each([
-  ["Quorate 0.5", [LINKS.path, ECHO.path]],
-  ["etcd", [LINKS.path, ECHO.path, STALLS.path]],
+  ["Quorate 0.5", [LINKS.path, ECHO.path, RESIGNED.path]],
+  ["etcd", [LINKS.path, ECHO.path, RESIGNED.path, STALLS.path]],
 ])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
   inCluster(async ([leader, ...others], stage) => {
     const term = termOf(others);

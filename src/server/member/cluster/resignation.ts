@@ -29,6 +29,23 @@ export const STALLS: Question<{ readonly ms: number; readonly reached: readonly 
   },
 };
 
+/**
+ * Tells a voter that the leader has stepped down. The heartbeats of that leader can wait for seconds on its slow link, and this call
+ * has another connection. The body has the id and the term of the leader. Members of etcd and of Quorate before 0.7 do not have the route.
+ */
+export const RESIGNED: Question<true> = {
+  method: "POST",
+  path: "/quorate/resigned",
+  timeoutMs: (electionMs) => 2 * electionMs,
+  read: () => true,
+};
+
+/** Reads the body of RESIGNED. */
+export function resignedLeaderIn(body: Buffer): { readonly id: bigint; readonly term: number } | undefined {
+  const [, id, term] = /^([0-9a-f]{1,16}) (\d{1,15})$/.exec(body.toString()) ?? [];
+  return id === undefined ? undefined : { id: BigInt(`0x${id}`), term: Number(term) };
+}
+
 /** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
 export function stallsText({ stalls, machine, transport }: Replicator): string {
   const reached = machine.confState.voters.filter((id) => transport.activeSince(id) !== undefined);
@@ -116,7 +133,7 @@ export class Resignation {
     replicator.observer.resignations++;
     log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);
     this.#resignedForLink();
-    replicator.enqueue({ kind: "stepDown" });
+    this.#stepDown(term);
   }
 
   async #resign({ cause, ms }: Trouble): Promise<void> {
@@ -144,7 +161,16 @@ export class Resignation {
     // A transfer would have to send the successor the entries that are stuck.
     if (cause === "link") this.#resignedForLink();
     else await leadership.transferTo(successor.id);
-    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });
+    if (this.#leadsIn(term)) this.#stepDown(term);
+  }
+
+  /** A voter that does not get the call notices the resignation after an election timeout without heartbeats. */
+  #stepDown(term: number): void {
+    const { replicator } = this.#deps;
+    replicator.enqueue({ kind: "stepDown" });
+    const body = Buffer.from(`${hexId(replicator.memberId)} ${term}`);
+    for (const id of replicator.raft.voters)
+      if (id !== replicator.memberId) void ask(replicator, id, RESIGNED, { body });
   }
 
   #resignedForLink(): void {
