@@ -60,7 +60,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-step-down-after-a-failed-transfer",
     file: "src/server/member/cluster/resignation.ts",
-    from: `    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });\n`,
+    from: `    if (this.#leadsIn(term)) this.#stepDown(term);\n`,
     to: "",
     why: "A slow leader whose successor does not campaign keeps the leadership.",
     seenBy: ["slow leader"],
