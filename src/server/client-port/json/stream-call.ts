@@ -1,6 +1,6 @@
 import { jsonMethods } from "../../../../proto/generated/json-fields.ts";
 import { must } from "../../../../raft/assert.ts";
-import type { ApiError } from "../../../api/errors.ts";
+import { type ApiError, errors } from "../../../api/errors.ts";
 import type { RequestReceiver, ResponseStream, StreamHandler } from "../../../api/rpc.ts";
 import type { Env } from "../../../platform/env.ts";
 import { workIn } from "../../../platform/scheduling/meter.ts";
@@ -120,8 +120,10 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     this.#isOver = true;
     this.#wakeReader();
     const { errorOf, exchange, version } = this.#options;
+    // A stopping etcd closes the connection. Patroni then repeats its renewal elsewhere, but takes an error line for a lost lease.
+    const isStoppedEarly = error === errors.stopped && !this.#hasBegun;
     // No error can follow half a line.
-    if (this.#unfinished !== undefined) {
+    if (this.#unfinished !== undefined || isStoppedEarly) {
       if (!exchange.signal.aborted) exchange.disconnect();
     } else if (error === undefined) this.#begin(200, {});
     else {
