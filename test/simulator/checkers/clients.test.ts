@@ -286,7 +286,7 @@ describe("leases", () => {
     ["answered for lease 8", (c) => c.askWrong(keepAlive, { id: 8n })],
     ["was not there", (c) => c.ask({ kind: "leaseRevoke", id: 7n }), (c) => c.askWrong(keepAlive, { ttlSeconds: 10 })],
     ['holds ["b"]', (c) => timeToLive(c, 9, ["b"])],
-    ["of a lease of 10 s", (c) => timeToLive(c, 12, ["a"])],
+    ["of a lease of 10 s", (c) => timeToLive(c, 14, ["a"])],
     ["of a lease of 10 s", (c) => (c.now = 3_000), (c) => timeToLive(c, 5, ["a"])],
   ])("refuses wrong response %#: %s", (message, ...steps) => {
     const cluster = granted();

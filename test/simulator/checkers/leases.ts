@@ -6,6 +6,8 @@ import { Findings, show, type Verdict } from "./verdict.ts";
 
 /** The time for a scan (500 ms), a lost revoke and its retry (3 s), and the delays of a busy cluster. */
 const EXPIRY_SLACK_MS = 6_000;
+/** The election timeouts that a new leader adds to a lease: one in any case, and up to 1.5 that it has saved by a fast failover. */
+const MOST_ADDED = 2.5;
 
 /** The keys of a timeToLive are only checked if there are at most this many revisions between call and return. */
 const MAX_KEY_REVISIONS = 64;
@@ -104,8 +106,7 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
       return;
     }
     if (own.length > 1) return;
-    // A new leader adds an election timeout (L-9).
-    const most = only.ttlSeconds + Math.ceil(history.facts.electionMs / 1000);
+    const most = only.ttlSeconds + Math.ceil((MOST_ADDED * history.facts.electionMs) / 1000);
     // The remaining time according to the grant alone, for the fastest clock and in whole seconds.
     const leftMs = only.ttlSeconds * 1000 - (returned.at - only.granted.applied.at) * (1 + history.facts.maxDrift);
     if (grantedSeconds !== only.ttlSeconds || ttlSeconds > most || ttlSeconds < Math.trunc(leftMs / 1000) - 1) {
@@ -153,7 +154,8 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
     // All leases that existed at that time may expire together.
     const queue = truth.leases.filter((other) => (other.ended?.applied.at ?? Infinity) > from).length;
     const waitsMs = (1000 * queue) / expiriesPerSecond;
-    const bound = from + (life.ttlSeconds * 1000 + 2 * electionMs + waitsMs) / (1 - maxDrift) + EXPIRY_SLACK_MS;
+    const bound =
+      from + (life.ttlSeconds * 1000 + (MOST_ADDED + 1) * electionMs + waitsMs) / (1 - maxDrift) + EXPIRY_SLACK_MS;
     if (bound > settled.at && ended > bound) return;
     findings.count("ended in time");
     if (ended <= bound) return;

@@ -31,6 +31,21 @@ test("a renewal at a follower extends the lease at the leader", () =>
     expect(await secondsLeft(leader)).toBeGreaterThan(58);
   }));
 
+test.each([
+  ["was killed", 12_500, (leader: Host) => leader.kill()],
+  ["has handed over", 11_000, (leader: Host, next: Host) => leader.server.moveLeader(next.server.memberId, PATIENT)],
+])("after a leader %s, a lease lives as long as with etcd", (_, expectedMs, replace) =>
+  play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
+    const [leader, follower] = await startAll(hosts);
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    await sleep(1_000);
+    await replace(leader, follower);
+    const livedMs = await lifeOfShortLease(follower, world, () => sleep(50));
+    expect(livedMs).toBeGreaterThan(expectedMs - 100);
+    expect(livedMs).toBeLessThan(expectedMs + 700);
+  }),
+);
+
 test("a lease does not age during one long pause", () =>
   play(joining(1), async ([host], { world, sleep }) => {
     host.start();

@@ -44,7 +44,8 @@ export interface LeaseClockDeps {
 
 /** The start of all deadlines after the election of this leader. */
 interface Start {
-  readonly electedAt: number;
+  /** The time from which the leases count. */
+  readonly at: number;
   /** The leases that follow. */
   readonly ids: Iterator<bigint, void>;
   readonly spread: ExpirySpread | undefined;
@@ -133,14 +134,15 @@ export class LeaseClock {
   /**
    * Starts all deadlines anew (L-9). Called when this leader has applied its first entry, so that it knows all leases. It
    * takes several turns of the event loop if there are many. The deadline of a lease that is needed earlier starts then.
+   * All leases get `extraMs` beyond the election timeout.
    */
-  promote(term: number): void {
-    const { env, leases } = this.#deps;
+  promote(term: number, extraMs = 0): void {
+    const { env, leases, electionMs } = this.#deps;
     this.#term = term;
     this.#deadlines = new Map();
     this.#queue = new DueQueue();
     const spread = leases.size >= SPREAD_FROM ? new ExpirySpread(SPREAD_PER_SECOND) : undefined;
-    this.#start = { electedAt: env.now(), ids: leases.unsortedIds(), spread };
+    this.#start = { at: env.now() + electionMs + extraMs, ids: leases.unsortedIds(), spread };
     void new Job(env.scheduler.lanes.leases).run((meter) => this.#startAll(meter));
     this.#scheduleScan();
   }
@@ -163,7 +165,7 @@ export class LeaseClock {
     const lease = this.#deps.leases.get(id);
     if (lease === undefined) return undefined;
     const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : this.ttlSeconds(lease);
-    const expiresAt = start.electedAt + seconds * 1000 + this.#deps.electionMs;
+    const expiresAt = start.at + seconds * 1000;
     return this.#set(id, lease, start.spread?.delayed(expiresAt) ?? expiresAt);
   }
 

@@ -1,5 +1,5 @@
 import { commitIndex, isConfirmedBy } from "../../../../raft/raft.ts";
-import type { Entry, SoftState } from "../../../../raft/types.ts";
+import { type Entry, NONE, type SoftState } from "../../../../raft/types.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Meter, Sliced } from "../../../platform/scheduling/meter.ts";
@@ -26,6 +26,9 @@ import { WorkingTime } from "./working-time.ts";
  */
 const LATE_ELECTIONS = 0.1;
 
+/** In election timeouts. etcd needs about this long to replace a leader whose process has ended. */
+const FAILOVER_OF_ETCD = 1.5;
+
 /** Connects the leases of the state machine with their clock. On the leader, leases are renewed and expire. */
 export class LeaseKeeper implements Part {
   readonly clock: LeaseClock;
@@ -36,6 +39,8 @@ export class LeaseKeeper implements Part {
   readonly #lastAnswers: LastAnswers;
   readonly #isUnready: () => boolean;
   #promotedTerm = 0;
+  /** The other member that this one has followed last, and since when it no longer does. */
+  #predecessor: { readonly id: bigint; lostAt?: number } | undefined;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
@@ -103,7 +108,19 @@ export class LeaseKeeper implements Part {
     // Only once per term: another empty entry must not restart the time of every lease.
     if (!leaderEntry || role !== "leader" || term !== entry.term || term === this.#promotedTerm) return;
     this.#promotedTerm = term;
-    this.clock.promote(term);
+    this.clock.promote(term, this.#savedMs());
+    this.#predecessor = undefined;
+  }
+
+  /**
+   * How much sooner than with etcd this member has replaced a leader whose process has ended. The leases get that time, because a
+   * client with only the address of that leader needs as long as with etcd to come back.
+   */
+  #savedMs(): number {
+    const { env, config, transport } = this.#replicator;
+    const { id, lostAt } = this.#predecessor ?? {};
+    if (id === undefined || lostAt === undefined || transport.activeSince(id) !== undefined) return 0;
+    return Math.max(0, lostAt + FAILOVER_OF_ETCD * config.electionMs - env.now());
   }
 
   /**
@@ -130,7 +147,9 @@ export class LeaseKeeper implements Part {
     this.#checkpoints?.lead(term);
   }
 
-  roleChanged({ role, term }: SoftState): void {
+  roleChanged({ role, term, leader }: SoftState): void {
+    if (role !== "leader" && leader !== NONE) this.#predecessor = { id: leader };
+    else if (this.#predecessor !== undefined) this.#predecessor.lostAt ??= this.#replicator.env.now();
     if (role !== "leader") {
       // A member that withdraws may no longer belong to the cluster's timeline.
       if (this.clock.leading && term === this.#promotedTerm && !this.#replicator.withdrawn.aborted)
