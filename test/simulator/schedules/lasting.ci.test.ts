@@ -95,6 +95,20 @@ test.each([
   }, missing),
 );
 
+test("a new leader resigns as soon if its first entries do not cross its link", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    narrow(stage, [leader], others, WRONG_MTU);
+    void tryPut(leader, "stuck", LARGE);
+    await stage.sleep(200);
+    for (const other of others) other.kill();
+    await until(stage, "the leader has lost its quorum", () => !leader.isLeader);
+    others[0].start();
+    await until(stage, "the member with the longest log leads again", () => leader.isLeader);
+    others[1].start();
+    await stage.sleep(5_000);
+    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
+  }));
+
 test("the leader stays if all links drop large messages", () =>
   inCluster(async (hosts, stage) => {
     const term = termOf(hosts);
@@ -134,6 +148,31 @@ test.each([
     expect(termOf(hosts)).toBe(term);
   }),
 );
+
+test.each([100_000, 1_000_000])("a leader stays if its link of %i bit/s is overloaded for four seconds", (rate) =>
+  inCluster(async (hosts, stage) => {
+    const [leader, ...others] = hosts;
+    const term = termOf(hosts);
+    const repair = narrow(stage, [leader], others, { bitsPerSecond: rate });
+    const puts = Array.from({ length: 32 }, (_, index) => tryPut(leader, `k${index}`, Buffer.alloc(rate / 64)));
+    await stage.sleep(4_000);
+    repair();
+    expect(new Set(await Promise.all(puts))).toEqual(new Set(["acknowledged"]));
+    await stage.sleep(5_000);
+    expect(termOf(hosts)).toBe(term);
+  }),
+);
+
+test("a leader is replaced if its link stays so overloaded that writes time out", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    narrow(stage, [leader], others, { bitsPerSecond: 1_000_000 });
+    for (let second = 0; second < 20; second++) {
+      void tryPut(others[0], "load", Buffer.alloc(500_000));
+      await stage.sleep(1_000);
+    }
+    expect(leader.logged).toContain("gives up the leadership");
+    for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
+  }));
 
 test("no member sends its clients away during an ordinary election", () =>
   inCluster(async ([leader, ...others], stage) => {

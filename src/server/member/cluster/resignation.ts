@@ -1,6 +1,7 @@
 import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
 import { durationText } from "../../../platform/metrics/slow-steps.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -11,7 +12,7 @@ import { askLinks, ECHO_BYTES, echoes } from "../service/service-questions.ts";
 export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
   readonly replicator: Replicator;
   readonly leadership: Leadership;
-  readonly service: Pick<ServiceCheck, "trouble" | "replication">;
+  readonly service: Pick<ServiceCheck, "trouble" | "replication" | "areEntriesBlocked">;
   /** A voter with a higher rank is a better successor. */
   readonly rankOf: (id: bigint) => number;
   readonly electionMs: number;
@@ -109,10 +110,21 @@ export class Resignation {
       void this.#resignIfUnreachable();
     }
     if (trouble === undefined || !replicator.isLeader || env.now() < this.#nextAttemptAt) return;
+    if (trouble.cause === "link" && !this.#hasBadLink) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     void this.#resign(trouble).finally(() => {
       this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
     });
+  }
+
+  /** An election fails calls and restarts all leases. A link that is only slow is worth that when the writes time out. */
+  get #failsWrites(): boolean {
+    const { replicator, service } = this.#deps;
+    return (service.replication?.waitedMs ?? 0) >= requestTimeoutMs(replicator.config);
+  }
+
+  get #hasBadLink(): boolean {
+    return this.#deps.service.areEntriesBlocked || this.#failsWrites;
   }
 
   #leadsIn(term: number): boolean {
@@ -144,7 +156,8 @@ export class Resignation {
         ? await this.#hasBetterLinks(id, voters)
         : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
     );
-    if (!this.#leadsIn(term) || (cause === "link" && service.trouble?.cause !== cause)) return;
+    const hasRecovered = cause === "link" && !(service.trouble?.cause === cause && this.#hasBadLink);
+    if (!this.#leadsIn(term) || hasRecovered) return;
     const fields = { cause, delay: durationText(ms) };
     const [successor] = replicator
       .status()
@@ -200,11 +213,11 @@ export class Resignation {
     if (echoMs === undefined) return false;
     const sendingMs = echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
     const isFaster = waitedMs >= electionMs && Math.max(delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
-    if (isFaster && env.now() >= this.#linkPause.until) return true;
+    if (isFaster && this.#failsWrites && env.now() >= this.#linkPause.until) return true;
     // A link that is merely full delays the question too. If only the echo is lost, the size of the entries does not matter.
     const questionMs = env.now() - askedAt - echoMs;
     const isPrompt = Math.max(delayMs, echoMs, questionMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;
-    return (isFaster || isPrompt) && (await losesEcho());
+    return ((isFaster && this.#hasBadLink) || isPrompt) && (await losesEcho());
   }
 
   /**
@@ -213,7 +226,7 @@ export class Resignation {
    */
   #isOverdue(id: bigint): boolean {
     const { env, replicator, service, electionMs } = this.#deps;
-    if (!service.replication?.hears(id) || env.now() < this.#linkPause.until) return false;
+    if (!this.#hasBadLink || !service.replication?.hears(id) || env.now() < this.#linkPause.until) return false;
     const { waitedMs, awaitedBytes } = service.replication;
     const sendingMs = (awaitedBytes * (replicator.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
     return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;

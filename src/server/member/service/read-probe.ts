@@ -1,4 +1,5 @@
 import { lastIndex } from "../../../../raft/log.ts";
+import { hasCommittedInTerm } from "../../../../raft/state.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { errors } from "../../../api/errors.ts";
@@ -19,6 +20,8 @@ export class ReadProbe {
   uncommittedMs = 0;
   /** How long this member has been without a leader, or has waited for its answer, since the last answer. */
   unansweredMs = 0;
+  /** On the leader: the largest `unansweredMs` while `uncommittedMs` has grown. It reads in every tick during that time. */
+  slowestAnswerMs = 0;
   /** For how long the member has applied nothing. */
   standstillMs = 0;
   leaderKnownMs = 0;
@@ -57,6 +60,9 @@ export class ReadProbe {
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
     if (role.leader === NONE || !this.#isAnswered) this.unansweredMs += elapsedMs;
+    // A new leader answers no read before its first commit, however good its links are.
+    const isTimed = isStuck && this.#replicator.isLeader && hasCommittedInTerm(raft);
+    this.slowestAnswerMs = isTimed ? Math.max(this.slowestAnswerMs, this.unansweredMs) : 0;
     this.#readIfDue();
   }
 
@@ -67,8 +73,9 @@ export class ReadProbe {
   }
 
   #readIfDue(): void {
-    const { env, role } = this.#replicator;
-    if (role.leader !== NONE && !this.#isReading && env.now() >= this.#asksAt) void this.#read();
+    const { env, role, isLeader } = this.#replicator;
+    const isDue = env.now() >= this.#asksAt || (isLeader && this.uncommittedMs > 0);
+    if (role.leader !== NONE && !this.#isReading && isDue) void this.#read();
   }
 
   async #read(): Promise<void> {

@@ -19,10 +19,14 @@ import { type StartingData, StartWithoutQuorum } from "./start-without-quorum.ts
 
 // All times are in election timeouts.
 
-/** After such a wait, the member asks its peers how they fare. */
+/** After such a wait, the member no longer tells its peers that it serves. */
 const DOUBTFUL = 1;
 /** Longer than an ordinary election, and shorter than the time after which watches fail with "no leader" (leader-guard.ts). */
 const NOT_SERVING_AFTER = 2.5;
+/** This long before it is stuck, a member asks its peers how they fare. One that is only slow asks nothing, because its link may be full. */
+const ASKS_AHEAD = 1.5;
+/** A leader's link is not full if every confirmation takes at most this long. */
+const PROMPT = 0.25;
 /** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
 const SETTLED = 0.5;
 /** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
@@ -109,8 +113,15 @@ export class ServiceCheck implements Part {
   /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
   get whyUnready(): string | undefined {
     const { notServingReason } = this;
-    const isUnready = this.absence !== undefined || notServingReason?.cause === "no leader" || this.#failsCalls;
+    const failsCalls = this.#msUntilCallsFail <= 0;
+    const isUnready = this.absence !== undefined || notServingReason?.cause === "no leader" || failsCalls;
     return isUnready ? notServingReason?.text : undefined;
+  }
+
+  /** Whether this leader commits nothing, although a majority answers its heartbeats promptly. A full or lossy link delays both. */
+  get areEntriesBlocked(): boolean {
+    const { electionMs } = this.#replicator.config;
+    return this.#probe.uncommittedMs >= DOUBTFUL * electionMs && this.#probe.slowestAnswerMs <= PROMPT * electionMs;
   }
 
   /** Whether the member has started without a leader and is not ready, but answers the calls that need only its state. */
@@ -203,19 +214,18 @@ export class ServiceCheck implements Part {
     return role.leader === NONE || this.#probe.leaderKnownMs < DOUBTFUL * config.electionMs ? "no leader" : "behind";
   }
 
-  /** Whether the member waits for so long that its calls time out. */
-  get #failsCalls(): boolean {
+  /** The time until a wait of this member reaches the timeout of its calls. */
+  get #msUntilCallsFail(): number {
     const { config, stalls } = this.#replicator;
     const readMs = this.#probe.waitedMs + this.#probe.backlogMs;
-    return Math.max(readMs, stalls.diskMs, this.replication?.waitedMs ?? 0) >= requestTimeoutMs(config);
+    return requestTimeoutMs(config) - Math.max(readMs, stalls.diskMs, this.replication?.waitedMs ?? 0);
   }
 
   /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
-  get #isStuck(): boolean {
+  get #msUntilStuck(): number {
     const { unansweredMs, standstillMs } = this.#probe;
-    return (
-      Math.max(unansweredMs, standstillMs) >= NOT_SERVING_AFTER * this.#replicator.config.electionMs || this.#failsCalls
-    );
+    const limitMs = NOT_SERVING_AFTER * this.#replicator.config.electionMs;
+    return Math.min(limitMs - Math.max(unansweredMs, standstillMs), this.#msUntilCallsFail);
   }
 
   #peersBehind(cause: NotServingCause): readonly bigint[] {
@@ -246,13 +256,14 @@ export class ServiceCheck implements Part {
     if (withdrawn.aborted) return;
     const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
     if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
-    if (!isDoubtful && this.absence === undefined) {
+    const isNearlyStuck = isDoubtful && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
+    if (!isNearlyStuck && this.absence === undefined) {
       this.#others = undefined;
       return;
     }
     this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
-    const cause = this.#isStuck ? this.#causeAfter(NOT_SERVING_AFTER) : undefined;
+    const cause = this.#msUntilStuck <= 0 ? this.#causeAfter(NOT_SERVING_AFTER) : undefined;
     // Under a load that overwhelms all members, their silence means nothing.
     const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
     if (haveBetter) this.#othersServedAt = env.now();

@@ -17,7 +17,9 @@ function follower(peers: Peers) {
   const pace = { isSlow: false };
   const reads: (() => void)[] = [];
   const confirmations: (() => void)[] = [];
+  const questions: string[] = [];
   const request = async (id: bigint, { path, signal }: PeerRequest) => {
+    questions.push(path);
     if (world.peers === "silent") await new Promise((resolve) => signal?.addEventListener("abort", resolve));
     if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
     if (world.peers === "silent" || (path === ECHO.path && world.dropsLarge)) throw new PeerCallError("late", true);
@@ -58,7 +60,7 @@ function follower(peers: Peers) {
     }
     return [check.notServingReason?.cause, check.absence === undefined ? "keeps" : "sends away"];
   };
-  return { world, machine, pace, check, after };
+  return { world, machine, pace, questions, check, after };
 }
 
 const FAULTS = {
@@ -162,4 +164,13 @@ test("clients stay away from a link that carries only reads, also during an elec
   expect(await after(10_000)).toEqual(["link", "sends away"]);
   world.peers = "not serving";
   expect(await after(2_000)).toEqual(["link", "sends away"]);
+});
+
+test("a member that is only slow asks its peers nothing until its calls are about to time out", async () => {
+  const { world, pace, questions, after } = follower("serving");
+  world.answersReads = false;
+  pace.isSlow = true;
+  await after(5_000);
+  expect(questions).toEqual([]);
+  expect(await after(2_500)).toEqual(["behind", "sends away"]);
 });
