@@ -20,6 +20,12 @@ const SITUATIONS = [
   drawSituation(352_863_631),
   // The leader answered no renewal after the loss of its quorum.
   drawSituation(986_549_960),
+  // Patroni could not read the answer to a renewal at a graceful stop.
+  drawSituation(204_348_675),
+  // Leases ended sooner than with etcd, because a killed leader was replaced sooner.
+  drawSituation(710_589_345),
+  // A leader resigned for a link that was slow for four seconds.
+  drawSituation(624_176_992),
   // A member refused clients that had nowhere to go, and ended their watches.
   parseSituation("fault=partition,victims=follower,lasts=4"),
   parseSituation("fault=disk-slow,victims=follower,lasts=10"),
