@@ -165,8 +165,8 @@ export const regressions: readonly Regression[] = [
   {
     name: "new-leader-adds-no-election-timeout",
     file: "src/server/member/leases/lease-clock.ts",
-    from: `start.electedAt + seconds * 1000 + this.#deps.electionMs;`,
-    to: `start.electedAt + seconds * 1000;`,
+    from: `at: env.now() + electionMs + extraMs`,
+    to: `at: env.now() + 0 * (electionMs + extraMs)`,
     scenario: ["simulator/schedules/last-answers", "even if the next leader is elected at once"],
   },
   {

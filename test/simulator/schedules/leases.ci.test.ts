@@ -46,6 +46,18 @@ test.each([
   }),
 );
 
+test("a failover that has saved no time adds none to a lease", () =>
+  play([INITIAL_MEMBERS, "--pre-vote=false"], async (hosts, { world, sleep }) => {
+    const [leader, ...followers] = await startAll(hosts);
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    await sleep(1_000);
+    leader.kill();
+    const killedAt = world.now;
+    while (!followers.some(({ isLeader }) => isLeader)) await sleep(10);
+    const savedMs = Math.max(0, killedAt + 1_500 - world.now);
+    expect(await lifeOfShortLease(followers[0], world, () => sleep(50))).toBeLessThan(11_700 + savedMs);
+  }));
+
 test("a lease does not age during one long pause", () =>
   play(joining(1), async ([host], { world, sleep }) => {
     host.start();
