@@ -163,15 +163,28 @@ test.each([100_000, 1_000_000])("a leader stays if its link of %i bit/s is overl
   }),
 );
 
-test("a leader is replaced if its link stays so overloaded that writes time out", () =>
+test.each([4, 6, 8])("a leader is replaced if its link keeps a queue of %i s", (seconds) =>
   inCluster(async ([leader, ...others], stage) => {
     narrow(stage, [leader], others, { bitsPerSecond: 1_000_000 });
-    for (let second = 0; second < 20; second++) {
-      void tryPut(others[0], "load", Buffer.alloc(500_000));
+    const loadOneSecond = (): void => void tryPut(others[0], "load", Buffer.alloc(125_000));
+    for (let second = 1; second < seconds; second++) loadOneSecond();
+    for (let second = 0; second < 25; second++) {
+      loadOneSecond();
       await stage.sleep(1_000);
     }
     expect(leader.logged).toContain("gives up the leadership");
     for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
+  }),
+);
+
+test("one slow confirmation does not keep a leader whose link drops large messages", () =>
+  inCluster(async ([leader, ...others], stage) => {
+    narrow(stage, [leader], others, WRONG_MTU);
+    void tryPut(leader, "stuck", LARGE);
+    await stage.sleep(300);
+    for (const { pod } of others) stage.world.hold(must(pod.process, "the follower runs"), 500);
+    await stage.sleep(4_000);
+    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
   }));
 
 test("no member sends its clients away during an ordinary election", () =>

@@ -1,7 +1,6 @@
 import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
 import { durationText } from "../../../platform/metrics/slow-steps.ts";
-import { requestTimeoutMs } from "../../config/config.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -117,14 +116,10 @@ export class Resignation {
     });
   }
 
-  /** An election fails calls and restarts all leases. A link that is only slow is worth that when the writes time out. */
-  get #failsWrites(): boolean {
-    const { replicator, service } = this.#deps;
-    return (service.replication?.waitedMs ?? 0) >= requestTimeoutMs(replicator.config);
-  }
-
+  /** An election fails calls and restarts all leases. A link that is only slow is worth that if it stays slow. */
   get #hasBadLink(): boolean {
-    return this.#deps.service.areEntriesBlocked || this.#failsWrites;
+    const { areEntriesBlocked, replication } = this.#deps.service;
+    return areEntriesBlocked || replication?.staysSlow === true;
   }
 
   #leadsIn(term: number): boolean {
@@ -202,7 +197,7 @@ export class Resignation {
     const answer = await askLinks(replicator, id);
     if (answer === "down" || service.replication === undefined) return false;
     if (answer === "unknown") return this.#isOverdue(id);
-    const { waitedMs, awaitedBytes } = service.replication;
+    const { waitedMs, awaitedBytes, staysSlow } = service.replication;
     const losesEcho = async (): Promise<boolean> => !(await echoes(replicator, id, ECHO_TIMEOUT));
     // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
     if (answer === "unsupported") {
@@ -213,7 +208,7 @@ export class Resignation {
     if (echoMs === undefined) return false;
     const sendingMs = echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
     const isFaster = waitedMs >= electionMs && Math.max(delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
-    if (isFaster && this.#failsWrites && env.now() >= this.#linkPause.until) return true;
+    if (isFaster && staysSlow && env.now() >= this.#linkPause.until) return true;
     // A link that is merely full delays the question too. If only the echo is lost, the size of the entries does not matter.
     const questionMs = env.now() - askedAt - echoMs;
     const isPrompt = Math.max(delayMs, echoMs, questionMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;

@@ -5,6 +5,9 @@ import { PATIENT } from "../../../api/call-limits.ts";
 import { errors } from "../../../api/errors.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
+/** In election timeouts. A leader's link is not full if every confirmation takes at most this long. */
+const PROMPT = 0.25;
+
 /**
  * Makes a linearizable read once per election timeout. It shows that this member reaches a leader, that the leader has a majority,
  * and that entries arrive here. Heartbeats show less, because they also reach a member that is far behind.
@@ -20,8 +23,8 @@ export class ReadProbe {
   uncommittedMs = 0;
   /** How long this member has been without a leader, or has waited for its answer, since the last answer. */
   unansweredMs = 0;
-  /** On the leader: the largest `unansweredMs` while `uncommittedMs` has grown. It reads in every tick during that time. */
-  slowestAnswerMs = 0;
+  /** On the leader: the last part of `uncommittedMs` in which it was confirmed promptly. A full or lossy link delays that too. */
+  blockedMs = 0;
   /** For how long the member has applied nothing. */
   standstillMs = 0;
   leaderKnownMs = 0;
@@ -45,7 +48,7 @@ export class ReadProbe {
   }
 
   ticked(elapsedMs: number): void {
-    const { role, machine, raft } = this.#replicator;
+    const { config, role, isLeader, machine, raft } = this.#replicator;
     const isApplying = machine.appliedIndex < this.#applicable;
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
     this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
@@ -61,8 +64,8 @@ export class ReadProbe {
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
     if (role.leader === NONE || !this.#isAnswered) this.unansweredMs += elapsedMs;
     // A new leader answers no read before its first commit, however good its links are.
-    const isTimed = isStuck && this.#replicator.isLeader && hasCommittedInTerm(raft);
-    this.slowestAnswerMs = isTimed ? Math.max(this.slowestAnswerMs, this.unansweredMs) : 0;
+    const isLate = (): boolean => this.unansweredMs > PROMPT * config.electionMs && hasCommittedInTerm(raft);
+    this.blockedMs = isStuck && isLeader && !isLate() ? this.blockedMs + elapsedMs : 0;
     this.#readIfDue();
   }
 

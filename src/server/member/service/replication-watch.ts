@@ -10,6 +10,9 @@ interface Follower {
   silentMs: number;
 }
 
+/** In election timeouts. A leader whose entries were mostly late for this long does not just have a short burst or a lost packet. */
+const LASTING = 7;
+
 /** Measures, for one term of a leader, how long its entries wait for their commit and for each follower. */
 export class ReplicationWatch {
   /** For how long `#awaited` has been in the log without being committed. */
@@ -22,6 +25,8 @@ export class ReplicationWatch {
   readonly #electionMs: number;
   readonly #followers = new Map<NodeId, Follower>();
   #awaited = 0;
+  /** The time in which the awaited entry was older than an election timeout, minus the time in which it was not. */
+  #lateMs = 0;
 
   constructor(raft: Raft, electionMs: number) {
     this.#raft = raft;
@@ -36,6 +41,9 @@ export class ReplicationWatch {
       this.awaitedBytes = log.unappliedBytes;
       this.waitedMs = 0;
     }
+    const lateMs = this.#lateMs + (this.waitedMs >= this.#electionMs ? elapsedMs : -elapsedMs);
+    // The reserve above the limit bridges the start of each wait.
+    this.#lateMs = Math.min(Math.max(0, lateMs), 2 * LASTING * this.#electionMs);
     const before = new Map(this.#followers);
     this.#followers.clear();
     for (const { id: peer, match, state, recentActive, learner } of leadership?.progress ?? []) {
@@ -48,6 +56,10 @@ export class ReplicationWatch {
       const wasHeard = known !== undefined && known.silentMs < this.#electionMs;
       if (wasHeard && !learner && !this.hears(peer)) this.hasLostVoter = true;
     }
+  }
+
+  get staysSlow(): boolean {
+    return this.#lateMs >= LASTING * this.#electionMs;
   }
 
   /** The voters that answer heartbeats, and whose acknowledgement the awaited entry lacks. */

@@ -25,8 +25,6 @@ const DOUBTFUL = 1;
 const NOT_SERVING_AFTER = 2.5;
 /** This long before it is stuck, a member asks its peers how they fare. One that is only slow asks nothing, because its link may be full. */
 const ASKS_AHEAD = 1.5;
-/** A leader's link is not full if every confirmation takes at most this long. */
-const PROMPT = 0.25;
 /** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
 const SETTLED = 0.5;
 /** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
@@ -118,10 +116,9 @@ export class ServiceCheck implements Part {
     return isUnready ? notServingReason?.text : undefined;
   }
 
-  /** Whether this leader commits nothing, although a majority answers its heartbeats promptly. A full or lossy link delays both. */
+  /** Whether this leader commits nothing, although a majority answers its heartbeats promptly. */
   get areEntriesBlocked(): boolean {
-    const { electionMs } = this.#replicator.config;
-    return this.#probe.uncommittedMs >= DOUBTFUL * electionMs && this.#probe.slowestAnswerMs <= PROMPT * electionMs;
+    return this.#probe.blockedMs >= DOUBTFUL * this.#replicator.config.electionMs;
   }
 
   /** Whether the member has started without a leader and is not ready, but answers the calls that need only its state. */
