@@ -163,6 +163,21 @@ test.each([100_000, 1_000_000])("a leader stays if its link of %i bit/s is overl
   }),
 );
 
+test("a leader stays if a burst from a follower fills its link, so that an echo is late", () =>
+  inCluster(async (hosts, stage) => {
+    const [leader, ...others] = hosts;
+    const term = termOf(hosts);
+    const repairs = [
+      narrow(stage, [leader], others, { bitsPerSecond: 200_000 }),
+      narrow(stage, others, [leader], { bitsPerSecond: 200_000 }),
+    ];
+    for (let index = 0; index < 8; index++) void tryPut(others[0], `k${index}`, Buffer.alloc(12_000));
+    await stage.sleep(5_000);
+    for (const repair of repairs) repair();
+    await stage.sleep(5_000);
+    expect(termOf(hosts)).toBe(term);
+  }));
+
 test.each([4, 6, 8])("a leader is replaced if its link keeps a queue of %i s", (seconds) =>
   inCluster(async ([leader, ...others], stage) => {
     narrow(stage, [leader], others, { bitsPerSecond: 1_000_000 });

@@ -67,6 +67,8 @@ const UNANSWERED_WAIT = 1.8;
 const LINK_PAUSE = { first: 15, longest: 600 };
 /** In election timeouts. An echo needs less on the slowest link, even next to other transfers. */
 const ECHO_TIMEOUT = 1;
+/** The same for a leader that still commits. It is in no hurry, and the write for which it waits may be filling its link. */
+const PATIENT_ECHO_TIMEOUT = 2.5;
 
 const CAUSES = {
   disk: "its disk is too slow",
@@ -129,13 +131,15 @@ export class Resignation {
 
   /**
    * A leader still commits if its link drops only the large packets that come in. But no follower can forward a large write. The
-   * only sign is that such a follower falls silent, because its responses wait behind the write.
+   * only sign is that such a follower falls silent, because its responses wait behind the write. An overloaded link can lose
+   * the echo too, but it also delays the commits.
    */
   async #resignIfUnreachable(): Promise<void> {
-    const { log, replicator } = this.#deps;
+    const { log, replicator, service, electionMs } = this.#deps;
     const { term } = replicator.role;
-    const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters));
-    if (better.length === 0 || !this.#leadsIn(term)) return;
+    const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters, PATIENT_ECHO_TIMEOUT));
+    const mayBeFull = (service.replication?.promptForMs ?? 0) < PATIENT_ECHO_TIMEOUT * electionMs;
+    if (better.length === 0 || mayBeFull || !this.#leadsIn(term)) return;
     this.#resignedFor = "large packets";
     replicator.observer.resignations++;
     log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);
@@ -148,7 +152,7 @@ export class Resignation {
     const { term } = replicator.role;
     const better = await this.#betterMajority(async (id, voters) =>
       cause === "link"
-        ? await this.#hasBetterLinks(id, voters)
+        ? await this.#hasBetterLinks(id, voters, ECHO_TIMEOUT)
         : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
     );
     const hasRecovered = cause === "link" && !(service.trouble?.cause === cause && this.#hasBadLink);
@@ -191,14 +195,14 @@ export class Resignation {
   }
 
   /** Whether this voter gets large messages to a majority much sooner than this leader does. */
-  async #hasBetterLinks(id: bigint, voters: readonly bigint[]): Promise<boolean> {
+  async #hasBetterLinks(id: bigint, voters: readonly bigint[], echoTimeout: number): Promise<boolean> {
     const { env, replicator, service, electionMs } = this.#deps;
     const askedAt = env.now();
     const answer = await askLinks(replicator, id);
     if (answer === "down" || service.replication === undefined) return false;
     if (answer === "unknown") return this.#isOverdue(id);
     const { waitedMs, awaitedBytes, staysSlow } = service.replication;
-    const losesEcho = async (): Promise<boolean> => !(await echoes(replicator, id, ECHO_TIMEOUT));
+    const losesEcho = async (): Promise<boolean> => !(await echoes(replicator, id, echoTimeout));
     // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
     if (answer === "unsupported") {
       if (!this.#isOverdue(id)) return false;

@@ -6,7 +6,7 @@ import { errors } from "../../../api/errors.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
 /** In election timeouts. A leader's link is not full if every confirmation takes at most this long. */
-const PROMPT = 0.25;
+const PROMPT = 0.15;
 
 /**
  * Makes a linearizable read once per election timeout. It shows that this member reaches a leader, that the leader has a majority,

@@ -12,6 +12,8 @@ interface Follower {
 
 /** In election timeouts. A leader whose entries were mostly late for this long does not just have a short burst or a lost packet. */
 const LASTING = 7;
+/** In election timeouts. Commits take longer on a link that is full. */
+const PROMPT = 0.25;
 
 /** Measures, for one term of a leader, how long its entries wait for their commit and for each follower. */
 export class ReplicationWatch {
@@ -19,6 +21,8 @@ export class ReplicationWatch {
   waitedMs = 0;
   /** At most this much had to reach a follower when that wait began. */
   awaitedBytes = 0;
+  /** For how long all entries have been committed promptly. */
+  promptForMs = 0;
   /** Set when a voter stops answering heartbeats. The resignation clears it when it tests the links. */
   hasLostVoter = false;
   readonly #raft: Raft;
@@ -41,6 +45,7 @@ export class ReplicationWatch {
       this.awaitedBytes = log.unappliedBytes;
       this.waitedMs = 0;
     }
+    this.promptForMs = this.waitedMs > PROMPT * this.#electionMs ? 0 : this.promptForMs + elapsedMs;
     const lateMs = this.#lateMs + (this.waitedMs >= this.#electionMs ? elapsedMs : -elapsedMs);
     // The reserve above the limit bridges the start of each wait.
     this.#lateMs = Math.min(Math.max(0, lateMs), 2 * LASTING * this.#electionMs);
