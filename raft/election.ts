@@ -107,6 +107,7 @@ function tickLeader(raft: Raft, leadership: Leadership): void {
   raft.electionElapsed++;
   raft.heartbeatElapsed++;
   tickLogReads(raft, leadership);
+  for (const round of leadership.readRounds) round.ticks++;
   if (raft.electionElapsed >= raft.config.electionTicks) {
     raft.electionElapsed = 0;
     if (raft.config.checkQuorum && !wasMajorityActive(raft, leadership)) {

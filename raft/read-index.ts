@@ -14,6 +14,7 @@
  *   than what an earlier leader has acknowledged.
  * - If the heartbeats of a round are lost, the regular heartbeats have the number of the last round, and so repeat all. If
  *   the leader loses the leadership, the rounds are dropped, and the members have to ask again.
+ * - While the answers are late, a round sends no heartbeats of its own, and waits for the regular ones. The link may be full.
  * - Most reads of followers need no round (follower-reads.ts).
  */
 
@@ -30,6 +31,8 @@ import { NONE } from "./types.ts";
 const MAX_WAITING_READS = 4_096;
 /** Further reads wait and share a round. A distant member has several requests in flight. */
 const MAX_ROUNDS = 64;
+/** The answer to a round is late after this share of an election timeout. */
+const LATE_SHARE = 0.4;
 /** Entries in flight delay the next MsgApp noticeably from this share of a full message. */
 const BACKLOG_SHARE = 1 / 16;
 
@@ -75,8 +78,10 @@ export function flushReads(raft: Raft, leadership: Leadership): void {
 function startRound(raft: Raft, leadership: Leadership, index: number): void {
   const number = ++leadership.lastReadRound;
   const context = contextOf(number);
-  leadership.readRounds.push({ number, context, index, requests: leadership.waitingReads });
+  const isLate = (leadership.readRounds[0]?.ticks ?? 0) >= LATE_SHARE * raft.config.electionTicks;
+  leadership.readRounds.push({ number, context, index, requests: leadership.waitingReads, ticks: 0 });
   leadership.waitingReads = [];
+  if (isLate) return;
   for (const pr of leadership.progress) if (!pr.learner && pr.id !== raft.id) sendHeartbeat(raft, pr, context);
   finishRounds(raft, leadership);
 }

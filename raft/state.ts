@@ -131,6 +131,8 @@ export interface Poll {
 }
 
 export interface ReadRound {
+  /** Its age. */
+  ticks: number;
   readonly number: number;
   /** The number, as heartbeats contain it. */
   readonly context: Uint8Array;
