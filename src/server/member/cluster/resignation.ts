@@ -106,7 +106,7 @@ export class Resignation {
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
-    if (replication?.hasLostVoter && trouble === undefined) {
+    if (replication?.hasLostVoter && trouble === undefined && replication.promptForMs >= electionMs) {
       replication.hasLostVoter = false;
       void this.#resignIfUnreachable();
     }

@@ -1,15 +1,19 @@
 import { isMajority } from "../../../../raft/quorum.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { askService } from "./service-questions.ts";
+import { askService, SERVICE } from "./service-questions.ts";
 
 /** In election timeouts. */
 const POLL_INTERVAL = 0.25;
+/** In election timeouts. The link to a leader that is heard may be full, and each new attempt would add a TLS handshake to it. */
+const LEADER_PATIENCE = 10;
 
-/** Finds out, during one period without progress, whether the clients of this member would fare better at another one. */
+/** Finds out whether the clients of this member would fare better at another one. */
 export class OtherVoters {
   readonly #replicator: Replicator;
   readonly #known = new Map<bigint, "serves" | "does not serve" | "unknown">();
   readonly #asksAt = new Map<bigint, number>();
+  /** For each open question, the time from which the voter counts as silent. */
+  readonly #dueAt = new Map<bigint, number>();
 
   constructor(replicator: Replicator) {
     this.#replicator = replicator;
@@ -33,15 +37,28 @@ export class OtherVoters {
     return this.#replicator.raft.voters.filter((id) => this.#known.get(id) === "unknown");
   }
 
+  /** The answers hold only for one period without progress. */
+  forget(): void {
+    this.#known.clear();
+  }
+
   poll(): void {
     const { env, raft, memberId } = this.#replicator;
-    for (const id of raft.voters) if (id !== memberId && env.now() >= (this.#asksAt.get(id) ?? 0)) void this.#ask(id);
+    for (const id of raft.voters) {
+      const dueAt = this.#dueAt.get(id);
+      if (dueAt !== undefined) {
+        if (env.now() >= dueAt) this.#known.set(id, "unknown");
+      } else if (id !== memberId && env.now() >= (this.#asksAt.get(id) ?? 0)) void this.#ask(id);
+    }
   }
 
   async #ask(id: bigint): Promise<void> {
-    const { env, config } = this.#replicator;
-    this.#asksAt.set(id, Number.POSITIVE_INFINITY);
-    const answer = await askService(this.#replicator, id);
+    const { env, config, role } = this.#replicator;
+    const timeoutMs = SERVICE.timeoutMs(config.electionMs);
+    this.#dueAt.set(id, env.now() + timeoutMs);
+    const patienceMs = id === role.leader ? LEADER_PATIENCE * config.electionMs : timeoutMs;
+    const answer = await askService(this.#replicator, id, patienceMs);
+    this.#dueAt.delete(id);
     if (answer === "unknown" || answer === "foreign") this.#known.set(id, "unknown");
     else this.#known.set(id, answer !== "down" && answer.serves ? "serves" : "does not serve");
     this.#asksAt.set(id, env.now() + POLL_INTERVAL * config.electionMs);

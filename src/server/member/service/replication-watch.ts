@@ -11,7 +11,7 @@ interface Follower {
 }
 
 /** In election timeouts. A leader whose entries were mostly late for this long does not just have a short burst or a lost packet. */
-const LASTING = 7;
+const LASTING = 10;
 /** In election timeouts. Commits take longer on a link that is full. */
 const PROMPT = 0.25;
 

@@ -62,8 +62,12 @@ export const ECHO: UntimedQuestion<Buffer> = {
 export type NoAnswer = "down" | "unknown";
 
 /** A "foreign" peer belongs to another cluster or timeline. */
-export async function askService(replicator: Replicator, id: bigint): Promise<ServiceAnswer | NoAnswer | "foreign"> {
-  const outcome = await askAndAbort(replicator, id, SERVICE, { timeoutMs: SERVICE.timeoutMs(replicator.electionMs) });
+export async function askService(
+  replicator: Replicator,
+  id: bigint,
+  timeoutMs = SERVICE.timeoutMs(replicator.electionMs),
+): Promise<ServiceAnswer | NoAnswer | "foreign"> {
+  const outcome = await askAndAbort(replicator, id, SERVICE, { timeoutMs });
   return outcome.kind === "silent" && outcome.error instanceof ForeignPeerError ? "foreign" : answerOrState(outcome);
 }
 

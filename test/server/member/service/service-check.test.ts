@@ -17,9 +17,10 @@ function follower(peers: Peers) {
   const pace = { isSlow: false };
   const reads: (() => void)[] = [];
   const confirmations: (() => void)[] = [];
-  const questions: string[] = [];
+  /** The members that were asked. */
+  const questions: bigint[] = [];
   const request = async (id: bigint, { path, signal }: PeerRequest) => {
-    questions.push(path);
+    questions.push(id);
     if (world.peers === "silent") await new Promise((resolve) => signal?.addEventListener("abort", resolve));
     if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
     if (world.peers === "silent" || (path === ECHO.path && world.dropsLarge)) throw new PeerCallError("late", true);
@@ -173,4 +174,13 @@ test("a member that is only slow asks its peers nothing until its calls are abou
   await after(5_000);
   expect(questions).toEqual([]);
   expect(await after(2_500)).toEqual(["behind", "sends away"]);
+});
+
+test("a follower asks a leader that it hears only once, and counts it as silent meanwhile", async () => {
+  const { world, questions, check, after } = follower("silent");
+  world.answersReads = false;
+  expect(await after(8_000)).toEqual(["behind", "sends away"]);
+  expect(check.absence?.forwardsRenewals).toBe(false);
+  expect(questions.filter((id) => id === 2n)).toHaveLength(1);
+  expect(questions.filter((id) => id === 3n).length).toBeGreaterThan(3);
 });
