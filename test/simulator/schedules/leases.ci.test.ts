@@ -32,7 +32,7 @@ test("a renewal at a follower extends the lease at the leader", () =>
   }));
 
 test.each([
-  ["was killed", 12_500, (leader: Host) => leader.kill()],
+  ["was killed", 12_400, (leader: Host) => leader.kill()],
   ["has handed over", 11_000, (leader: Host, next: Host) => leader.server.moveLeader(next.server.memberId, PATIENT)],
 ])("after a leader %s, a lease lives as long as with etcd", (_, expectedMs, replace) =>
   play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {

@@ -39,8 +39,8 @@ export class LeaseKeeper implements Part {
   readonly #lastAnswers: LastAnswers;
   readonly #isUnready: () => boolean;
   #promotedTerm = 0;
-  /** The other member that this one has followed last, and the last time at which it was reachable. */
-  #predecessor: { readonly id: bigint; reachedAt: number } | undefined;
+  /** The other member that this one has followed last, and when it was last heard. */
+  #predecessor: { readonly id: bigint; heardAt: number } | undefined;
   /** The commit index at the last tick that moved the clock on. */
   #awaitedIndex = 0;
 
@@ -120,7 +120,7 @@ export class LeaseKeeper implements Part {
     const { env, config, transport } = this.#replicator;
     const predecessor = this.#predecessor;
     if (predecessor === undefined || transport.activeSince(predecessor.id) !== undefined) return 0;
-    return Math.max(0, predecessor.reachedAt + FAILOVER_OF_ETCD * config.electionMs - env.now());
+    return Math.max(0, predecessor.heardAt + FAILOVER_OF_ETCD * config.electionMs - env.now());
   }
 
   /**
@@ -128,9 +128,9 @@ export class LeaseKeeper implements Part {
    * renew a lease only after its last response. So the leader is stalled while the apply is.
    */
   ticked(): void {
-    const { env, machine, raft, transport } = this.#replicator;
-    const predecessor = this.#predecessor;
-    if (predecessor && transport.activeSince(predecessor.id) !== undefined) predecessor.reachedAt = env.now();
+    const { env, config, machine, raft } = this.#replicator;
+    if (this.#predecessor?.id === raft.leader)
+      this.#predecessor.heardAt = env.now() - raft.electionElapsed * config.heartbeatMs;
     this.#lastAnswers.ticked();
     if (machine.appliedIndex < this.#awaitedIndex) return;
     // If the leader is not ready, no member is. A balancer then lets no renewal through.
@@ -150,7 +150,7 @@ export class LeaseKeeper implements Part {
   }
 
   roleChanged({ role, term, leader }: SoftState): void {
-    if (role !== "leader" && leader !== NONE) this.#predecessor = { id: leader, reachedAt: this.#replicator.env.now() };
+    if (role !== "leader" && leader !== NONE) this.#predecessor = { id: leader, heardAt: this.#replicator.env.now() };
     if (role !== "leader") {
       // A member that withdraws may no longer belong to the cluster's timeline.
       if (this.clock.leading && term === this.#promotedTerm && !this.#replicator.withdrawn.aborted)

@@ -71,7 +71,6 @@ export class ServiceCheck implements Part {
   /** Defined while this member leads. */
   replication: ReplicationWatch | undefined;
   readonly #probe: ReadProbe;
-  readonly #others: OtherVoters;
   readonly #start: StartWithoutQuorum;
   readonly #replicator: Replicator;
   readonly #listeners = new Set<(refusal: CannotServe) => void>();
@@ -80,6 +79,7 @@ export class ServiceCheck implements Part {
   #tickedAt: number;
   #doubtedAt = Number.NEGATIVE_INFINITY;
   #othersServedAt = Number.NEGATIVE_INFINITY;
+  #others: OtherVoters | undefined;
   /** Why the member sends clients away. */
   #cause: NotServingCause | undefined;
   #recoveredAt = Number.NEGATIVE_INFINITY;
@@ -92,7 +92,6 @@ export class ServiceCheck implements Part {
     this.#start = new StartWithoutQuorum(replicator, data);
     this.#replicator = replicator;
     this.#probe = new ReadProbe(replicator);
-    this.#others = new OtherVoters(replicator);
     this.#tickedAt = replicator.env.now();
     replicator.withdrawn.addEventListener("abort", () => this.#withdrawn());
   }
@@ -230,7 +229,7 @@ export class ServiceCheck implements Part {
     const { role, memberId } = this.#replicator;
     if (cause === "disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
-    if (cause === "no leader") return this.#others.silent;
+    if (cause === "no leader") return this.#others?.silent ?? [];
     return [role.leader].filter((id) => id !== NONE && id !== memberId);
   }
 
@@ -252,14 +251,14 @@ export class ServiceCheck implements Part {
   #decide(): void {
     const { env, config, role, withdrawn } = this.#replicator;
     if (withdrawn.aborted) return;
-    const doubt = this.#causeAfter(DOUBTFUL);
-    if (doubt !== undefined || role.leader === NONE) this.#doubtedAt = env.now();
-    const isNearlyStuck = doubt !== undefined && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
-    // A leader that commits nothing keeps its clients in any case, so it need not ask.
-    if ((!isNearlyStuck || doubt === "no commit") && this.absence === undefined) {
-      this.#others.forget();
+    const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
+    if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
+    const isNearlyStuck = isDoubtful && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
+    if (!isNearlyStuck && this.absence === undefined) {
+      this.#others = undefined;
       return;
     }
+    this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
     const cause = this.#msUntilStuck <= 0 ? this.#causeAfter(NOT_SERVING_AFTER) : undefined;
     // Under a load that overwhelms all members, their silence means nothing.
@@ -278,8 +277,8 @@ export class ServiceCheck implements Part {
     const { env, role, isLeader, proposals, reads } = this.#replicator;
     const before = this.absence;
     const error = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
-    const hasServingPeer = this.#others.doServe;
-    const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others.answers(role.leader);
+    const hasServingPeer = this.#others?.doServe === true;
+    const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others?.answers(role.leader) === true;
     this.absence = { error, hasServingPeer, isStuck: true, forwardsRenewals };
     this.#stuckAt = env.now();
     this.#leave(cause);
@@ -308,7 +307,8 @@ export class ServiceCheck implements Part {
     if (this.absence.isStuck)
       this.absence = { ...this.absence, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
     const { absence } = this;
-    const mustWait = this.#isRelapse && this.#others.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
+    const mustWait =
+      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
     if (mustWait || this.#isTestingLink) return;
     this.#isTestingLink = true;
     const isSound = isLeader || (await echoes(this.#replicator, role.leader, NOT_SERVING_AFTER));
