@@ -67,7 +67,7 @@ const UNANSWERED_WAIT = 1.8;
 const LINK_PAUSE = { first: 15, longest: 600 };
 /** In election timeouts. An echo needs less on the slowest link, even next to other transfers. */
 const ECHO_TIMEOUT = 1;
-/** The same for a leader that still commits. It is in no hurry, and the write for which it waits may be filling its link. */
+/** The same for a leader that still commits. The write for which it waits may be filling its link. */
 const PATIENT_ECHO_TIMEOUT = 2.5;
 
 const CAUSES = {
@@ -138,8 +138,13 @@ export class Resignation {
     const { log, replicator, service, electionMs } = this.#deps;
     const { term } = replicator.role;
     const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters, PATIENT_ECHO_TIMEOUT));
-    const mayBeFull = (service.replication?.promptForMs ?? 0) < PATIENT_ECHO_TIMEOUT * electionMs;
-    if (better.length === 0 || mayBeFull || !this.#leadsIn(term)) return;
+    const { replication } = service;
+    if (better.length === 0 || replication === undefined || !this.#leadsIn(term)) return;
+    if (replication.promptForMs < PATIENT_ECHO_TIMEOUT * electionMs) {
+      // The test is repeated when the commits are prompt again.
+      replication.hasLostVoter = true;
+      return;
+    }
     this.#resignedFor = "large packets";
     replicator.observer.resignations++;
     log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);

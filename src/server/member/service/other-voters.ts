@@ -7,7 +7,7 @@ const POLL_INTERVAL = 0.25;
 /** In election timeouts. The link to a leader that is heard may be full, and each new attempt would add a TLS handshake to it. */
 const LEADER_PATIENCE = 10;
 
-/** Finds out whether the clients of this member would fare better at another one. */
+/** Finds out, during one period without progress, whether the clients of this member would fare better at another one. */
 export class OtherVoters {
   readonly #replicator: Replicator;
   readonly #known = new Map<bigint, "serves" | "does not serve" | "unknown">();
@@ -35,11 +35,6 @@ export class OtherVoters {
 
   get silent(): bigint[] {
     return this.#replicator.raft.voters.filter((id) => this.#known.get(id) === "unknown");
-  }
-
-  /** The answers hold only for one period without progress. */
-  forget(): void {
-    this.#known.clear();
   }
 
   poll(): void {

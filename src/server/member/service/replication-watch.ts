@@ -48,7 +48,7 @@ export class ReplicationWatch {
     this.promptForMs = this.waitedMs > PROMPT * this.#electionMs ? 0 : this.promptForMs + elapsedMs;
     const lateMs = this.#lateMs + (this.waitedMs >= this.#electionMs ? elapsedMs : -elapsedMs);
     // The reserve above the limit bridges the start of each wait.
-    this.#lateMs = Math.min(Math.max(0, lateMs), 2 * LASTING * this.#electionMs);
+    this.#lateMs = Math.min(Math.max(0, lateMs), (LASTING + 2) * this.#electionMs);
     const before = new Map(this.#followers);
     this.#followers.clear();
     for (const { id: peer, match, state, recentActive, learner } of leadership?.progress ?? []) {

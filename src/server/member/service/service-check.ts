@@ -251,10 +251,11 @@ export class ServiceCheck implements Part {
   #decide(): void {
     const { env, config, role, withdrawn } = this.#replicator;
     if (withdrawn.aborted) return;
-    const isDoubtful = this.#causeAfter(DOUBTFUL) !== undefined;
-    if (isDoubtful || role.leader === NONE) this.#doubtedAt = env.now();
-    const isNearlyStuck = isDoubtful && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
-    if (!isNearlyStuck && this.absence === undefined) {
+    const doubt = this.#causeAfter(DOUBTFUL);
+    if (doubt !== undefined || role.leader === NONE) this.#doubtedAt = env.now();
+    const isNearlyStuck = doubt !== undefined && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
+    // A leader that commits nothing keeps its clients in any case, so it need not ask.
+    if ((!isNearlyStuck || doubt === "no commit") && this.absence === undefined) {
       this.#others = undefined;
       return;
     }

@@ -176,6 +176,17 @@ test("a member that is only slow asks its peers nothing until its calls are abou
   expect(await after(2_500)).toEqual(["behind", "sends away"]);
 });
 
+test("an open question from an earlier fault does not make the leader count as silent", async () => {
+  const { world, check, after } = follower("silent");
+  world.answersReads = false;
+  await after(2_300);
+  Object.assign(world, { answersReads: true, peers: "serving" });
+  await after(500);
+  Object.assign(world, { answersReads: false, diskMs: 3_000 });
+  expect(await after(4_000)).toEqual(["disk", "sends away"]);
+  expect(check.absence?.forwardsRenewals).toBe(true);
+});
+
 test("a follower asks a leader that it hears only once, and counts it as silent meanwhile", async () => {
   const { world, questions, check, after } = follower("silent");
   world.answersReads = false;
