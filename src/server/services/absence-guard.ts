@@ -14,9 +14,9 @@ import { refuseStream, StreamLife } from "./stream-call.ts";
 const ATTEMPTS = { go: 100, grpc: 2 };
 /**
  * The longest pause of a client before its next attempt, with a round trip to another continent. The Go client's keep-alive streams come
- * back later, and so always count as new.
+ * back later, and so always count as new. Its watches pause at each other member in between, so they get the long gap, like the library.
  */
-const GAP_MS = { go: 450, library: 1_350 };
+const GAP_MS = { short: 450, long: 1_350 };
 /** gRPC for Go does not keep a larger request for a second attempt. */
 const REPEATED_BYTES = 250_000;
 /** A client that brings a call back for so long has no other member. */
@@ -57,7 +57,7 @@ export function guardAbsence(
   { env, stopping, requestTimeoutMs }: ServiceOptions,
   handlers: readonly AnyHandler[],
 ): AnyHandler[] {
-  const repeats = { go: new RepeatedCalls(env, GAP_MS.go), library: new RepeatedCalls(env, GAP_MS.library) };
+  const repeats = { short: new RepeatedCalls(env, GAP_MS.short), long: new RepeatedCalls(env, GAP_MS.long) };
   const stranded = new StrandedClients();
   const pauseMs = requestTimeoutMs / ATTEMPTS.go;
 
@@ -66,9 +66,10 @@ export function guardAbsence(
     const isStuck = service.absence?.isStuck === true;
     // Only the Go client returns to a member without being sent away by another.
     if (!isStuck && !isGoClient(context)) return "serve";
-    const sinceMs = repeats[isGoClient(context) ? "go" : "library"].add(context, rpc, request);
+    const isWatch = rpc.path === rpcs.WatchWatch.path;
+    const sinceMs = repeats[isGoClient(context) && !isWatch ? "short" : "long"].add(context, rpc, request);
     if (sinceMs === undefined) return "refuse";
-    const isStranded = sinceMs >= STRANDED_MS && (rpc.path === rpcs.WatchWatch.path || requiresLeader(context));
+    const isStranded = sinceMs >= STRANDED_MS && (isWatch || requiresLeader(context));
     return isStranded || !isStuck ? "serve" : "pause";
   };
 

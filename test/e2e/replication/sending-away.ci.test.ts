@@ -162,3 +162,21 @@ test("a follower whose disk hangs refuses neither a write that it has forwarded 
   await until("it is ready", async () => (await get(slow, "/readyz")).ok);
   expect(await cluster.client(leader).get("once")).toMatchObject({ version: 1 });
 });
+
+test("W-15: a watch with the endpoints of all members learns that they have lost each other", async () => {
+  const { cluster, routes } = await createRelayedCluster([]);
+  const relays = routes.map(({ port, target }) => new Relay(port, target, 0));
+  onTestFinished(async () => {
+    await cluster.destroy();
+    for (const relay of relays) relay.close();
+  });
+  await startAll(cluster);
+  await cluster.client(await cluster.leader()).put("key", "before");
+  // With two endpoints for each member, the client needs as long to come back as in a cluster of six.
+  const endpoints = cluster.members.flatMap(({ endpoint, clientPort }) => [endpoint, `localhost:${clientPort}`]);
+  const watch = new EtcdctlSession(endpoints, "watch", "key", "--rev=1");
+  onTestFinished(async () => void (await watch.stop()));
+  await watch.until("before");
+  for (const relay of relays) relay.isCut = () => true;
+  await watch.until("etcdserver: no leader", 60_000);
+});
