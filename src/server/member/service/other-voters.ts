@@ -10,7 +10,7 @@ const LEADER_PATIENCE = 10;
 /** Finds out, during one period without progress, whether the clients of this member would fare better at another one. */
 export class OtherVoters {
   readonly #replicator: Replicator;
-  readonly #known = new Map<bigint, "serves" | "does not serve" | "unknown">();
+  readonly #known = new Map<bigint, "serves" | "does not serve" | "unsupported" | "unknown">();
   readonly #asksAt = new Map<bigint, number>();
   /** For each open question, the time from which the voter counts as silent. */
   readonly #dueAt = new Map<bigint, number>();
@@ -29,12 +29,13 @@ export class OtherVoters {
     return this.#replicator.raft.voters.some((id) => this.#known.get(id) === "serves");
   }
 
+  /** A member of etcd answers too, although it does not say whether it serves. */
   answers(id: bigint): boolean {
     return this.#known.get(id) !== "unknown";
   }
 
   get silent(): bigint[] {
-    return this.#replicator.raft.voters.filter((id) => this.#known.get(id) === "unknown");
+    return this.#replicator.raft.voters.filter((id) => !this.answers(id) || this.#known.get(id) === "unsupported");
   }
 
   poll(): void {
@@ -55,6 +56,7 @@ export class OtherVoters {
     const answer = await askService(this.#replicator, id, patienceMs);
     this.#dueAt.delete(id);
     if (answer === "unknown" || answer === "foreign") this.#known.set(id, "unknown");
+    else if (answer === "unsupported") this.#known.set(id, answer);
     else this.#known.set(id, answer !== "down" && answer.serves ? "serves" : "does not serve");
     this.#asksAt.set(id, env.now() + POLL_INTERVAL * config.electionMs);
   }

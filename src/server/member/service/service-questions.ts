@@ -66,8 +66,9 @@ export async function askService(
   replicator: Replicator,
   id: bigint,
   timeoutMs = SERVICE.timeoutMs(replicator.electionMs),
-): Promise<ServiceAnswer | NoAnswer | "foreign"> {
+): Promise<ServiceAnswer | NoAnswer | "foreign" | "unsupported"> {
   const outcome = await askAndAbort(replicator, id, SERVICE, { timeoutMs });
+  if (outcome.kind === "unsupported") return outcome.kind;
   return outcome.kind === "silent" && outcome.error instanceof ForeignPeerError ? "foreign" : answerOrState(outcome);
 }
 

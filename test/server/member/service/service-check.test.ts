@@ -7,7 +7,7 @@ import { Scope } from "../../../../src/server/replication/scope.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { silent } from "../../../support/silent-logger.ts";
 
-type Peers = "serving" | "not serving" | "silent" | "closed" | "talking nonsense";
+type Peers = "serving" | "not serving" | "silent" | "closed" | "talking nonsense" | "etcd";
 
 /** Member 1 follows member 2. A test changes `world`, and lets time pass. */
 function follower(peers: Peers) {
@@ -24,6 +24,7 @@ function follower(peers: Peers) {
     if (world.peers === "silent") await new Promise((resolve) => signal?.addEventListener("abort", resolve));
     if (world.peers === "closed") throw new PeerCallError("refused", false, { code: "ECONNREFUSED" });
     if (world.peers === "silent" || (path === ECHO.path && world.dropsLarge)) throw new PeerCallError("late", true);
+    if (world.peers === "etcd") return { status: 404, headers: {}, body: Buffer.alloc(0) };
     const answer = world.peers === "talking nonsense" ? [] : { member: String(id), serves: world.peers === "serving" };
     return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
   };
@@ -122,6 +123,7 @@ test("between two slow writes, a member does not tell its peers that it serves",
 test.each([
   ["no leader", "serving", "etcdserver: no leader", false],
   ["disk", "serving", "etcdserver: this member makes no progress", true],
+  ["disk", "etcd", "etcdserver: this member makes no progress", true],
   ["behind", "silent", "etcdserver: this member makes no progress", false],
 ] as const)("with the cause '%s' and %s peers, the refusal is '%s'", async (cause, peers, message, forwards) => {
   const { world, check, after } = follower(peers);
