@@ -122,6 +122,8 @@ export class WaitQueue<Value> {
       sortTarget: BY_CREATION,
       sortOrder: DESCENDING,
       limit: 1,
+      // etcd 3.7 would leave out the lease too.
+      keysOnly: false,
     };
     const { kvs } = await this.#read(request, signal);
     if (kvs[0] === undefined) return undefined;
@@ -133,7 +135,7 @@ export class WaitQueue<Value> {
 
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {
     const options = { signal, isRepeatable: true, isUrgent: true };
-    const read = () => this.#context.connection.call(rpcs.KVRange, { ...request, keysOnly: true }, options);
+    const read = () => this.#context.connection.call(rpcs.KVRange, { keysOnly: true, ...request }, options);
     return this.#retry(() => read().catch(throwBusyAsUnavailable), signal);
   }
 

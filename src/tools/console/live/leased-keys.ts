@@ -116,7 +116,8 @@ export class LeasedKeys {
     }
     if (places.length > FEW) return false;
     for (const key of places) {
-      const { kvs } = await this.#connection.call(rpcs.KVRange, { key, keysOnly: true }, this.#options);
+      // With `keysOnly`, etcd 3.7 would leave out the lease.
+      const { kvs } = await this.#connection.call(rpcs.KVRange, { key }, this.#options);
       for (const encoded of kvs) this.#set(decode(KeyValue, encoded));
     }
     return true;
