@@ -9,7 +9,8 @@ const KEPT_TOKENS = 16;
 
 /**
  * Recognizes some clients that have no other endpoint, before any call of theirs is refused. Quorate's library says so. etcd's Go client
- * logs in before each stream, and takes turns over its endpoints. So with several endpoints, the login and the stream reach different members.
+ * logs in before each stream, and takes turns over its endpoints. So with several endpoints, the login and the stream reach different members,
+ * unless other calls take turns in between.
  */
 export class StrandedClients {
   readonly #tokens = new WeakMap<Intake, readonly string[]>();
