@@ -13,10 +13,16 @@ import { refuseStream, StreamLife } from "./stream-call.ts";
 /** How often a client sends a call that is refused. Quorate's library goes on until its deadline. */
 const ATTEMPTS = { go: 100, grpc: 2 };
 /**
- * The longest pause of a client before its next attempt, with a round trip to another continent. The Go client's keep-alive streams come
- * back later, and so always count as new. Its watches pause at each other member in between, so they get the long gap, like the library.
+ * A call of the Go client waits for this share of the time for which it has kept coming back, so that its attempts last for two minutes.
+ * The limit is for a program that repeats one request, and could be served elsewhere.
  */
-const GAP_MS = { short: 450, long: 1_350 };
+const GROWING_PAUSE = { share: 0.1, mostElections: 2 };
+/** A call that comes back may first have waited at each member of a large cluster. */
+const MOST_MEMBERS = 7;
+/** The client's own pauses in that round, with a round trip to another continent. */
+const BACKOFF_MS = 850;
+/** `KeepAliveOnce` comes back without a pause. The stream of `KeepAlive` comes back later than this, and so always counts as new. */
+const GO_RENEWAL_GAP_MS = 450;
 /** gRPC for Go does not keep a larger request for a second attempt. */
 const REPEATED_BYTES = 250_000;
 /** A client that brings a call back for so long has no other member. */
@@ -46,31 +52,39 @@ const repeatsOnce = (context: CallContext, { path }: Rpc<unknown, unknown>): boo
  *
  * The member cannot know whether another member serves the client, so a refusal must not harm a client without one:
  * - The connection stays open.
- * - A call waits before its refusal, so that all its attempts together last about as long as it would have waited. A call with many attempts
+ * - A call waits before its refusal, so that its attempts are not used up before the fault ends. A call with many attempts
  *   waits only when it comes back.
  * - A watch stays if its client is known to have no other member. It could not resume without a login or a read.
- * - Any other watch that keeps coming back is served for a request timeout. So is a call that requires a leader, because it must learn if there is none (W-15).
+ * - Any other watch that keeps coming back is served for a while. So are `KeepAliveOnce` and a call that requires a leader, because they must
+ *   get the error that etcd would send (W-15).
  * - As soon as the member makes progress again, it serves every call that waits or comes back.
  */
 export function guardAbsence(
   { service, access }: Pick<Server, "service" | "access">,
-  { env, stopping, requestTimeoutMs }: ServiceOptions,
+  { env, stopping, requestTimeoutMs, electionMs }: ServiceOptions,
   handlers: readonly AnyHandler[],
 ): AnyHandler[] {
-  const repeats = { short: new RepeatedCalls(env, GAP_MS.short), long: new RepeatedCalls(env, GAP_MS.long) };
   const stranded = new StrandedClients();
   const pauseMs = requestTimeoutMs / ATTEMPTS.go;
+  const pauseAfter = (sinceMs: number): number =>
+    Math.max(pauseMs, Math.min(GROWING_PAUSE.share * sinceMs, GROWING_PAUSE.mostElections * electionMs));
+  /** Long enough for a renewal to time out, and for a stream to learn that there is no leader (leader-guard.ts). */
+  const servedMs = requestTimeoutMs + 2 * electionMs;
+  const repeats = new RepeatedCalls(env, (sinceMs) => MOST_MEMBERS * pauseAfter(sinceMs) + BACKOFF_MS);
+  const goRenewals = new RepeatedCalls(env, () => GO_RENEWAL_GAP_MS);
 
-  /** Decides on a call of a client that repeats often. "pause" refuses it after a moment. */
-  const decide = (context: CallContext, rpc: Rpc<unknown, unknown>, request?: unknown) => {
+  /** Decides on a call of a client that repeats often. A number is the time until its refusal. */
+  const decide = (context: CallContext, rpc: Rpc<unknown, unknown>, request?: unknown): "serve" | "refuse" | number => {
     const isStuck = service.absence?.isStuck === true;
+    const isGo = isGoClient(context);
     // Only the Go client returns to a member without being sent away by another.
-    if (!isStuck && !isGoClient(context)) return "serve";
-    const isWatch = rpc.path === rpcs.WatchWatch.path;
-    const sinceMs = repeats[isGoClient(context) && !isWatch ? "short" : "long"].add(context, rpc, request);
+    if (!isStuck && !isGo) return "serve";
+    const isGoRenewal = isGo && rpc.path === rpcs.LeaseLeaseKeepAlive.path;
+    const sinceMs = (isGoRenewal ? goRenewals : repeats).add(context, rpc, request);
     if (sinceMs === undefined) return "refuse";
-    const isStranded = sinceMs >= STRANDED_MS && (isWatch || requiresLeader(context));
-    return isStranded || !isStuck ? "serve" : "pause";
+    const awaitsVerdict = rpc.path === rpcs.WatchWatch.path || isGoRenewal || requiresLeader(context);
+    if (!isStuck || (awaitsVerdict && sinceMs >= STRANDED_MS)) return "serve";
+    return isGo && !isGoRenewal ? pauseAfter(sinceMs) : pauseMs;
   };
 
   /** Serves the call as soon as the member makes progress. Throws the refusal if that has not happened by `until`. */
@@ -105,8 +119,8 @@ export function guardAbsence(
     }
     const decision = repeatsOften(context) ? decide(context, rpc, request) : "serve";
     if (decision === "refuse") throw service.absence?.error;
-    if (decision === "pause") hold(call, env.now() + pauseMs);
-    else call.serve();
+    if (decision === "serve") call.serve();
+    else hold(call, env.now() + decision);
   };
 
   const guardUnary = (handler: UnaryHandler): AnyHandler => {
@@ -172,7 +186,7 @@ export function guardAbsence(
           const now = affectingAbsence();
           if (now?.isStuck) life.interrupt(responses, now.error);
         };
-        const timer = absence && env.setTimer(endIfStuck, decision === "pause" ? pauseMs : requestTimeoutMs);
+        const timer = absence && env.setTimer(endIfStuck, typeof decision === "number" ? decision : servedMs);
         const unsubscribe = service.onSendAway(endIfStuck);
         const life = new StreamLife(() => {
           timer?.cancel();

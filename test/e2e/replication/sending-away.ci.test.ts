@@ -163,14 +163,18 @@ test("a follower whose disk hangs refuses neither a write that it has forwarded 
   expect(await cluster.client(leader).get("once")).toMatchObject({ version: 1 });
 });
 
-test("W-15: a watch with the endpoints of all members learns that they have lost each other", async () => {
+async function relayedCluster(): Promise<{ cluster: Cluster; relays: Relay[] }> {
   const { cluster, routes } = await createRelayedCluster([]);
   const relays = routes.map(({ port, target }) => new Relay(port, target, 0));
   onTestFinished(async () => {
     await cluster.destroy();
     for (const relay of relays) relay.close();
   });
-  await startAll(cluster);
+  return { cluster: await startAll(cluster), relays };
+}
+
+test("W-15: a watch with the endpoints of all members learns that they have lost each other", async () => {
+  const { cluster, relays } = await relayedCluster();
   await cluster.client(await cluster.leader()).put("key", "before");
   // With two endpoints for each member, the client needs as long to come back as in a cluster of six.
   const endpoints = cluster.members.flatMap(({ endpoint, clientPort }) => [endpoint, `localhost:${clientPort}`]);
@@ -179,4 +183,24 @@ test("W-15: a watch with the endpoints of all members learns that they have lost
   await watch.until("before");
   for (const relay of relays) relay.isCut = () => true;
   await watch.until("etcdserver: no leader", 60_000);
+});
+
+test("in a long outage, the Go client keeps repeating its calls, and learns that its renewal has timed out", async () => {
+  const { cluster, relays } = await relayedCluster();
+  const member = await cluster.follower();
+  await cluster.client(member).put("key", "value");
+  const { ID } = (await (await post(member, "lease/grant", { TTL: 600 })).json()) as { ID: string };
+  for (const relay of relays) relay.isCut = () => true;
+  await member.logged(SENDS_AWAY);
+  const read = tryEtcdctl([member.endpoint], "get", "key");
+  const write = tryEtcdctl(cluster.endpoints, "put", "counted", "v");
+  // Each of these takes more than a request timeout.
+  for (const endpoints of [[member.endpoint], cluster.endpoints]) {
+    const { stderr } = await tryEtcdctl(endpoints, "lease", "keep-alive", "--once", BigInt(ID).toString(16));
+    expect(stderr).toContain("Error: etcdserver: no leader");
+  }
+  for (const relay of relays) relay.reset();
+  expect(await read).toMatchObject({ code: 0, stdout: "key\nvalue\n" });
+  expect(await write).toMatchObject({ code: 0 });
+  expect(await cluster.client(member).get("counted")).toMatchObject({ version: 1 });
 });

@@ -80,14 +80,23 @@ describe("a stuck member", () => {
     for (const key of "abc") expect(await put(metadata, { key })).toEqual(["refused", 0]);
   });
 
-  test("makes the 100 attempts of the Go client last as long as a request timeout", async () => {
-    let totalMs = 0;
-    for (let attempt = 0; attempt < 100; attempt++) {
-      const [outcome, ms] = await put(GO);
-      expect(outcome).toBe("refused");
-      totalMs += ms;
-    }
-    expect(totalMs).toBe(6_930);
+  test.each([1, 3, 7])(
+    "makes the 100 attempts of the Go client outlast a long fault at %i such members",
+    async (members) => {
+      for (let attempt = 0; attempt < 100; attempt += members) {
+        const [outcome, ms] = await put(GO);
+        expect(outcome).toBe("refused");
+        expect(ms).toBeLessThanOrEqual(2_000);
+        await member.env.advance((members - 1) * ms + 50);
+      }
+      expect(member.env.now()).toBeGreaterThan(100_000);
+    },
+  );
+
+  test("hardly delays equal calls that have their own timeouts", async () => {
+    const { env } = member;
+    for (const end = env.now() + 30_000; env.now() < end; await env.advance(20))
+      expect((await put(GO, { deadline: env.now() + 5_000 }))[1]).toBeLessThanOrEqual(100);
   });
 
   test("W-15: passes on a call that requires a leader and keeps coming back", async () => {
@@ -142,7 +151,17 @@ describe("a stuck member", () => {
     expect(fresh?.ended).toBe(refusal);
   });
 
-  test("serves a watch that keeps coming back, for a request timeout", async () => {
+  test.each([
+    ["serves a single renewal of the Go client that keeps coming back", 80, true],
+    ["never serves the stream that renews all leases of a Go client", 500, false],
+  ])("%s", async (_name, gapMs, isServed) => {
+    const calls: FakeCall<unknown, unknown>[] = [];
+    for (; member.env.now() < 5_000; await member.env.advance(gapMs))
+      calls.push(new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(GO)));
+    expect(calls.some(({ ended }) => ended === undefined)).toBe(isServed);
+  });
+
+  test("serves a watch that keeps coming back, for a while", async () => {
     const { env } = member;
     const startedAt = env.now();
     let call: FakeCall<WatchRequest, WatchResponse>;
@@ -151,7 +170,7 @@ describe("a stuck member", () => {
       await env.advance(170);
     } while (call.ended === refusal && env.now() < startedAt + 10_000);
     expect(env.now() - startedAt).toBe(1_700);
-    await env.advance(6_000);
+    await env.advance(8_000);
     expect(call.ended).toBeUndefined();
     await env.advance(1_000);
     expect(call.ended).toBe(refusal);
