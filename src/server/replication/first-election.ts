@@ -1,24 +1,46 @@
 import { majority } from "../../../raft/quorum.ts";
+import { NONE } from "../../../raft/types.ts";
+import type { Config } from "../config/config.ts";
 import { electionTicksOf, type Replicator } from "./replicator.ts";
+import { nextTurn } from "./timers.ts";
+
+/** A leader's heartbeat arrives in this time. It grows with the election timeout, which operators raise on a member that should not lead. */
+const listeningMs = ({ heartbeatMs, electionMs }: Config): number => Math.max(1.5 * heartbeatMs, electionMs / 10);
 
 /**
- * Advances the first election after a start. As soon as a quorum is connected, it moves Raft's clock forward by almost
- * an election timeout. The random part of the timeout, pre-votes and the rules for votes do not change.
+ * Advances the first election after a start. Pre-votes and the rules for votes do not change.
+ *
+ * As soon as a quorum is connected, Raft's clock skips the fixed part of the election timeout, as in etcd. Once all voters are connected,
+ * no voter with a newer log can still arrive, so the member listens for a leader, and then also skips the random part.
  */
-export function advanceFirstElection(replicator: Replicator): void {
-  const { config, env, memberId, machine, transport, enqueue } = replicator;
-  const startedAt = env.now();
-  const check = (): void => {
-    if (replicator.isStopping || replicator.role.leader !== 0n || env.now() - startedAt > config.electionMs) return;
-    const voters = machine.cluster.members().filter((member) => member.role === "voter");
-    const up = voters.filter((member) => member.id === memberId || transport.activeSince(member.id) !== undefined);
-    if (voters.length === 0 || up.length < majority(voters.length)) {
-      replicator.scope.after(config.heartbeatMs / 2, check);
-    } else if (voters.length === 1) {
-      enqueue({ kind: "campaign" });
-    } else {
-      for (let tick = 0; tick < electionTicksOf(config) - 1; tick++) enqueue({ kind: "tick" });
+export async function advanceFirstElection(replicator: Replicator, isBootstrapping: boolean): Promise<void> {
+  const { config, env, memberId, machine, transport, scope, enqueue } = replicator;
+  const endAt = env.now() + config.electionMs;
+  const voters = () => machine.cluster.members().filter(({ role }) => role === "voter");
+  const isLeaderless = (): boolean => !replicator.isStopping && replicator.role.leader === NONE;
+  const areConnected = async (neededOf: (voters: number) => number): Promise<boolean> => {
+    while (isLeaderless() && env.now() <= endAt) {
+      const up = voters().filter(({ id }) => id === memberId || transport.activeSince(id) !== undefined);
+      if (up.length > 0 && up.length >= neededOf(voters().length)) return true;
+      await scope.sleep(config.heartbeatMs / 4);
     }
+    return false;
   };
-  env.nextTurn(check);
+  // With one more tick, the member would give up a leader whose heartbeat has just arrived.
+  const skipAlmostTimeout = (): void => {
+    for (let tick = 0; tick < electionTicksOf(config) - 1; tick++) enqueue({ kind: "tick" });
+  };
+
+  await nextTurn(env);
+  const { term } = replicator.role;
+  if (!(await areConnected(majority))) return;
+  if (voters().length === 1) return enqueue({ kind: "campaign" });
+  skipAlmostTimeout();
+
+  // Without pre-vote, simultaneous campaigns split the vote. New members drop each other's messages at first (lost-disk-check.ts).
+  if (!config.preVote || isBootstrapping) return;
+  if (!(await areConnected((all) => all))) return;
+  await scope.sleep(listeningMs(config));
+  // A new term means that an election is under way.
+  if (isLeaderless() && replicator.role.term === term) skipAlmostTimeout();
 }

@@ -115,7 +115,7 @@ export class ClusterKeeper implements Part {
     this.#warnOfLosses(machine.appliedIndex, machine.mvcc.currentRevision);
     if (machine.cluster.isRemoved(memberId)) this.departure.leave("applied");
     this.#lostDiskCheck.start();
-    if (config.initialElectionTickAdvance) advanceFirstElection(this.#replicator);
+    if (config.initialElectionTickAdvance) void advanceFirstElection(this.#replicator, this.#data.isBootstrapping);
     const published = publish(this.#replicator, this.#lostDiskCheck, this.departure, this.timeline, this.#rootSetup);
     // The error is for callers that await `ready`.
     this.ready.then(
