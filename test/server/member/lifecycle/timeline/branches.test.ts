@@ -30,8 +30,10 @@ async function fork(hosts: Hosts, { sleep }: Stage, first: number, second: numbe
 async function cutLog(host: Host, { sleep }: Stage): Promise<void> {
   for (let round = 0; round < 3; round++) {
     await Promise.all(Array.from({ length: 50 }, () => host.put("second", 3)));
-    await sleep(1_000);
+    // Longer than --backend-batch-interval. The log keeps the entries of the last flush.
+    await sleep(2_000);
   }
+  expect(host.pod.disk.paths().join()).not.toContain("/wal/0000000000000000-");
 }
 
 async function expectKeys(hosts: readonly Host[], first: number, second: number): Promise<void> {
