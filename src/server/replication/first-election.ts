@@ -1,11 +1,12 @@
 import { majority } from "../../../raft/quorum.ts";
 import { NONE } from "../../../raft/types.ts";
-import type { Config } from "../config/config.ts";
 import { electionTicksOf, type Replicator } from "./replicator.ts";
 import { nextTurn } from "./timers.ts";
 
-/** A leader's heartbeat arrives in this time. It grows with the election timeout, which operators raise on a member that should not lead. */
-const listeningMs = ({ heartbeatMs, electionMs }: Config): number => Math.max(1.5 * heartbeatMs, electionMs / 10);
+/** A member waits this many heartbeat intervals for a sign of a leader. */
+const LISTENING_HEARTBEATS = 1.5;
+/** The default. Operators raise the timeout of a member that should not lead, so such a member keeps the random part. */
+const USUAL_ELECTION_MS = 1_000;
 
 /**
  * Advances the first election after a start. Pre-votes and the rules for votes do not change.
@@ -38,9 +39,9 @@ export async function advanceFirstElection(replicator: Replicator, isBootstrappi
   skipAlmostTimeout();
 
   // Without pre-vote, simultaneous campaigns split the vote. New members drop each other's messages at first (lost-disk-check.ts).
-  if (!config.preVote || isBootstrapping) return;
+  if (!config.preVote || isBootstrapping || config.electionMs > USUAL_ELECTION_MS) return;
   if (!(await areConnected((all) => all))) return;
-  await scope.sleep(listeningMs(config));
+  await scope.sleep(LISTENING_HEARTBEATS * config.heartbeatMs);
   // A new term means that an election is under way.
   if (isLeaderless() && replicator.role.term === term) skipAlmostTimeout();
 }

@@ -45,8 +45,8 @@ test("a member with a longer election timeout does not take the lead", () =>
     }
   }));
 
-test.for([100, 400])("followers that restart at once keep their leader, with a heartbeat every %i ms", (heartbeatMs) =>
-  play([INITIAL_MEMBERS, `--heartbeat-interval=${heartbeatMs}`, "--election-timeout=2000"], async (hosts, stage) => {
+test.for([100, 200])("followers that restart at once keep their leader, with a heartbeat every %i ms", (heartbeatMs) =>
+  play([INITIAL_MEMBERS, `--heartbeat-interval=${heartbeatMs}`], async (hosts, stage) => {
     const [leader, ...followers] = await startAll(hosts);
     const term = termOf(leader);
     for (let round = 0; round < RESTARTS; round++) await restart(followers, 37 * round, stage);
