@@ -1,5 +1,6 @@
 /** What unchanged clients see at a member that cannot serve. */
 import { once } from "node:events";
+import * as http2 from "node:http2";
 import * as net from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -24,6 +25,18 @@ async function idleConnection({ clientPort }: MemberProcess, host: string): Prom
   socket.write(`GET /version HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: grpc-go\r\n\r\n`);
   await once(socket, "data");
   return socket;
+}
+
+/** Sends the headers of the Go client's `KeepAliveOnce`, but not yet its request. */
+function openRenewal(session: http2.ClientHttp2Session) {
+  const stream = session.request({
+    ":method": "POST",
+    ":path": "/etcdserverpb.Lease/LeaseKeepAlive",
+    "content-type": "application/grpc",
+    "client-api-version": "3.5",
+  });
+  const status = once(stream.resume(), "response").then(([headers]) => headers["grpc-status"]);
+  return { status, send: () => stream.write(Buffer.from([0, 0, 0, 0, 2, 8, 1])) };
 }
 
 describe("a follower that is partitioned from its peers", () => {
@@ -105,6 +118,16 @@ describe("a follower that is partitioned from its peers", () => {
   test("makes the Go client repeat a login too", async () => {
     const { stderr } = await tryEtcdctl([cut.endpoint], "--dial-timeout=1s", "--user=ann:secret", "get", "key");
     expect(stderr).toContain("Error: context deadline exceeded");
+  });
+
+  test("refuses KeepAliveOnce only after its request, because the Go client gives up if it cannot send that", async () => {
+    const session = http2.connect(`http://${cut.endpoint}`);
+    onTestFinished(() => session.destroy());
+    const [late, prompt] = [openRenewal(session), openRenewal(session)];
+    prompt.send();
+    expect(await Promise.race([late.status.then(() => "too early"), prompt.status])).toBe("14");
+    late.send();
+    expect(await late.status).toBe("14");
   });
 
   test("closes only the connections that have come through a balancer", async () => {

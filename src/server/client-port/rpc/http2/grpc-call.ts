@@ -1,5 +1,16 @@
 import { encode } from "../../../../../proto/codec.ts";
-import { ApiError, Code, errors, messageTooLarge, NotReady, Refusal, SentAway } from "../../../../api/errors.ts";
+import { rpcs } from "../../../../../proto/generated/services.ts";
+import {
+  ApiError,
+  Code,
+  errors,
+  GO_CLIENT_VERSION,
+  messageTooLarge,
+  NotReady,
+  Refusal,
+  SentAway,
+  stoppedBeforeStart,
+} from "../../../../api/errors.ts";
 import {
   type CallContext,
   EncodedResponse,
@@ -35,6 +46,7 @@ import type { Http2Stream, StreamReceiver } from "./stream.ts";
 
 export interface CallHost extends ServerContext {
   readonly uploads: Uploads;
+  readonly isClosing: boolean;
   /** Called exactly once for each call, when it has ended. */
   over(call: GrpcCall): void;
   isBalanced(client: ClientAccount): boolean;
@@ -42,6 +54,15 @@ export interface CallHost extends ServerContext {
 }
 
 export type CallHead = Extract<RequestHead, { kind: "call" }>;
+
+/**
+ * The Go client's `KeepAliveOnce` opens a stream, and then sends its request. If the stream ends in between, the call fails with EOF
+ * instead of being repeated. The stream of `KeepAlive` always requires a leader. It must be able to move while it is silent.
+ */
+export const isKeepAliveOnce = ({ handler, metadata }: CallHead): boolean =>
+  handler.rpc.path === rpcs.LeaseLeaseKeepAlive.path &&
+  metadata.has(GO_CLIENT_VERSION) &&
+  metadata.get("hasleader") !== "true";
 
 /**
  * A call moves from "new" to "requested" with its first request message. It closes from either state, when its status is
@@ -91,6 +112,11 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
 
   get isUnary(): boolean {
     return this.#head.handler.kind === "unary";
+  }
+
+  /** Whether the call is neither served nor refused until its request has arrived. */
+  get awaitsRequest(): boolean {
+    return this.#state === "new" && this.#receiver === undefined && isKeepAliveOnce(this.#head);
   }
 
   get #isOpen(): boolean {
@@ -210,9 +236,8 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   // StreamReceiver
 
   opened(): void {
-    const { handler, fieldBytes } = this.#head;
-    if (this.#holdUntilEnd(fieldBytes)) this.#startDeadline();
-    if (this.#isOpen && handler.kind === "stream") this.#guarded(() => this.#open(handler));
+    if (this.#holdUntilEnd(this.#head.fieldBytes)) this.#startDeadline();
+    if (!this.awaitsRequest) this.#begin();
   }
 
   data(buffer: Buffer, start: number, end: number): void {
@@ -235,6 +260,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   }
 
   requestEnded(): void {
+    if (this.awaitsRequest) this.#begin();
     if (!this.#isOpen) return;
     if (this.#reader?.isWithinMessage === true) this.fail(new ApiError(Code.Internal, "unexpected EOF"));
     else if (this.#state === "new" && this.#head.handler.rpc.stream !== "bidi") this.fail(noRequest);
@@ -259,6 +285,7 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
   // MessageSink
 
   message(flag: number, buffer: Buffer, start: number, end: number): boolean {
+    if (this.awaitsRequest) this.#begin();
     if (!this.#isOpen) return false;
     const { handler, encoding } = this.#head;
     if (handler.rpc.stream !== "bidi" && this.#state === "requested") {
@@ -331,6 +358,14 @@ export class GrpcCall implements CallContext, StreamReceiver, MessageSink, Reply
       // Like every other response, the error is sent after the rest of the request was checked.
       microtask(() => this.fail(thrown));
     }
+  }
+
+  /** Passes a stream to its service. */
+  #begin(): void {
+    const { handler } = this.#head;
+    if (!this.#isOpen || handler.kind !== "stream") return;
+    if (this.#host.isClosing) this.fail(stoppedBeforeStart);
+    else this.#guarded(() => this.#open(handler));
   }
 
   #open(handler: StreamHandler): void {

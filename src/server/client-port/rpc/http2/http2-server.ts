@@ -28,7 +28,7 @@ import { StreamShare } from "../stream-share.ts";
 import type { ClientAccount } from "./client-account.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { BufferPool } from "./frame-writer.ts";
-import { type CallHead, type CallHost, GrpcCall } from "./grpc-call.ts";
+import { type CallHead, type CallHost, GrpcCall, isKeepAliveOnce } from "./grpc-call.ts";
 import type { HeaderList } from "./hpack-decoder.ts";
 import { JsonStream } from "./json-stream.ts";
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from "./limits.ts";
@@ -139,7 +139,7 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     await this.#waitFor(() => this.#unaryCalls === 0, graceMs);
     for (const connection of this.#connections.values()) {
       connection.forEachReceiver((receiver) => {
-        if (receiver instanceof GrpcCall) receiver.fail(errors.stopped);
+        if (receiver instanceof GrpcCall && !receiver.awaitsRequest) receiver.fail(errors.stopped);
       });
     }
     // Responses that are ready can be sent until the end of the grace period.
@@ -171,7 +171,8 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
     switch (head.kind) {
       case "call": {
         client.introduction ??= introductionIn(head.metadata);
-        if (this.#isClosing) return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
+        if (this.#isClosing && !isKeepAliveOnce(head))
+          return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
         const call = new GrpcCall(stream, head, client, this);
         if (call.isUnary) this.#unaryCalls++;
         return call;
@@ -210,6 +211,10 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   }
 
   // CallHost
+
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
 
   isBalanced(client: ClientAccount): boolean {
     const socket = this.#connections.get(client)?.socket;

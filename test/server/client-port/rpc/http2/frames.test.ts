@@ -2,7 +2,8 @@ import { describe, expect, it } from "vitest";
 import { decode, encode } from "../../../../../proto/codec.ts";
 import { RangeRequest, RangeResponse, WatchResponse } from "../../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../../proto/generated/services.ts";
-import { errors } from "../../../../../src/api/errors.ts";
+import { errors, NotReady } from "../../../../../src/api/errors.ts";
+import { stream } from "../../../../../src/api/rpc.ts";
 import { createNodeEnv } from "../../../../../src/platform/node-env.ts";
 import {
   ErrorCode,
@@ -229,6 +230,51 @@ describe("frames that RFC 9113 allows", () => {
     const reset = client.of(FrameType.rstStream).find(({ streamId }) => streamId === 7);
     expect(reset?.payload.readUInt32BE(0)).toBe(ErrorCode.refusedStream);
     await closed;
+  });
+
+  describe("the Go client's KeepAliveOnce, which gives up if its stream ends before its request,", () => {
+    const renewal = Buffer.concat([
+      requestBlock(rpcs.LeaseLeaseKeepAlive.path),
+      block([["client-api-version", "3.5"]]),
+    ]);
+    const starting = stream(rpcs.LeaseLeaseKeepAlive, () => {
+      throw new NotReady(14, "etcdserver: the member is starting");
+    });
+
+    async function expectRefusalAfterRequest(client: FrameClient, streamId: number) {
+      expect(client.isEnded(streamId)).toBe(false);
+      client.send(data(streamId, message(Buffer.from([8, 1]))));
+      expect(await client.statusOf(streamId)).toBe("14");
+      expect(client.fieldsOf(streamId)["grpc-message"]).toBe("there is no connection available");
+    }
+
+    it("is refused by a starting member only after that request", async () => {
+      const { client } = await connectFrames([starting]);
+      client.send(headers(1, renewal), call(3));
+      await answer(client, 3);
+      await expectRefusalAfterRequest(client, 1);
+    });
+
+    it("is refused by a server that closes only after that request", async () => {
+      const { client, watched, port } = await connectFrames([starting]);
+      client.send(headers(1, renewal), watch(3));
+      await until(() => watched.length === 1);
+      const closed = port.listener.close(60_000);
+      await client.statusOf(3);
+      client.send(headers(5, renewal), headers(7, renewal));
+      await expectRefusalAfterRequest(client, 7);
+      await expectRefusalAfterRequest(client, 5);
+      await expectRefusalAfterRequest(client, 1);
+      await closed;
+    });
+
+    it("does not delay a close beyond its grace period if it sends nothing", async () => {
+      const { client, port } = await connectFrames([starting]);
+      client.send(headers(1, renewal), call(3));
+      await answer(client, 3);
+      await port.listener.close(100);
+      await client.until(() => client.isClosed);
+    });
   });
 
   it("a client that is sent on is served until it has confirmed the GOAWAY", async () => {
