@@ -1,5 +1,5 @@
 /** The version in package.json. A test compares them. */
-export const QUORATE_VERSION = "0.7.0";
+export const QUORATE_VERSION = "0.8.0";
 
 /** The bundler defines this. scripts/build/stamp.mjs finds the commit. */
 declare const BUILT_FROM: string | undefined;
