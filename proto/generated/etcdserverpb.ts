@@ -3543,22 +3543,41 @@ export const DowngradeVersionTestRequest: Codec<DowngradeVersionTestRequest> = {
   read: readDowngradeVersionTestRequest,
 };
 
-export interface StatusRequest {}
-export function sizeStatusRequest(_m: StatusRequest): number {
-  return 0;
+export interface StatusRequest {
+  readonly withTimeline: boolean;
 }
-export function writeStatusRequest(_m: StatusRequest, _out: Buffer, at: number): number {
+export function sizeStatusRequest(m: StatusRequest): number {
+  let size = 0;
+  if (m.withTimeline) size += 3 + 1;
+  return size;
+}
+export function writeStatusRequest(m: StatusRequest, out: Buffer, start: number): number {
+  let at = start;
+  if (m.withTimeline) {
+    out[at++] = 128;
+    out[at++] = 181;
+    out[at++] = 24;
+    out[at++] = m.withTimeline ? 1 : 0;
+  }
   return at;
 }
 export function readStatusRequest(reader: Reader, end: number): StatusRequest {
+  let withTimeline: boolean = false;
   while (reader.position < end) {
     const tag = reader.tag(end);
-    reader.skip(tag);
+    switch (tag >>> 3) {
+      case 50000:
+        reader.expect(tag, 0);
+        withTimeline = reader.bool();
+        break;
+      default:
+        reader.skip(tag);
+    }
   }
-  return {};
+  return { withTimeline };
 }
 export const StatusRequest: Codec<StatusRequest> = {
-  create: (init = {}) => ({ ...init }),
+  create: (init = {}) => ({ withTimeline: false, ...init }),
   size: sizeStatusRequest,
   write: writeStatusRequest,
   read: readStatusRequest,
@@ -3578,6 +3597,7 @@ export interface StatusResponse {
   readonly storageVersion: string;
   readonly dbSizeQuota: number;
   readonly downgradeInfo: DowngradeInfo | undefined;
+  readonly timeline: string;
 }
 export function sizeStatusResponse(m: StatusResponse): number {
   let size = 0;
@@ -3594,6 +3614,7 @@ export function sizeStatusResponse(m: StatusResponse): number {
   if (m.storageVersion !== "") size += 1 + sizeString(m.storageVersion);
   if (m.dbSizeQuota !== 0) size += 1 + sizeInt(m.dbSizeQuota);
   if (m.downgradeInfo !== undefined) size += 1 + sizeDelimited(sizeDowngradeInfo(m.downgradeInfo));
+  if (m.timeline !== "") size += 3 + sizeString(m.timeline);
   return size;
 }
 export function writeStatusResponse(m: StatusResponse, out: Buffer, start: number): number {
@@ -3652,6 +3673,12 @@ export function writeStatusResponse(m: StatusResponse, out: Buffer, start: numbe
     at = writeUint(sizeDowngradeInfo(m.downgradeInfo), out, at);
     at = writeDowngradeInfo(m.downgradeInfo, out, at);
   }
+  if (m.timeline !== "") {
+    out[at++] = 130;
+    out[at++] = 181;
+    out[at++] = 24;
+    at = writeString(m.timeline, out, at);
+  }
   return at;
 }
 export function readStatusResponse(reader: Reader, end: number): StatusResponse {
@@ -3668,6 +3695,7 @@ export function readStatusResponse(reader: Reader, end: number): StatusResponse 
   let storageVersion: string = "";
   let dbSizeQuota: number = 0;
   let downgradeInfo: DowngradeInfo | undefined = undefined;
+  let timeline: string = "";
   while (reader.position < end) {
     const tag = reader.tag(end);
     switch (tag >>> 3) {
@@ -3723,6 +3751,10 @@ export function readStatusResponse(reader: Reader, end: number): StatusResponse 
         reader.expect(tag, 2);
         downgradeInfo = reader.message(readDowngradeInfo);
         break;
+      case 50000:
+        reader.expect(tag, 2);
+        timeline = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -3741,6 +3773,7 @@ export function readStatusResponse(reader: Reader, end: number): StatusResponse 
     storageVersion,
     dbSizeQuota,
     downgradeInfo,
+    timeline,
   };
 }
 export const StatusResponse: Codec<StatusResponse> = {
@@ -3758,6 +3791,7 @@ export const StatusResponse: Codec<StatusResponse> = {
     storageVersion: "",
     dbSizeQuota: 0,
     downgradeInfo: undefined,
+    timeline: "",
     ...init,
   }),
   size: sizeStatusResponse,

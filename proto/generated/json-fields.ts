@@ -283,7 +283,7 @@ export const jsonFields: Readonly<Record<string, readonly JsonField[]>> = {
     { name: "header", json: "header", type: "message", message: "etcdserverpb.ResponseHeader" },
     { name: "alarms", json: "alarms", repeated: true, type: "message", message: "etcdserverpb.AlarmMember" },
   ],
-  "etcdserverpb.StatusRequest": [],
+  "etcdserverpb.StatusRequest": [{ name: "withTimeline", json: "withTimeline", type: "bool" }],
   "etcdserverpb.DowngradeInfo": [
     { name: "enabled", json: "enabled", type: "bool" },
     { name: "targetVersion", json: "targetVersion", type: "string" },
@@ -302,6 +302,7 @@ export const jsonFields: Readonly<Record<string, readonly JsonField[]>> = {
     { name: "storageVersion", json: "storageVersion", type: "string" },
     { name: "dbSizeQuota", json: "dbSizeQuota", type: "int64" },
     { name: "downgradeInfo", json: "downgradeInfo", type: "message", message: "etcdserverpb.DowngradeInfo" },
+    { name: "timeline", json: "timeline", type: "string" },
   ],
   "etcdserverpb.DefragmentRequest": [],
   "etcdserverpb.DefragmentResponse": [

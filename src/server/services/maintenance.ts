@@ -27,7 +27,7 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
   /** Members that report 3.5 leave out the fields that etcd 3.5 does not have. */
   const hasFieldsOf36 = (): boolean => compareVersions(server.versions().server, "3.6") >= 0;
   return [
-    unary(rpcs.MaintenanceStatus, async () => {
+    unary(rpcs.MaintenanceStatus, async ({ withTimeline }) => {
       const { errors, dbSizeQuota, ...status } = server.status();
       const isCatchingUp = options.isStarting?.() === true && status.leader !== 0n;
       const isOf36 = hasFieldsOf36();
@@ -37,6 +37,7 @@ export function maintenanceService(server: Server, options: ServiceOptions): Any
         storageVersion: server.versions().storage ?? "",
         dbSizeQuota: isOf36 ? dbSizeQuota : 0,
         downgradeInfo: isOf36 ? cluster.downgrade : undefined,
+        timeline: (withTimeline && server.measure().histories[0]?.history?.id) || "",
         errors: [
           ...errors,
           ...(isCatchingUp ? ["etcdserver: the member is starting"] : []),

@@ -3,7 +3,7 @@ import { open, readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { codeOf } from "../../../storage/is-error.ts";
 import { hexId } from "../../api/ids.ts";
-import { clusterOfBackup } from "../cli/backup/backup-name.ts";
+import { originOfBackup } from "../cli/backup/backup-name.ts";
 import { messageOf } from "../cli/failure.ts";
 import { HOUR_MS } from "./wording.ts";
 
@@ -32,7 +32,7 @@ const READ_BYTES = 1 << 20;
 /** Finds the newest intact snapshot at a path. Logs, interrupted backups and files named for another cluster do not count. */
 export async function backupsAt(place: string, clusterId?: bigint, verdicts: Verdicts = new Map()): Promise<Backups> {
   const counts = (path: string): boolean => {
-    const named = clusterOfBackup(basename(path));
+    const named = originOfBackup(basename(path))?.clusterId;
     return !path.endsWith(".part") && (named === undefined || clusterId === undefined || named === hexId(clusterId));
   };
   let isDirectory = false;
@@ -64,7 +64,7 @@ export async function backupsAt(place: string, clusterId?: bigint, verdicts: Ver
 
 async function judge(path: string, size: number): Promise<Verdict> {
   if (PACKED.test(path)) return size >= 128 ? "unchecked" : "no backup";
-  const malformed = clusterOfBackup(basename(path)) === undefined ? "no backup" : "damaged";
+  const malformed = originOfBackup(basename(path)) === undefined ? "no backup" : "damaged";
   if (size < SECTOR_BYTES || size % SECTOR_BYTES !== HASH_BYTES) return malformed;
   const file = await open(path);
   try {

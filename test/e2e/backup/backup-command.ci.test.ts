@@ -1,9 +1,10 @@
 import { once } from "node:events";
-import { mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { rpcs } from "../../../proto/generated/services.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";
 import { etcdBinary, run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
@@ -26,32 +27,49 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
   const backUp = (endpoints: readonly string[], ...flags: string[]) =>
     run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=5s", ...flags]);
 
-  test("passes over a member that is down, and deletes only old backups that cannot be the last copy", async () => {
+  test.runIf(program === "etcd")("saves, but deletes nothing, because the timeline is unknown", async () => {
     const id = (await cluster.client().status()).header?.clusterId.toString(16);
-    const [ofLaterRun, beforeLoss, oldest, old, ofOther, foreign] = [
-      `backup-29990101T000000Z-${id}-rev1.db`,
-      `backup-20190101T000000Z-${id}-rev900.db`,
-      `backup-20200101T000000Z-${id}-rev1.db`,
-      `backup-20200102T000000Z-${id}-rev1.db`,
-      "backup-20200101T000000Z-abc-rev1.db",
-      "before-upgrade.db",
-    ];
-    for (const name of [ofLaterRun, beforeLoss, oldest, old, ofOther, foreign])
-      await writeFile(join(directory, name), "");
-    const { code, stdout, stderr } = await backUp(
-      [`127.0.0.1:${await freePorts(1)}`, ...cluster.endpoints],
-      "--keep=2",
-    );
-    expect([code, stderr]).toEqual([0, expect.stringContaining(`Kept ${join(directory, beforeLoss)}`)]);
-    const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\nDeleted .*\n$/.exec(stdout) ?? [];
-    expect((await readdir(directory)).sort()).toEqual([ofLaterRun, beforeLoss, ofOther, old, saved, foreign].sort());
-    expect((await stat(join(directory, saved))).mode & 0o777).toBe(0o600);
-    if (program !== "quorate") return;
-    const times = await Promise.all(
-      cluster.members.map(async (member) => sumOf(await metricsOf(member), "quorate_snapshot_saved_timestamp_seconds")),
-    );
-    expect(times.filter((time) => time !== 0)).toEqual([expect.closeTo(Date.now() / 1_000, -2)]);
+    const old = `backup-20200101T000000Z-${id}-rev1.db`;
+    await writeFile(join(directory, old), "");
+    const { code, stdout, stderr } = await backUp(cluster.endpoints, "--keep=1");
+    expect([code, stderr]).toEqual([1, expect.stringContaining("the backup is saved, but no old one was deleted")]);
+    const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\n$/.exec(stdout) ?? [];
+    expect((await readdir(directory)).sort()).toEqual([old, saved]);
   });
+
+  test.runIf(program === "quorate")(
+    "passes over a member that is down, and deletes only old backups of its timeline",
+    async () => {
+      const id = (await cluster.client().status()).header?.clusterId.toString(16);
+      const { timeline } = await cluster.client().unary(rpcs.MaintenanceStatus, { withTimeline: true });
+      const kept = [
+        `backup-29990101T000000Z-${id}-${timeline}-rev1.db`,
+        `backup-20200102T000000Z-${id}-${timeline}-rev1.db`,
+        `backup-20200101T000000Z-${id}-0123456789abcdef-rev1.db`,
+        `backup-20200101T000000Z-${id}-rev1.db`,
+        "backup-20200101T000000Z-abc-rev1.db",
+        "before-upgrade.db",
+      ];
+      const beforeLoss = `backup-20190101T000000Z-${id}-${timeline}-rev900.db`;
+      const oldest = `backup-20200101T000000Z-${id}-${timeline}-rev1.db`;
+      for (const name of [...kept, beforeLoss, oldest]) await writeFile(join(directory, name), "");
+      const { code, stdout, stderr } = await backUp(
+        [`127.0.0.1:${await freePorts(1)}`, ...cluster.endpoints],
+        "--keep=2",
+      );
+      expect([code, stderr]).toEqual([0, expect.stringContaining(`Kept ${join(directory, beforeLoss)}`)]);
+      const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\nDeleted .*\n$/.exec(stdout) ?? [];
+      expect(saved).toContain(`-${id}-${timeline}-`);
+      expect((await readdir(directory)).sort()).toEqual([...kept, beforeLoss, saved].sort());
+      expect((await stat(join(directory, saved))).mode & 0o777).toBe(0o600);
+      const times = await Promise.all(
+        cluster.members.map(async (member) =>
+          sumOf(await metricsOf(member), "quorate_snapshot_saved_timestamp_seconds"),
+        ),
+      );
+      expect(times.filter((time) => time !== 0)).toEqual([expect.closeTo(Date.now() / 1_000, -2)]);
+    },
+  );
 
   test.runIf(program === "quorate")("`snapshot save` needs no sync of the directory", async () => {
     const refusal = `import fs from "node:fs"; import { syncBuiltinESMExports } from "node:module";
@@ -96,5 +114,27 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
     const { code, stderr } = await backUp([cluster.member(0).endpoint], "--keep=1", "--command-timeout=1s");
     expect([code, stderr]).toEqual([1, expect.stringContaining("no member has confirmed that its data is current")]);
     expect(await readdir(directory)).toEqual(before);
+  });
+
+  test("`snapshot save` replaces no file without a quorum, unless it is asked for the member's own state", async () => {
+    const path = join(directory, "nightly.db");
+    await writeFile(path, "yesterday");
+    const save = (...flags: string[]) =>
+      run(quorate, [
+        "snapshot",
+        "save",
+        path,
+        `--endpoints=${cluster.member(0).endpoint}`,
+        "--dial-timeout=30s",
+        ...flags,
+      ]);
+    expect(await save("--command-timeout=1s")).toMatchObject({
+      code: 5,
+      stdout: "",
+      stderr: expect.stringMatching(/nothing was saved.*--consistency=s/s),
+    });
+    expect(await readFile(path, "utf8")).toBe("yesterday");
+    expect(await save("--consistency=s")).toMatchObject({ code: 0 });
+    expect(await run(quorate, ["status", path])).toMatchObject({ code: 0 });
   });
 });

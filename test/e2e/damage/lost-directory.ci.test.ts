@@ -153,9 +153,9 @@ test("root saves all acknowledged writes after all directories were deleted unde
   await expect(cluster.client().login("root", "wrong")).rejects.toThrow("authentication failed");
   await expect(cluster.client().login("app", "app")).rejects.toThrow(DATA_LOST.message);
   const saved = join(cluster.directory, "saved");
-  expect((await run(quorate, ["snapshot", "save", saved, `--endpoints=${cluster.endpoints[0]}`])).stderr).toContain(
-    "user name is empty",
-  );
+  expect(
+    (await run(quorate, ["snapshot", "save", saved, "--consistency=s", `--endpoints=${cluster.endpoints[0]}`])).stderr,
+  ).toContain("user name is empty");
   await command(cluster, "backup", saved, "--user=root:secret");
   const { stdout } = await run(quorate, ["status", "--write-out=json", join(saved, ...(await readdir(saved)))]);
   expect(JSON.parse(stdout).revision).toBeGreaterThanOrEqual(revision);

@@ -285,6 +285,7 @@ test("a hash or a backup that meets damage says so, and succeeds after the repai
     "snapshot",
     "save",
     `${cluster.directory}/backup`,
+    "--consistency=s",
     `--endpoints=${member.endpoint}`,
   ]);
   expect(saved.stderr).toContain("has damaged data");

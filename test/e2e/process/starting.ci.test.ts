@@ -97,7 +97,7 @@ test("a voter that starts again without a quorum serves serializable reads and s
   const own = (...args: string[]) => run(quorate, [...args, `--endpoints=${member.endpoint}`, ...patient]);
   const [read, saved, range] = await Promise.all([
     own(...READ),
-    own("snapshot", "save", join(cluster.directory, "backup.db")),
+    own("snapshot", "save", "--consistency=s", join(cluster.directory, "backup.db")),
     json("range", { key: btoa("k"), serializable: true }),
   ]);
   expect(read).toMatchObject({ code: 0, stdout: "k\nv\n" });

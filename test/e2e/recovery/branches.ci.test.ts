@@ -34,7 +34,7 @@ test.for(["this version", "b888c1cc"] as const)(
     const command = (...words: string[]) => run(quorate, [...words, `--endpoints=${odd.endpoint}`, ...patient]);
     expect((await command("get", "first-branch")).stderr).toContain(OTHER_BRANCH.message);
     const file = join(cluster.directory, "branch.db");
-    expect(await command("snapshot", "save", file)).toMatchObject({ code: 0 });
+    expect(await command("snapshot", "save", file, "--consistency=s")).toMatchObject({ code: 0 });
     expect(new Set((await readFile(file, "latin1")).match(/(first|second)-branch/g))).toEqual(
       new Set(["first-branch"]),
     );

@@ -54,7 +54,11 @@ test.concurrent.each([
   expect(await type(command, "5s")).toMatchObject({ code, stderr: expect.stringContaining("etcdserver: no leader") });
 });
 
-test.each(["endpoint status", "member list --consistency=s", "get k --consistency=s", "snapshot save FILE"])(
-  "`%s` works with the certificate of root",
-  async (command) => expect(await type(command, "60s")).toMatchObject({ code: 0, stderr: "" }),
+test.each([
+  "endpoint status",
+  "member list --consistency=s",
+  "get k --consistency=s",
+  "snapshot save FILE --consistency=s",
+])("`%s` works with the certificate of root", async (command) =>
+  expect(await type(command, "60s")).toMatchObject({ code: 0, stderr: "" }),
 );

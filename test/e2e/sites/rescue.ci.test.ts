@@ -115,7 +115,7 @@ test("the snapshot of a superseded member has the end of its log, and its store 
     old.start();
     const errors = async () => (await sites.client(old.name).status()).errors.join();
     await expect.poll(errors, PATIENT).toContain("continued without this member");
-    await sites.command(old.name, `quorate snapshot save a1.db --endpoints https://${old.name}:2379`);
+    await sites.command(old.name, `quorate snapshot save a1.db --consistency=s --endpoints https://${old.name}:2379`);
     await old.kill("SIGTERM");
   }
   expect(await hash()).toBe(before);

@@ -129,6 +129,7 @@ describe("Maintenance", () => {
       dbSizeInUse: 20_480,
       isLearner: false,
       storageVersion: "3.6.0",
+      timeline: "",
       dbSizeQuota: 2_147_483_648,
       downgradeInfo: { enabled: false, targetVersion: "" },
     });

@@ -1,7 +1,6 @@
 /** `quorate backup`: what a nightly job needs around `snapshot save`. */
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { rpcs } from "../../../../proto/generated/services.ts";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Connection } from "../../../client/connection.ts";
@@ -11,20 +10,18 @@ import { isExplained } from "../connection/own-certificate.ts";
 import type { Session } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, messageOf, requestMessage } from "../failure.ts";
 import { flag } from "../flags.ts";
-import { BACKUP_NAME, clusterOfBackup } from "./backup-name.ts";
+import { type BackupOrigin, backupName, originOfBackup } from "./backup-name.ts";
 import { checkedKeyCount } from "./declarations.ts";
 import { compareCopies, hasLostData, lastCopies } from "./last-copy.ts";
+import { confirmCurrent, statusWithTimeline } from "./member-state.ts";
 import { saveSnapshot } from "./snapshots.ts";
 
 const NOT_SAVED = "no backup was saved, and none deleted";
 const ADVICE =
-  "`quorate doctor` says why. `quorate snapshot save FILE` saves what one member has, also without quorum, unless that member is starting.";
+  "`quorate doctor` says why. `quorate snapshot save FILE --consistency=s` saves what one member has, also without quorum, unless that member is starting.";
 
-interface Source {
+interface Source extends BackupOrigin {
   readonly connection: Connection;
-  readonly clusterId: string;
-  /** The backup contains at least this revision. */
-  readonly revision: number;
   /** Only set by `lastCopies`. */
   readonly mayBeAhead?: readonly string[];
 }
@@ -32,7 +29,7 @@ interface Source {
 export const backup: Command = {
   args: "DIRECTORY",
   about: "save a new snapshot, check it, and delete old snapshots",
-  flags: [flag("keep", "how many backups of this cluster stay in DIRECTORY; 0: all", "number", "0")],
+  flags: [flag("keep", "how many backups of this cluster's timeline stay in DIRECTORY; 0: all", "number", "0")],
   examples: ["/var/backups/quorate --keep 14"],
   run: onCluster(async (call) => {
     const { args, flags, deps } = call;
@@ -63,8 +60,7 @@ async function saveFromAny({ flags, session, deps }: Call, directory: string) {
       failures.push(`  ${address}: ${source}`);
       continue;
     }
-    const time = deps.wallTime().replace(/[-:]|\.\d+/g, "");
-    const name = `backup-${time}-${source.clusterId}-rev${source.revision}.db`;
+    const name = backupName(deps.wallTime(), source);
     const limit = flags.isGiven("command-timeout") ? [AbortSignal.timeout(session.timeoutMs)] : [];
     interrupted ??= deps.interruption();
     const signal = AbortSignal.any([interrupted, ...limit]);
@@ -130,15 +126,13 @@ async function* sources(
   for (const last of lastCopies(copies)) yield [last.address, last];
 }
 
-/**
- * Returns the member, or why it is no source. A member that is partitioned would give an old state. One that answers a linearizable
- * read has all acknowledged writes.
- */
+/** Returns the member, or why it is no source. A member that is partitioned would give an old state. */
 async function currentMember(session: Session, address: string): Promise<Source | string> {
   try {
     const connection = await session.connect([address]);
-    const { header } = await connection.call(rpcs.KVRange, { key: "\0", countOnly: true }, { isRepeatable: true });
-    return { connection, clusterId: hexId(header?.clusterId ?? 0n), revision: header?.revision ?? 0 };
+    await confirmCurrent(connection);
+    const { header, timeline } = await statusWithTimeline(connection);
+    return { connection, clusterId: hexId(header?.clusterId ?? 0n), timeline, revision: header?.revision ?? 0 };
   } catch (error) {
     if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
       throw new CommandFailure(Exit.failed, error.message, "A backup needs a user with the role root: use --user.");
@@ -149,18 +143,25 @@ async function currentMember(session: Session, address: string): Promise<Source 
 }
 
 /**
- * Deletes only backups of this cluster that this command has named. One with a higher revision stays: the cluster has lost its
- * data or was restored since, so that file may be the last copy. A later one also stays: two runs at the same time would
- * otherwise delete each other's backups.
+ * Deletes only backups of this timeline that this command has named. One with a higher revision stays: the cluster was rolled back
+ * since, so that file may be the last copy. A later one also stays: two runs at the same time would otherwise delete each
+ * other's backups.
  */
 async function prune(directory: string, saved: string, source: Source, keep: number, deps: ClientDeps): Promise<void> {
+  if (source.timeline === undefined) {
+    throw new CommandFailure(
+      Exit.failed,
+      "the backup is saved, but no old one was deleted: the member tells no timeline id, and other clusters can have its cluster id",
+      "--keep needs Quorate 0.8.0 or later, and a cluster without members of etcd. Leave it out, and delete old backups yourself.",
+    );
+  }
   const others = (await readdir(directory))
-    .filter((name) => name < saved && clusterOfBackup(name) === source.clusterId)
+    .filter((name) => name < saved && originOfBackup(name)?.timeline === source.timeline)
     .sort()
     .reverse();
   for (const name of others.slice(keep - 1)) {
     const path = join(directory, name);
-    if (Number(BACKUP_NAME.exec(name)?.[2]) > source.revision) {
+    if (Number(originOfBackup(name)?.revision) > source.revision) {
       deps.err(`Kept ${path}: it has a higher revision than the cluster. Delete it if nobody needs it.\n`);
     } else {
       await rm(path, { force: true });

@@ -9,6 +9,7 @@ import { mayExchange } from "../../../server/peer/timeline-claim.ts";
 import { metricsOf, timelineIn } from "../connection/metrics.ts";
 import type { Session } from "../connection/session.ts";
 import { CommandFailure, Exit, isRequestError, requestMessage } from "../failure.ts";
+import { statusWithTimeline } from "./member-state.ts";
 
 /** Each backup waits this long for an endpoint that is silent. */
 const PROBE_MS = 2_000;
@@ -78,10 +79,10 @@ async function stateAt(session: Session, address: string) {
   try {
     const connection = await session.connect([address]);
     const kind = { isRepeatable: true, needsNoLeader: true };
-    const { header, raftAppliedIndex: applied } = await connection.call(rpcs.MaintenanceStatus, {}, kind);
+    const { header, raftAppliedIndex: applied, timeline } = await statusWithTimeline(connection);
     const { members } = await connection.call(rpcs.ClusterMemberList, {}, kind);
     const { clusterId = 0n, memberId = 0n, revision = 0 } = header ?? {};
-    return { state: { connection, clusterId: hexId(clusterId), memberId, revision, applied, members } };
+    return { state: { connection, clusterId: hexId(clusterId), timeline, memberId, revision, applied, members } };
   } catch (error) {
     if (!isRequestError(error) && !(error instanceof CommandFailure)) throw error;
     return { failure: requestMessage(error) };

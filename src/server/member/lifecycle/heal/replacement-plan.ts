@@ -22,7 +22,7 @@ export interface Replacement {
 }
 
 const MERGE_ADVICE =
-  "  To merge its writes into that cluster later, first start it, and run `quorate snapshot save` at its URL.";
+  "  To merge its writes into that cluster later, first start it, and run `quorate snapshot save FILE --consistency=s` at its URL.";
 
 export function planText(
   config: Config,
