@@ -1,5 +1,4 @@
 import { type Config, parseConfig } from "../../src/server/config/config.ts";
-import type { Limits } from "../../src/server/config/limits.ts";
 import type { Host, RunnerEvents } from "../../src/server/member/lifecycle/host.ts";
 import { MemberRunner } from "../../src/server/member/lifecycle/runner.ts";
 import type { Member } from "../../src/server/member/member.ts";
@@ -54,7 +53,6 @@ function configOf(words: readonly string[], plan: Plan): Config {
 /** The content of the bundle of a released version (released/bundle.ts). */
 export interface ReleasedProgram {
   readonly program: Program;
-  readonly setLimits?: (limits: Limits) => void;
 }
 
 /** Leaves out what the first release does not have: growth from restored data, users, and the remaining time of leases in the log. */

@@ -20,7 +20,7 @@ import { Random } from "./random.ts";
 import { keepDisarming, startRareRequests } from "./rare-requests.ts";
 import type { Recorder } from "./recorder.ts";
 import type { Clock } from "./sim-env.ts";
-import { expiriesPerSecond, limitsOfPlan } from "./sim-limits.ts";
+import { expiriesPerSecond } from "./sim-limits.ts";
 import { Network } from "./sim-network.ts";
 import { ClientPort } from "./sim-rpc.ts";
 import type { Simulation } from "./simulation.ts";
@@ -80,7 +80,6 @@ export async function runPlan(drawn: Plan, options: RunOptions = {}): Promise<Ru
   const plan =
     options.released === undefined ? drawn : { ...drawn, heals: false, losesMajority: false, archive: undefined };
   const before = process.cpuUsage();
-  options.released?.setLimits?.(limitsOfPlan(plan));
   const run = new Run(plan, await prepareInitialMembers(plan), options);
   const { world, history, counts } = run.simulation;
   await world.run();

@@ -3,7 +3,16 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync
 import { join } from "node:path";
 
 /** The commits of all releases, the oldest first. */
-export const RELEASES = ["e6f0186", "c73ed26", "8fa6ea9", "b888c1cc", "132d54b1", "f93a2427", "34bf4af3"] as const;
+export const RELEASES = [
+  "e6f0186",
+  "c73ed26",
+  "8fa6ea9",
+  "b888c1cc",
+  "132d54b1",
+  "f93a2427",
+  "34bf4af3",
+  "87fa686a",
+] as const;
 export type Release = (typeof RELEASES)[number];
 export const LAST_RELEASE = RELEASES.at(-1) as Release;
 

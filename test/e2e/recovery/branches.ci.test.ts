@@ -5,39 +5,30 @@ import { expect, test } from "vitest";
 import { OTHER_BRANCH } from "../../../src/api/data-lost.ts";
 import { createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { patient, run } from "../../support/etcdctl.ts";
-import { releasedCommand } from "../../support/released-version.ts";
 import { start } from "../../tools/doctor/visit.ts";
 
-// That release sends no digests.
-test.for(["this version", "b888c1cc"] as const)(
-  "a member that starts with another branch than its peers of %s withdraws, and saves writes that were only in its log",
-  async (version, context) => {
-    const program = version === "this version" ? quorate : releasedCommand(version);
-    const cluster = await start(context, await createCluster(3, ["--backend-batch-interval=1h"], program));
-    const former = await cluster.leader();
-    const [odd, rollBack] = cluster.others(former) as [MemberProcess, MemberProcess];
-    const copy = join(cluster.directory, "copy");
-    await Promise.all([former.kill(), rollBack.kill()]);
-    await cp(rollBack.dataDir, copy, { recursive: true });
-    await cluster.start([rollBack]);
-    await cluster.client(odd).put("first-branch", "1");
-    await cluster.killSynced(odd);
-    await rollBack.kill();
-    await rm(rollBack.dataDir, { recursive: true });
-    await rename(copy, rollBack.dataDir);
-    await cluster.start([former, rollBack]);
-    for (let i = 0; i < 6; i++) await cluster.client(former).put("second-branch", "1");
+test("a member that starts with another branch than its peers withdraws, and saves writes that were only in its log", async (context) => {
+  const cluster = await start(context, await createCluster(3, ["--backend-batch-interval=1h"]));
+  const former = await cluster.leader();
+  const [odd, rollBack] = cluster.others(former) as [MemberProcess, MemberProcess];
+  const copy = join(cluster.directory, "copy");
+  await Promise.all([former.kill(), rollBack.kill()]);
+  await cp(rollBack.dataDir, copy, { recursive: true });
+  await cluster.start([rollBack]);
+  await cluster.client(odd).put("first-branch", "1");
+  await cluster.killSynced(odd);
+  await rollBack.kill();
+  await rm(rollBack.dataDir, { recursive: true });
+  await rename(copy, rollBack.dataDir);
+  await cluster.start([former, rollBack]);
+  for (let i = 0; i < 6; i++) await cluster.client(former).put("second-branch", "1");
 
-    const returning = cluster.replace(odd, odd.variant([], quorate));
-    returning.start();
-    await returning.logged("this member withdraws");
-    const command = (...words: string[]) => run(quorate, [...words, `--endpoints=${odd.endpoint}`, ...patient]);
-    expect((await command("get", "first-branch")).stderr).toContain(OTHER_BRANCH.message);
-    const file = join(cluster.directory, "branch.db");
-    expect(await command("snapshot", "save", file, "--consistency=s")).toMatchObject({ code: 0 });
-    expect(new Set((await readFile(file, "latin1")).match(/(first|second)-branch/g))).toEqual(
-      new Set(["first-branch"]),
-    );
-    expect(await (await fetch(`http://${odd.endpoint}/metrics`)).text()).toContain("quorate_data_directory_lost 0");
-  },
-);
+  odd.start();
+  await odd.logged("this member withdraws");
+  const command = (...words: string[]) => run(quorate, [...words, `--endpoints=${odd.endpoint}`, ...patient]);
+  expect((await command("get", "first-branch")).stderr).toContain(OTHER_BRANCH.message);
+  const file = join(cluster.directory, "branch.db");
+  expect(await command("snapshot", "save", file, "--consistency=s")).toMatchObject({ code: 0 });
+  expect(new Set((await readFile(file, "latin1")).match(/(first|second)-branch/g))).toEqual(new Set(["first-branch"]));
+  expect(await (await fetch(`http://${odd.endpoint}/metrics`)).text()).toContain("quorate_data_directory_lost 0");
+});

@@ -1,31 +1,25 @@
-/** `quorate force-new-cluster` next to members that know nothing of its raised revision. */
+/** `quorate force-new-cluster` next to members of other programs. */
 import { expect, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { type MemberProcess, memberAt, type Place, quorate } from "../../support/cluster.ts";
 import { etcdBinary, run } from "../../support/etcdctl.ts";
-import { releasedCommand } from "../../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../../support/released-version.ts";
 import { PATIENCE } from "../../support/requests.ts";
 import { until } from "../../support/until.ts";
 import { joinCluster, loseDisk, peerUrlOf, readiness } from "../membership/join-cluster.ts";
 
 const FLAGS = ["--etcd-version=3.5"];
 
-test("a released survivor needs an upgrade, after which a released member and an etcd get the raised revision", async () => {
+test("a member of the last release and an etcd get the raised revision", async () => {
   const { cluster, places, joinFlags, start, expectKey } = await joinCluster(2);
-  const released = releasedCommand("132d54b1");
-  const [old, lost] = [start(1, FLAGS, "m1", released), start(2, FLAGS, "m2", released)];
+  const [survivor, lost] = [start(1, FLAGS), start(2, FLAGS, "m2", releasedCommand(LAST_RELEASE))];
   await cluster.ready();
-  await cluster.client(old).put("key", "value");
+  await cluster.client(survivor).put("key", "value");
   await loseDisk(lost);
   lost.start();
   await readiness(lost, /has no leader/);
-  const force = () => run(quorate, ["force-new-cluster", ...joinFlags]);
-  expect(await force()).toMatchObject({ code: 1, stderr: expect.stringContaining("Upgrade that member") });
-
-  await old.kill();
-  const survivor = start(1, FLAGS);
-  await survivor.logged("joined the cluster's peers");
-  const raised = Number(/The revision is now (\d+)/.exec((await force()).stdout)?.[1]);
+  const { stdout } = await run(quorate, ["force-new-cluster", ...joinFlags]);
+  const raised = Number(/The revision is now (\d+)/.exec(stdout)?.[1]);
   expect(raised).toBeGreaterThan(2 ** 32);
   await expectKey(survivor, lost);
 

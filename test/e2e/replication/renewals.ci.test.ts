@@ -4,7 +4,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { type Cluster, type MemberProcess, quorate } from "../../support/cluster.ts";
 import { etcdBinary } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";
-import { releasedCommand } from "../../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../../support/released-version.ts";
 
 /** More than a follower has connections to its leader. Each lease has its own time-to-live, and every tenth is unknown. */
 const LEASES = Array.from({ length: 200 }, (_, i) => ({ ID: BigInt(i + 1), TTL: i % 10 === 0 ? 0 : 600 + i }));
@@ -38,8 +38,7 @@ test("all members renew leases under a leader of etcd, and under one of Quorate"
 test("old and new followers renew leases while their leader is upgraded and downgraded", {
   timeout: 400_000,
 }, async () => {
-  // The last release that forwards each renewal by itself.
-  const released = releasedCommand("132d54b1");
+  const released = releasedCommand(LAST_RELEASE);
   const cluster = await startWithLeases([released, released, quorate]);
   let leader = cluster.member(0);
   await expectRenewalsUnder(cluster, leader);

@@ -115,17 +115,6 @@ test("a replica whose store differs heals, and no write fails meanwhile", PATIEN
   expect(await atReplica("get key")).toBe("key\nthe-right-value\n");
 });
 
-test.each([
-  ["leads", 1],
-  ["follows", 2],
-])("a cluster refuses a replica while a member of 0.4.0 %s", PATIENT, async (_, old) => {
-  const { cluster, start, voters } = await joinCluster(1);
-  const released = releasedCommand("132d54b1");
-  await cluster.ready([1, 2].map((number) => start(number, [], `m${number}`, number === old ? released : quorate)));
-  await readiness(start(3, ["--replica"]), new RegExp(`m${old} .*0\\.5`));
-  expect(await voters(cluster.member(0))).toBe("m1,m2");
-});
-
 test("a replica of the last release keeps its role through an upgrade and a downgrade", PATIENT, async () => {
   const { cluster, start, list } = await joinCluster(1);
   const released = releasedCommand(LAST_RELEASE);

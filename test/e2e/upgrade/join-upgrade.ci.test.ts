@@ -3,15 +3,15 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { expectAcknowledged, expectSameKeys, reconnecting } from "../../support/agreement.ts";
 import { type MemberProcess, quorate } from "../../support/cluster.ts";
 import { RetriedLoad } from "../../support/load.ts";
-import { releasedCommand } from "../../support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../../support/released-version.ts";
 import { joinCluster, loseDisk } from "../membership/join-cluster.ts";
 
 const HEALS = "healing this member";
 
-test("a cluster of 0.3.0 with --join upgrades under load, heals and grows while it is mixed, and goes back", {
+test("a cluster of the last release with --join upgrades under load, heals and grows while it is mixed, and goes back", {
   timeout: 900_000,
 }, async () => {
-  const released = releasedCommand("b888c1cc");
+  const released = releasedCommand(LAST_RELEASE);
   const { cluster, start, voters, idOf } = await joinCluster();
   const named = (name: string) => cluster.members.find((member) => member.name === name) as MemberProcess;
   await cluster.ready([1, 2, 3].map((number) => start(number, [], `m${number}`, released)));

@@ -10,6 +10,10 @@ import { until } from "../../support/until.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "../damage/damage.ts";
 
 const flip = async (member: MemberProcess) => changeLargest(await filesIn(stateOf(member), /\.seg$/), flipped);
+async function flipWithoutIndex(member: MemberProcess): Promise<void> {
+  for (const file of await filesIn(stateOf(member), /\.idx$/)) await rm(file);
+  await flip(member);
+}
 const timelineOf = async (member: MemberProcess) =>
   (await metricsOf(member)).get("quorate_history_keys")?.[0]?.labels["history"];
 
@@ -37,7 +41,8 @@ test("a cluster upgrades from the last release under writes, heals across versio
 
   // The release has written the index files, and both donors run it.
   expect((await restart(0, quorate, flip)).log).toContain('"replaced":"damaged parts"');
-  await restart(1, quorate);
+  // The stores of the first releases have no index files.
+  expect((await restart(1, quorate, flipWithoutIndex)).log).toContain('"replaced":"store"');
   expect((await restart(2, released, ({ dataDir }) => rm(dataDir, { recursive: true }))).log).toContain(
     "healed this member",
   );

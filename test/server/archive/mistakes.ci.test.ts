@@ -280,11 +280,11 @@ test("the archive has no token, and a revision has the users that followed it", 
   expect((await place.restore()).stdout).toContain("2 keys");
 });
 
-test.for(["b888c1cc", LAST_RELEASE] as const)(
-  "a cluster of %s continues its archive through a rolling upgrade, with leaders of both versions",
+test(
+  "a cluster of the last release continues its archive through a rolling upgrade, with leaders of both versions",
   SLOW,
-  async (release) => {
-    const [place, released] = [await openPlace(), releasedCommand(release)];
+  async () => {
+    const [place, released] = [await openPlace(), releasedCommand(LAST_RELEASE)];
     const cluster = await started(3, place.flags, released);
     const revisions = [await put(cluster, "before")];
     for (const former of [...cluster.members]) {
@@ -312,28 +312,3 @@ test.for(["b888c1cc", LAST_RELEASE] as const)(
     expect((await run(released, ["archive", "verify", place.url])).stdout).toContain(`Keys: ${revisions.length}`);
   },
 );
-
-test("a leader keeps the archive for the longer retention of a member of 0.4.0", SLOW, async () => {
-  const place = await openPlace();
-  const cluster = await started(2, place.flags, releasedCommand("132d54b1"));
-  const restart = async (former: MemberProcess, flags: string[], program: string) => {
-    await former.kill("SIGTERM");
-    const member = cluster.replace(former, former.variant(flags, program));
-    await cluster.start([member]);
-    return member;
-  };
-  const [first = ""] = place.files("/base/");
-  const released = cluster.member(1);
-  const leader = await restart(cluster.member(0), ["--archive-retention=1s"], quorate);
-  await lead(cluster, leader);
-  const notes = join(leader.dataDir, "member", "archive-notes");
-  await put(cluster, "key");
-  await until("the leader knows the week", () => readFileSync(notes, "utf8").includes(`"ms":${168 * 3_600_000}`));
-  expect(place.files("/base/")).toContain(first);
-  // The released member also verifies the base before which the leader prunes.
-  await restart(released, ["--archive-retention=4s"], releasedCommand("132d54b1"));
-  await lead(cluster, leader);
-  await put(cluster, "later");
-  await leader.logged("pruned the archive");
-  expect(place.files("/base/")).not.toContain(first);
-});

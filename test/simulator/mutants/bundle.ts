@@ -17,7 +17,7 @@ export const BUILD_OPTIONS = {
 } as const;
 
 /** LevelDB finds its native module only from its own folder. Members import it to read damaged data. */
-const installedLevel: Plugin = {
+export const installedLevel: Plugin = {
   name: "installed LevelDB",
   setup(context) {
     const path = join(ROOT, "node_modules", "classic-level");

@@ -3,15 +3,15 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { builtRelease, LAST_RELEASE } from "../../support/released-version.ts";
-import { BUILD_OPTIONS } from "../mutants/bundle.ts";
+import { BUILD_OPTIONS, installedLevel } from "../mutants/bundle.ts";
 
 /**
- * Bundles the adapter of a release, the file in this folder with its name. Imports of `released:` refer to the sources of the
+ * Bundles the adapter of the last release, the file in this folder with its name. Imports of `released:` refer to the sources of the
  * release. Returns the path of the bundle, which is in `directory`.
  */
-export async function bundleReleased(directory: string, release = LAST_RELEASE): Promise<string> {
+export async function bundleReleased(directory: string): Promise<string> {
   // esbuild resolves other imports to real paths, and would bundle a module twice if it had two paths.
-  const checkout = realpathSync(builtRelease(release));
+  const checkout = realpathSync(builtRelease(LAST_RELEASE));
   const resolving: Plugin = {
     name: "released",
     setup(context) {
@@ -21,8 +21,8 @@ export async function bundleReleased(directory: string, release = LAST_RELEASE):
     },
   };
   const outfile = join(directory, "released.cjs");
-  const entryPoints = [join(import.meta.dirname, `${release}.mjs`)];
+  const entryPoints = [join(import.meta.dirname, `${LAST_RELEASE}.mjs`)];
   const define = { "import.meta.url": JSON.stringify(pathToFileURL(join(checkout, "package.json")).href) };
-  await build({ ...BUILD_OPTIONS, define, entryPoints, outfile, plugins: [resolving] });
+  await build({ ...BUILD_OPTIONS, define, entryPoints, outfile, plugins: [resolving, installedLevel] });
   return outfile;
 }

@@ -1,5 +1,5 @@
-import { decodeMessage } from "released:src/peer/message-codec.ts";
-import { PeerCallError } from "released:src/peer/transport.ts";
+import { decodeMessage } from "released:src/server/peer/message-codec.ts";
+import { PeerCallError } from "released:src/server/peer/transport.ts";
 import { encode } from "../../../proto/codec.ts";
 import { Message } from "../../../proto/generated/raftpb.ts";
 import { toWire } from "../../../src/server/peer/message-codec.ts";
@@ -9,14 +9,11 @@ export function networkOf(host) {
   return {
     askPeer: (...request) => withOwnErrors(host.askPeer(...request)),
     async createTransport(identity, callbacks) {
-      // The releases call this field `history`.
-      Object.defineProperty(identity, "timeline", { get: () => identity.history, configurable: true });
       const receive = callbacks.onMessage.bind(callbacks);
       callbacks.onMessage = (message) => receive(decodeMessage(encode(Message, toWire(message))));
       const transport = await host.createTransport(identity, callbacks);
       return {
         ...transport,
-        addresses: [],
         sendSnapshot: (...snapshot) => withOwnErrors(transport.sendSnapshot(...snapshot)),
         request: (...request) => withOwnErrors(transport.request(...request)),
       };

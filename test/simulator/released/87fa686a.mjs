@@ -10,9 +10,5 @@ Object.defineProperty(PackedRows, Symbol.hasInstance, { value: (rows) => !Array.
 export const program = {
   ...currentProgram,
   openLife: (config, host, events) =>
-    currentProgram.openLife(
-      config,
-      { ...host, ...networkOf(host), replayRoom: host.replayBudget, observer: new Observer() },
-      events,
-    ),
+    currentProgram.openLife(config, { ...host, ...networkOf(host), observer: new Observer() }, events),
 };
