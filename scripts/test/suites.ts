@@ -53,7 +53,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   workflows: { tier: "ci", command: "actionlint", tools: ["actionlint"], cores: 1 },
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
   archive: { tier: "ci", files: ["server/archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
-  browser: { tier: "ci", files: ["tools/console/*.ci"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  browser: {
+    tier: "ci",
+    files: ["tools/console/*.ci", "e2e/auth/web-pages.ci"],
+    tools: [...CLUSTER, "chromium"],
+    cores: 1,
+  },
   manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },

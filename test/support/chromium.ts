@@ -19,10 +19,13 @@ const OFFLINE = [
   "--disable-quic",
   "--disable-sync",
   "--no-first-run",
-  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ];
+const ONLY_LOOPBACK = ["MAP * ~NOTFOUND", "EXCLUDE 127.0.0.1", "EXCLUDE localhost"];
 
-export async function launchChromium(): Promise<Browser> {
+/** The browser resolves `localNames` to 127.0.0.1. */
+export async function launchChromium(localNames: readonly string[] = []): Promise<Browser> {
   if (CHROMIUM === undefined) throw new Error("there is no chromium: put it on the PATH, or name it in CHROMIUM_BIN");
-  return await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu", ...OFFLINE] });
+  const rules = [...localNames.map((name) => `MAP ${name} 127.0.0.1`), ...ONLY_LOOPBACK];
+  const args = ["--disable-gpu", ...OFFLINE, `--host-resolver-rules=${rules.join(", ")}`];
+  return await chromium.launch({ executablePath: CHROMIUM, args });
 }

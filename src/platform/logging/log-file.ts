@@ -23,7 +23,7 @@ export class LogFile implements LogTarget {
   /** Rejects if the file cannot be written. With rotation, its folder is created. */
   static async open(path: string, rotation: LogRotation | undefined, report: LogReport): Promise<LogFile> {
     if (rotation !== undefined) await mkdir(dirname(path), { recursive: true });
-    const file = await openToAppend(path, rotation);
+    const file = await openToAppend(path);
     const { ino, size } = await file.stat();
     return new LogFile(path, rotation, report, file, ino, size);
   }
@@ -80,7 +80,7 @@ export class LogFile implements LogTarget {
 
   /** Continues with the old file if that fails, because a removed file can still be written. */
   async #reopen(): Promise<void> {
-    const file = await openToAppend(this.name, this.#rotation).catch(() => undefined);
+    const file = await openToAppend(this.name).catch(() => undefined);
     if (file === undefined) return;
     const { ino, size } = await file.stat();
     await this.#file.close();
@@ -111,7 +111,7 @@ export class LogFile implements LogTarget {
   }
 }
 
-/** Like etcd, gives a file that is rotated only to its owner. */
-function openToAppend(path: string, rotation: LogRotation | undefined): Promise<FileHandle> {
-  return open(path, "a", rotation === undefined ? 0o666 : 0o600);
+/** Only the owner may read a new file, because the log has the names of keys and users. An existing file keeps its mode. */
+function openToAppend(path: string): Promise<FileHandle> {
+  return open(path, "a", 0o600);
 }

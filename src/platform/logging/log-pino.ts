@@ -3,6 +3,7 @@ import type { Logger } from "./log.ts";
 import { callerOf } from "./log-caller.ts";
 import { printable } from "./log-fields.ts";
 import type { LogLevel, LogOutput } from "./log-writer.ts";
+import { withoutCredentials } from "./url-credentials.ts";
 
 export interface LogOptions {
   readonly level: LogLevel;
@@ -33,7 +34,7 @@ export function createPinoLog({ level, format }: LogOptions, outputs: readonly L
     },
     {
       write(json: string) {
-        const line = format === "console" ? consoleLine(json) : json;
+        const line = withoutCredentials(format === "console" ? consoleLine(json) : json);
         for (const output of outputs) output.write(line, current, caller);
       },
     },

@@ -22,6 +22,7 @@ import type { Exchange } from "./json/exchange.ts";
 import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
+import { originCheck } from "./origin-check.ts";
 import { createRoutes, type OwnState, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
@@ -94,6 +95,7 @@ export function clientServers(
     profilesUntil: config.hasProfiles ? stopping : undefined,
     requestTimeoutMs: requestMs,
     cors,
+    publicFlags: config.publicFlags,
   });
   const starting = absentRoutes(state);
   const plain: PlainHandler = (request, gone) =>
@@ -140,9 +142,11 @@ function serversOf(
     : undefined;
   const plain = withState(routes, { state, describe }, server);
   const plainHttp = { plain, ...(serveJson && { serveJson }) };
-  const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, config, serveJson);
+  const refusesOrigin = originCheck(config, { env, logger, auditLog });
+  const access = { allowedHosts: config.allowedHosts, refusesOrigin };
+  const http = createHttpServer(plain, httpDefaults, { env, logger, auditLog }, access, serveJson);
   if (serveJson !== undefined) {
-    acceptWebSockets(http, { access: config, logger, auditLog, maxMessageBytes: maxTextBytes, serveJson });
+    acceptWebSockets(http, { access, logger, maxMessageBytes: maxTextBytes, serveJson });
   }
   const grpcServer = (methods: readonly AnyHandler[], more: Partial<typeof plainHttp>): RpcServer =>
     new Http2Server(methods, {
@@ -161,6 +165,7 @@ function serversOf(
       keepaliveIntervalMs: config.keepaliveIntervalMs,
       keepaliveTimeoutMs: config.keepaliveTimeoutMs,
       ...more,
+      refusesOrigin,
       pressure,
       unread,
       streamShare,

@@ -1,12 +1,12 @@
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
+import type { RefusesOrigin } from "./origin-check.ts";
 
-/** Which web pages and host names may reach the HTTP endpoints. In both lists, "*" allows all. */
+/** Which web pages and host names may reach the HTTP endpoints. */
 export interface HttpAccess {
-  /** Host names that requests without TLS may be addressed to. */
+  /** Host names that requests without TLS may be addressed to. "*" allows all. */
   readonly allowedHosts: readonly string[];
-  /** Origins of web pages that may read responses. */
-  readonly allowedOrigins: readonly string[];
+  readonly refusesOrigin: RefusesOrigin;
 }
 
 /**

@@ -10,6 +10,7 @@ import type { Exchange } from "./json/exchange.ts";
 import { isGatewayPath } from "./json/gateway-routes.ts";
 import { Http1Exchange } from "./json/http1-exchange.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
+import { FOREIGN_ORIGIN } from "./origin-check.ts";
 import { originFormOf } from "./request-target.ts";
 import { acceptsGzip, answerPlain, type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
@@ -60,6 +61,8 @@ export function createHttpServer(
         quietLog.warn({ host }, "rejecting HTTP request to prevent DNS rebinding attacks");
         auditLog?.write(earlyDenial("HTTP", remoteOf(request.socket), "--host-whitelist does not have the host name"));
         void serve(async () => textAnswer(421, refusalOf(host)), request, response, logger);
+      } else if (access.refusesOrigin(request.headers.origin, remoteOf(request.socket))) {
+        void serve(async () => FOREIGN_ORIGIN, request, response, logger);
       } else if (serveJson === undefined || !isForGateway(request)) void serve(handle, request, response, logger);
       else {
         const exchange = new Http1Exchange(request, response);

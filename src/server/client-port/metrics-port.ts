@@ -5,6 +5,7 @@ import type { ClientAddresses } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { createMetrics } from "./metrics/metrics.ts";
+import { originCheck } from "./origin-check.ts";
 import { movedTo } from "./request-target.ts";
 import { createRoutes, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
@@ -13,8 +14,6 @@ import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 /** Has no /version, as in etcd. */
 const SERVED = /^\/(metrics|health|(livez|readyz)(\/\w+)?)(\?|$)/;
 const NOWHERE = "/404";
-/** As in etcd, these addresses are open to every host name, and web pages cannot read them. */
-const ACCESS = { allowedHosts: ["*"], allowedOrigins: [] };
 
 /**
  * Serves metrics and health checks on addresses of their own, if there are any. They need no leader. `isReady` tells whether
@@ -36,7 +35,9 @@ export function metricsServers(
     metrics,
     profilesUntil: undefined,
     requestTimeoutMs: requestTimeoutMs(config),
-    cors: ACCESS.allowedOrigins,
+    // As in etcd, web pages cannot read these addresses.
+    cors: [],
+    publicFlags: [],
   });
   const plain: PlainHandler = async (request, gone) => {
     if (!SERVED.test(movedTo(request.target) ?? request.target))
@@ -61,19 +62,22 @@ export function absentMetricsServers(config: Config, options: ClientPortOptions)
 function serversOf(
   config: Config,
   routes: PlainHandler,
-  { env, logger, state, observer }: ClientPortOptions,
+  { env, logger, state, observer, auditLog }: ClientPortOptions,
   server?: Server,
 ): ClientAddresses[] {
   const plain = withState(routes, { state }, server);
+  const refusesOrigin = originCheck(config, { env, logger, auditLog });
   const rpc = new Http2Server([], {
     ...http2Defaults,
     maxReceiveBytes: 0,
     maxConcurrentStreams: config.maxConcurrentStreams,
     plain,
+    refusesOrigin,
     env,
     logger,
     observer,
   });
-  const http = createHttpServer(plain, httpDefaults, { env, logger }, ACCESS);
+  // As in etcd, these addresses are open to every host name.
+  const http = createHttpServer(plain, httpDefaults, { env, logger }, { allowedHosts: ["*"], refusesOrigin });
   return [{ urls: config.listenMetricsUrls, rpc, http }];
 }

@@ -38,8 +38,10 @@ export interface RouteOptions {
   readonly observer: Observer;
   /** Ends the recording of profiles of the process. If undefined, they are not served. */
   readonly profilesUntil: AbortSignal | undefined;
-  /** The origins whose pages may send requests; "*" allows all. */
+  /** The origins whose pages may read responses; "*" allows all. */
   readonly cors: readonly string[];
+  /** The flags of the command line, without secrets. */
+  readonly publicFlags: readonly string[];
 }
 
 const METHOD_NOT_ALLOWED = { status: 405, headers: { ...TEXT_HEADERS, allow: "GET" }, body: "Method Not Allowed\n" };
@@ -113,10 +115,10 @@ function redirection(location: string, method: string): PlainAnswer {
 function buildRoutes(
   server: Server,
   quietLog: QuietLog,
-  { metrics, observer, profilesUntil }: RouteOptions,
+  { metrics, observer, profilesUntil, publicFlags }: RouteOptions,
 ): ReadonlyMap<string, Route> {
   const checks = createHealthChecks(server, observer);
-  const routes = new Map<string, Route>(debugRoutes(server, profilesUntil));
+  const routes = new Map<string, Route>(debugRoutes(server, publicFlags, profilesUntil));
 
   routes.set(METRICS, async (_query, _limits, { acceptsGzip }) => {
     const body = await metrics();

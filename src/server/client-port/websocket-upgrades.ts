@@ -2,10 +2,9 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, WebSocketServer } from "ws";
-import { type AuditOutput, earlyDenial } from "../../platform/logging/audit-line.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { remoteOf } from "../../platform/network/address.ts";
-import { corsHeaders, type HttpAccess, refusedHost } from "./http-access.ts";
+import { type HttpAccess, refusedHost } from "./http-access.ts";
 import type { Exchange } from "./json/exchange.ts";
 import { isGatewayPath } from "./json/gateway-routes.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
@@ -13,7 +12,6 @@ import { WebSocketExchange } from "./json/websocket-exchange.ts";
 export interface UpgradeOptions {
   readonly access: HttpAccess;
   readonly logger: Logger;
-  readonly auditLog?: AuditOutput | undefined;
   readonly maxMessageBytes: number;
   readonly serveJson: (exchange: Exchange) => Promise<void>;
 }
@@ -23,7 +21,7 @@ const FORBIDDEN = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length
 const HOP_HEADERS: ReadonlySet<string> = new Set(["upgrade", "connection", "http2-settings"]);
 
 export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
-  const { access, logger, auditLog, maxMessageBytes, serveJson } = options;
+  const { access, logger, maxMessageBytes, serveJson } = options;
   /** Created on demand, because most members never need the package. See scripts/build/rare-packages.mjs. */
   let sockets: WebSocketServer | undefined;
   const settings: ServerOptions = {
@@ -43,8 +41,7 @@ export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
     if (busy.has(socket)) socket.destroy();
     else if (headers.upgrade?.toLowerCase() !== "websocket" || !isGatewayPath(url) || refusedHost(request, access)) {
       serveWithoutUpgrade(http, request, socket, head);
-    } else if (isForeign(headers.origin, access)) {
-      auditLog?.write(earlyDenial("HTTP", remoteOf(socket), "--cors does not have the origin of the WebSocket"));
+    } else if (access.refusesOrigin(headers.origin, remoteOf(socket))) {
       socket.end(FORBIDDEN);
     } else {
       sockets ??= new WebSocketServer(settings);
@@ -56,11 +53,6 @@ export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
       });
     }
   });
-}
-
-/** Browsers let every page open WebSockets, so --cors is checked here. */
-function isForeign(origin: string | undefined, { allowedOrigins }: HttpAccess): boolean {
-  return origin !== undefined && Object.keys(corsHeaders(allowedOrigins, origin)).length === 0;
 }
 
 /** Has the server read the request again without its upgrade, which a server may ignore (RFC 9110 §7.8). */

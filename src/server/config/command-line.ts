@@ -1,4 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
+import { withoutCredentials } from "../../platform/logging/url-credentials.ts";
 import { memoryOfMachine } from "../../platform/process/machine-memory.ts";
 import { decodeText } from "../../platform/text-encoding.ts";
 import { ETCD_API_VERSION, QUORATE_COMMIT, QUORATE_VERSION } from "../../platform/version.ts";
@@ -17,7 +18,7 @@ export function configOf(words: readonly string[], readFile: (path: string) => B
     process.stdout.write(parsed.kind === "help" ? `${parsed.text}\n` : versionText());
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    process.stderr.write(`${error.message}\n`);
+    process.stderr.write(`${withoutCredentials(error.message)}\n`);
     if (error.exitCode === 2) process.stderr.write("Run 'quorate --help flags' for usage.\n");
     else if (error instanceof CommandLineError) process.stderr.write("Run 'quorate --help' for usage.\n");
     process.exitCode = error.exitCode;

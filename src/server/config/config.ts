@@ -32,6 +32,7 @@ import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
 import { type ProtectionSource, protectionGaps } from "./protection.ts";
 import { rootPasswordOf } from "./root-password.ts";
+import { publicFlags } from "./secret-values.ts";
 import { type Ignored, labelOf, type Notes, type Settings, valueError, withPresentNames } from "./settings.ts";
 import { configFileOf, type Environment, readCommandLine, readEnvironment } from "./sources.ts";
 import { clientTlsConfig, peerTlsConfig, withPeerHosts } from "./tls.ts";
@@ -78,7 +79,7 @@ export function parseConfig(
     const used = isDrill ? withoutProduction(settings, warnings) : settings;
     const config = build(
       withAdvertisedHost(withImagePeerUrl(used, env), findHost, warnings),
-      { env, given, ignored },
+      { env, given, ignored, commandLine },
       isDrill,
       availableBytes,
       warnings,
@@ -120,7 +121,7 @@ function readSettings(
 
 function build(
   settings: Settings,
-  written: Omit<ProtectionSource, "flags">,
+  written: Omit<ProtectionSource, "flags"> & { readonly commandLine: Settings },
   isDrill: boolean,
   availableBytes: number,
   warnings: string[],
@@ -156,6 +157,7 @@ function build(
     memoryBytes,
     /** The value of each flag, for the log. */
     settings: flags.effective(),
+    publicFlags: publicFlags(written.commandLine),
     dataDir,
     walDir: directoryOf(flags.text("wal-dir")) || `${dataDir}/member/wal`,
     initialElectionTickAdvance: flags.bool("initial-election-tick-advance"),
@@ -194,7 +196,7 @@ function build(
     isGatewayEnabled: flags.bool("enable-grpc-gateway"),
     /** In both lists, "*" allows all. */
     allowedHosts: flags.list("host-whitelist"),
-    allowedOrigins: parseOrigins(flags.text("cors")),
+    allowedOrigins: flags.isSet("cors") ? parseOrigins(flags.text("cors")) : [],
     hasProfiles: flags.bool("enable-pprof"),
     hasExtensiveMetrics: isExtensive(flags.text("metrics"), warnings),
     /**

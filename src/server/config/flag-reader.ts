@@ -1,5 +1,6 @@
 import { parseBool, parseDurationMs, parseInteger, parseUrls } from "./flag-values.ts";
 import { type FlagKind, flagOf, flags } from "./flags.ts";
+import { valueForLog } from "./secret-values.ts";
 import type { Settings } from "./settings.ts";
 
 /** Reads the values of flags. A flag that is not set has its default value. All methods throw ConfigError. */
@@ -50,8 +51,6 @@ export class FlagReader {
   #valueOf(name: string, kind: FlagKind): unknown {
     if (kind === "bool" && this.text(name) !== "") return this.bool(name);
     if (kind === "int") return Number(this.text(name));
-    if (name === "discovery-password") return this.isSet(name) ? "(hidden)" : "";
-    if (name === "discovery-user") return this.text(name).replace(/:.*/s, "");
-    return kind === "urls" ? this.list(name) : this.text(name);
+    return kind === "urls" ? this.list(name).map((url) => valueForLog(name, url)) : valueForLog(name, this.text(name));
   }
 }

@@ -106,7 +106,12 @@ export const flags: readonly Flag[] = [
   flag("bcrypt-cost", "int", "10", "cost of hashing a password, from 4 to 31; each step doubles the time"),
   flag("enable-grpc-gateway", "bool", "true", "serve the API as JSON over HTTP under /v3/"),
   flag("host-whitelist", "text", "*", "host names that HTTP requests without TLS may be sent to; '*' allows all"),
-  flag("cors", "text", "*", "origins of web pages that may use HTTP, such as http://example.com:8080; '*' allows all"),
+  flag(
+    "cors",
+    "text",
+    "",
+    "origins of web pages that may send requests, such as http://example.com:8080; '*' allows all, as in etcd",
+  ),
   flag("initial-cluster", "text", "", "all members: n1=url,n2=url (default: NAME=advertised peer URLs)"),
   flag("initial-cluster-state", "text", "new", "'new', or 'existing' to join a cluster after 'member add'"),
   flag("initial-cluster-token", "text", "etcd-cluster", "must differ between clusters, so that their ids differ"),

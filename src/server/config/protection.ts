@@ -196,7 +196,7 @@ function protectionsOf(source: ProtectionSource): Protection[] {
   return [
     ...ENDPOINTS.flatMap(ofEndpoint),
     ...["tls-min-version", "cipher-suites"].map((flag) => ({ flag, isGiven: has(flag) || !ENDPOINTS.some(hasTls) })),
-    ...["audit-log", "host-whitelist", "cors"].map((flag) => ({ flag, isGiven: has(flag) })),
+    ...["audit-log", "host-whitelist"].map((flag) => ({ flag, isGiven: has(flag) })),
     {
       flag: "archive-recipient",
       isGiven: has("archive-recipient") || !flags.isSet("archive") || has("archive-read-only"),

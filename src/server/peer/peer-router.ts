@@ -3,6 +3,7 @@ import { DecodeError } from "../../../proto/codec.ts";
 import type { Message, NodeId } from "../../../raft/types.ts";
 import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import { remoteOf, sourceOf } from "../../platform/network/address.ts";
+import { isFromWebPage } from "./browser-requests.ts";
 import type { StreamType } from "./frames.ts";
 import { claimedUrls, formatId, header, isOfCluster, parseId, senderMismatch } from "./headers.ts";
 import { describe } from "./http-client.ts";
@@ -69,7 +70,9 @@ export class RequestRouter {
     const send = (reply: Reply): void => {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
-    const reply = this.serve(request, (request.url ?? "").split("?", 1)[0] as string, response);
+    const reply = isFromWebPage(request.headers)
+      ? refusal(403, "the peer port serves no web pages")
+      : this.serve(request, (request.url ?? "").split("?", 1)[0] as string, response);
     if (reply instanceof Promise) reply.then(send).catch((error: unknown) => this.#abort(request, response, error));
     else send(reply);
   }

@@ -29,9 +29,9 @@ const REQUESTS: readonly (readonly [method: string, path: string, headers: Recor
     ["POST", RANGE, { host: "foreign.example" }, 421],
     ["OPTIONS", RANGE, { host: "foreign.example", origin: PAGE }, 421],
     ["POST", RANGE, { origin: PAGE }, 200],
-    ["POST", RANGE, { origin: "http://foreign.example" }, 200],
+    ["POST", RANGE, { origin: "http://foreign.example" }, 403],
     ["OPTIONS", RANGE, { origin: PAGE, "access-control-request-method": "POST" }, 200],
-    ["OPTIONS", RANGE, { origin: "http://foreign.example", "access-control-request-method": "POST" }, 200],
+    ["OPTIONS", RANGE, { origin: "http://foreign.example", "access-control-request-method": "POST" }, 403],
     ["OPTIONS", "/nothing", { origin: PAGE }, 200],
     ["OPTIONS", "/version", {}, 200],
   ];
@@ -59,7 +59,7 @@ describe("--host-whitelist and --cors", () => {
   });
   afterAll(() => cluster?.destroy());
 
-  test("foreign hosts are refused, and only the listed pages may read responses", async () => {
+  test("foreign hosts and pages are refused, and the listed pages may read responses", async () => {
     for (const [method, path, headers, status] of REQUESTS) {
       const answer = await send(cluster, method, path, headers);
       expect([method, path, headers, answer.status]).toEqual([method, path, headers, status]);
@@ -71,9 +71,9 @@ describe("--host-whitelist and --cors", () => {
     expect(lines, "not each of them is logged").toBeLessThan(REQUESTS.filter((request) => request[3] === 421).length);
   });
 
-  test("a real etcd answers the same", async () => {
+  test("a real etcd answers the same, except that it refuses no page", async () => {
     const etcd = await startForTest(1, FLAGS, etcdBinary);
-    for (const [method, path, headers] of REQUESTS) {
+    for (const [method, path, headers] of REQUESTS.filter((request) => request[3] !== 403)) {
       const [ours, theirs] = [await send(cluster, method, path, headers), await send(etcd, method, path, headers)];
       expect([method, path, headers, comparable(ours)]).toEqual([method, path, headers, comparable(theirs)]);
     }

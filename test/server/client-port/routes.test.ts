@@ -20,6 +20,7 @@ async function open(cors: readonly string[] = ["*"]): Promise<void> {
     profilesUntil: undefined,
     requestTimeoutMs: 7_000,
     cors,
+    publicFlags: [],
   });
   port = await openPort([], { http: routes });
 }

@@ -83,7 +83,7 @@ describe("the command line", () => {
   });
 
   test("--host-whitelist and --cors are lists; an origin is a URL without a path", () => {
-    expect(config([])).toMatchObject({ allowedHosts: ["*"], allowedOrigins: ["*"] });
+    expect(config([])).toMatchObject({ allowedHosts: ["*"], allowedOrigins: [] });
     expect(config(["--host-whitelist=a.example, 10.0.0.7"]).allowedHosts).toEqual(["a.example", "10.0.0.7"]);
     const origins = ["http://a.example:8080", "https://b.example"];
     expect(config([`--cors=${origins.join()}`]).allowedOrigins).toEqual(origins);

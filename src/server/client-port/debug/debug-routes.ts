@@ -9,17 +9,23 @@ const INDEX = `Profiles of this member, for the developer tools of Chrome and fo
 
 /debug/pprof/profile?seconds=30   CPU time; save it as FILE.cpuprofile
 /debug/pprof/heap?seconds=30      memory allocated meanwhile and still in use; save it as FILE.heapprofile
-/debug/pprof/cmdline              the command line
+/debug/pprof/cmdline              the command line, without secrets
 `;
 
 /** The endpoints for debugging. Those with profiles exist only with `profilesUntil`, which ends the recording. */
-export function debugRoutes(server: Server, profilesUntil: AbortSignal | undefined): ReadonlyMap<string, Route> {
+export function debugRoutes(
+  server: Server,
+  publicFlags: readonly string[],
+  profilesUntil: AbortSignal | undefined,
+): ReadonlyMap<string, Route> {
+  // The other arguments of the process are not shown. They may be those of a program that embeds this member.
+  const commandLine = [process.argv[1] ?? process.argv0, ...publicFlags];
   const routes = new Map<string, Route>([
-    ["/debug/vars", async () => ({ status: 200, headers: JSON_HEADERS, body: debugVariables(server) })],
+    ["/debug/vars", async () => ({ status: 200, headers: JSON_HEADERS, body: debugVariables(server, commandLine) })],
   ]);
   if (profilesUntil === undefined) return routes;
   routes.set("/debug/pprof/", async () => textAnswer(200, INDEX));
-  routes.set("/debug/pprof/cmdline", async () => textAnswer(200, process.argv.join("\0")));
+  routes.set("/debug/pprof/cmdline", async () => textAnswer(200, commandLine.join("\0")));
   routes.set("/debug/pprof/profile", recorded(CPU_PROFILER, profilesUntil));
   routes.set("/debug/pprof/heap", recorded(HEAP_PROFILER, profilesUntil));
   return routes;

@@ -12,11 +12,11 @@ const ROLES = {
 const STATES = { probe: "StateProbe", replicate: "StateReplicate", snapshot: "StateSnapshot" } as const;
 
 /** Returns the variables of /debug/vars as JSON. They have the names that Go programs and etcd use. */
-export function debugVariables(server: Server): string {
+export function debugVariables(server: Server, cmdline: readonly string[]): string {
   const { used_heap_size, total_heap_size, external_memory } = getHeapStatistics();
   const used = used_heap_size + external_memory;
   return `${JSON.stringify({
-    cmdline: process.argv,
+    cmdline,
     file_descriptor_limit: openFilesLimit() ?? 0,
     memstats: {
       Alloc: used,

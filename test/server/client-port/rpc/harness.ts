@@ -117,7 +117,7 @@ export async function openPort(handlers: readonly AnyHandler[] = [], options: Po
     plain,
     { ...httpDefaults, headTimeoutMs: options.headTimeoutMs ?? 10_000, checkIntervalMs: 50 },
     { env, logger },
-    { allowedHosts: ["*"], allowedOrigins: ["*"] },
+    { allowedHosts: ["*"], refusesOrigin: () => false },
   );
   const scheme = secured === undefined ? "http" : "https";
   const urls = [`${scheme}://127.0.0.1:0`];

@@ -2,8 +2,9 @@ import type { Socket } from "node:net";
 import { rpcs } from "../../../../../proto/generated/services.ts";
 import { unreachable } from "../../../../../raft/assert.ts";
 import {
-  type ApiError,
+  ApiError,
   CannotServe,
+  Code,
   errors,
   GO_CLIENT_VERSION,
   NotReady,
@@ -19,6 +20,7 @@ import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
 import type { MemoryPressure } from "../../../../platform/memory/pressure.ts";
 import type { Observer } from "../../../../platform/metrics/observer.ts";
 import type { Exchange } from "../../json/exchange.ts";
+import { FOREIGN_ORIGIN, ORIGIN_REFUSAL, type RefusesOrigin } from "../../origin-check.ts";
 import { UnreadResponses } from "../../unread-responses.ts";
 import { Uploads } from "../../uploads.ts";
 import { FAREWELL_MS, type RpcLimits, rpcDefaults } from "../call-rules.ts";
@@ -45,6 +47,7 @@ export interface Http2Options extends RpcLimits, Pick<ServerContext, "limits" | 
   readonly plain?: PlainHandler;
   /** Serves requests to the JSON gateway, also on encrypted connections only. */
   readonly serveJson?: (exchange: Exchange) => Promise<void>;
+  readonly refusesOrigin?: RefusesOrigin;
   /** See WaitingRoom.holdNext. */
   readonly holdNext?: ((host: string) => void) | undefined;
   /** See CallContext.isBalanced. */
@@ -170,6 +173,9 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
   open(stream: Http2Stream, head: ValidHead, client: ClientAccount): StreamReceiver {
     switch (head.kind) {
       case "call": {
+        // A proxy for gRPC-Web passes the header on.
+        if (this.options.refusesOrigin?.(head.metadata.get("origin"), client.peer))
+          return refusal(stream, new ApiError(Code.PermissionDenied, ORIGIN_REFUSAL));
         client.introduction ??= introductionIn(head.metadata);
         if (this.#isClosing && !isKeepAliveOnce(head))
           return answer(() => this.sendAway(client, stream, head, stoppedBeforeStart));
@@ -182,6 +188,8 @@ export class Http2Server implements RpcServer, ConnectionHost, CallHost {
       case "notGrpc": {
         const { plain } = this.options;
         if (plain === undefined || !client.isEncrypted) return answer(() => stream.refuseContent());
+        if (this.options.refusesOrigin?.(head.request.origin, client.peer))
+          return answer(() => sendPlain(stream, FOREIGN_ORIGIN, head.request.method));
         if (this.#isClosing) return answer(() => sendPlain(stream, STOPPED, head.request.method));
         client.introduction ??= head.headers && introductionIn(head.headers);
         const { serveJson } = this.options;
