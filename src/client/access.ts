@@ -3,7 +3,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import type { KeyPrefix } from "./key-prefix.ts";
 import { exactKey, type Key, type KeyRange, keyBytes, wireRange } from "./key-range.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
+import { checkOptions } from "./known-options.ts";
 
 const LEVELS = { read: 0, write: 1, readwrite: 2 } as const;
 
@@ -26,75 +26,75 @@ export class Access {
 
   /** Enables authentication: each request then needs a user. There must be a user `root` with the role `root`. */
   async enable(options?: CallOptions): Promise<void> {
-    warnOfUnknown("enable()", options, CALL_OPTIONS);
+    checkOptions("enable()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthAuthEnable, {}, options);
   }
 
   async disable(options?: CallOptions): Promise<void> {
-    warnOfUnknown("disable()", options, CALL_OPTIONS);
+    checkOptions("disable()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthAuthDisable, {}, options);
   }
 
   async isEnabled(options?: CallOptions): Promise<boolean> {
-    warnOfUnknown("isEnabled()", options, CALL_OPTIONS);
+    checkOptions("isEnabled()", options, CALL_OPTIONS);
     return (await this.#connection.call(rpcs.AuthAuthStatus, {}, { ...options, isRepeatable: true })).enabled;
   }
 
   async users(options?: CallOptions): Promise<readonly string[]> {
-    warnOfUnknown("users()", options, CALL_OPTIONS);
+    checkOptions("users()", options, CALL_OPTIONS);
     return (await this.#connection.call(rpcs.AuthUserList, {}, { ...options, isRepeatable: true })).users;
   }
 
   /** Without a password, the user can only log in with a certificate. */
   async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("addUser()", options, CALL_OPTIONS);
+    checkOptions("addUser()", options, CALL_OPTIONS);
     const request = { name, password: password ?? "", options: { noPassword: password === undefined } };
     await this.#connection.call(rpcs.AuthUserAdd, request, options);
   }
 
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("deleteUser()", options, CALL_OPTIONS);
+    checkOptions("deleteUser()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthUserDelete, { name }, options);
   }
 
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("changePassword()", options, CALL_OPTIONS);
+    checkOptions("changePassword()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthUserChangePassword, { name, password }, options);
   }
 
   async rolesOf(name: string, options?: CallOptions): Promise<readonly string[]> {
-    warnOfUnknown("rolesOf()", options, CALL_OPTIONS);
+    checkOptions("rolesOf()", options, CALL_OPTIONS);
     return (await this.#connection.call(rpcs.AuthUserGet, { name }, { ...options, isRepeatable: true })).roles;
   }
 
   async giveRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("giveRole()", options, CALL_OPTIONS);
+    checkOptions("giveRole()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthUserGrantRole, { user, role }, options);
   }
 
   async takeRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("takeRole()", options, CALL_OPTIONS);
+    checkOptions("takeRole()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthUserRevokeRole, { name: user, role }, options);
   }
 
   async roles(options?: CallOptions): Promise<readonly string[]> {
-    warnOfUnknown("roles()", options, CALL_OPTIONS);
+    checkOptions("roles()", options, CALL_OPTIONS);
     return (await this.#connection.call(rpcs.AuthRoleList, {}, { ...options, isRepeatable: true })).roles;
   }
 
   async addRole(name: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("addRole()", options, CALL_OPTIONS);
+    checkOptions("addRole()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthRoleAdd, { name }, options);
   }
 
   async deleteRole(role: string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("deleteRole()", options, CALL_OPTIONS);
+    checkOptions("deleteRole()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthRoleDelete, { role }, options);
   }
 
   /** A client with a namespace sees only the part of each permission that is in the namespace. */
   async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
-    warnOfUnknown("permissionsOf()", options, CALL_OPTIONS);
+    checkOptions("permissionsOf()", options, CALL_OPTIONS);
     const { perm } = await this.#connection.call(rpcs.AuthRoleGet, { role }, { ...options, isRepeatable: true });
     return perm.flatMap((whole) => {
       const part = this.#prefix.clip(whole);
@@ -103,14 +103,14 @@ export class Access {
   }
 
   async allow(role: string, { level, range }: Permission, options?: CallOptions): Promise<void> {
-    warnOfUnknown("allow()", options, CALL_OPTIONS);
+    checkOptions("allow()", options, CALL_OPTIONS);
     const perm = WirePermission.create({ permType: LEVELS[level], ...this.#prefix.range(range) });
     await this.#connection.call(rpcs.AuthRoleGrantPermission, { name: role, perm }, options);
   }
 
   /** `range` must be that of a permission of the role. */
   async forbid(role: string, range: Key | KeyRange, options?: CallOptions): Promise<void> {
-    warnOfUnknown("forbid()", options, CALL_OPTIONS);
+    checkOptions("forbid()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.AuthRoleRevokePermission, { role, ...this.#prefix.range(range) }, options);
   }
 }

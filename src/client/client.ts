@@ -7,10 +7,10 @@ import { Endpoints } from "./endpoints.ts";
 import { GrpcJsChannel } from "./grpc-js-channel.ts";
 import { KeyPrefix } from "./key-prefix.ts";
 import type { Key } from "./key-range.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
 import { Login, type User } from "./login.ts";
 import { memberAddresses } from "./member-addresses.ts";
 import { Namespace } from "./namespace.ts";
-import { type OptionNames, warnOfUnknown, warnOnce } from "./option-warnings.ts";
 import { type TlsOptions, tlsSettingsOf } from "./tls-options.ts";
 import { text } from "./value-codec.ts";
 
@@ -37,14 +37,14 @@ export interface ConnectOptions {
   readonly keepaliveMs?: number;
 }
 
-const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
-  endpoints: true,
+const CLIENT_OPTIONS: OptionNames<Omit<ConnectOptions, "endpoints">> = {
   namespace: true,
   user: true,
   tls: true,
   timeoutMs: true,
   keepaliveMs: true,
 };
+const CONNECT_OPTIONS: OptionNames<ConnectOptions> = { endpoints: true, ...CLIENT_OPTIONS };
 
 const TIMEOUT_MS = 10_000;
 /**
@@ -81,13 +81,14 @@ export class Client extends Namespace implements AsyncDisposable {
 /** Creates a client. It connects in the background, so the first request reports a wrong address. */
 export function connect(given: string | readonly string[] | ConnectOptions): Client;
 export function connect(given: string | readonly string[] | ConnectOptions, surplus?: unknown): Client {
-  if (typeof surplus === "object")
-    warnOnce("connect() ignores its second argument", "Write connect({ endpoints, ...options }).");
-  const options: ConnectOptions = typeof given === "object" && "endpoints" in given ? given : { endpoints: given };
+  // `urls.map(connect)` passes an index.
+  if (surplus !== undefined && typeof surplus !== "number")
+    throw new TypeError("connect() has no second argument. Write connect({ endpoints, ...options }).");
+  const options: ConnectOptions = isOptions(given) ? given : { endpoints: given };
+  checkOptions("connect()", options, CONNECT_OPTIONS);
   const { user, tls, timeoutMs = TIMEOUT_MS, keepaliveMs = KEEPALIVE_MS } = options;
   if (!Number.isInteger(keepaliveMs) || keepaliveMs < 1 || keepaliveMs > LONGEST_TIMER_MS)
     throw new TypeError(`keepaliveMs must be a whole number from 1 to ${LONGEST_TIMER_MS}, not ${keepaliveMs}`);
-  warnOfUnknown("connect()", options, CONNECT_OPTIONS);
   const prefix = options.namespace === undefined ? KeyPrefix.none : KeyPrefix.none.nested(options.namespace);
   const addresses = memberAddresses(options.endpoints, tls !== undefined);
   const settings = {
@@ -103,4 +104,17 @@ export function connect(given: string | readonly string[] | ConnectOptions, surp
     addresses.map((address) => new Endpoint(address, new GrpcJsChannel(address, settings))),
   );
   return new Client(new Connection(endpoints, new Login(user), timeoutMs), prefix);
+}
+
+function isOptions(given: string | readonly string[] | ConnectOptions): given is ConnectOptions {
+  return Object.prototype.toString.call(given) === "[object Object]";
+}
+
+/** @internal For the method `connect` of an object that knows its endpoints. */
+export function connectTo(
+  endpoints: string | readonly string[],
+  options: Omit<ConnectOptions, "endpoints"> = {},
+): Client {
+  checkOptions("connect()", options, CLIENT_OPTIONS);
+  return connect({ ...options, endpoints });
 }

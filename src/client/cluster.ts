@@ -3,8 +3,8 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { onAbort } from "../platform/abortable.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import { withJsonForm } from "./json-form.ts";
+import { checkOptions } from "./known-options.ts";
 import { idOfName } from "./member-names.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
 import { RequestError, requestErrorOf } from "./request-error.ts";
 
 export interface Member {
@@ -51,7 +51,7 @@ export class Cluster {
   }
 
   async members(options?: CallOptions): Promise<readonly Member[]> {
-    warnOfUnknown("members()", options, CALL_OPTIONS);
+    checkOptions("members()", options, CALL_OPTIONS);
     return (await this.#list(options)).map(memberOf);
   }
 
@@ -73,7 +73,7 @@ export class Cluster {
     peerUrls: readonly string[],
     options: CallOptions & { readonly isLearner?: boolean } = {},
   ): Promise<Member> {
-    warnOfUnknown("add()", options, { isLearner: true, ...CALL_OPTIONS });
+    checkOptions("add()", options, { isLearner: true, ...CALL_OPTIONS });
     const { member } = await this.#connection.call(
       rpcs.ClusterMemberAdd,
       { peerURLs: peerUrls, isLearner: options.isLearner ?? false },
@@ -85,12 +85,12 @@ export class Cluster {
 
   /** `member` is an id or a unique name. The same holds for `update`, `promote` and `moveLeader`. */
   async remove(member: bigint | string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("remove()", options, CALL_OPTIONS);
+    checkOptions("remove()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.ClusterMemberRemove, { ID: await this.#idOf(member, options) }, options);
   }
 
   async update(member: bigint | string, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
-    warnOfUnknown("update()", options, CALL_OPTIONS);
+    checkOptions("update()", options, CALL_OPTIONS);
     await this.#connection.call(
       rpcs.ClusterMemberUpdate,
       { ID: await this.#idOf(member, options), peerURLs: peerUrls },
@@ -100,7 +100,7 @@ export class Cluster {
 
   /** Makes a learner a full member. */
   async promote(member: bigint | string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("promote()", options, CALL_OPTIONS);
+    checkOptions("promote()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.ClusterMemberPromote, { ID: await this.#idOf(member, options) }, options);
   }
 
@@ -108,7 +108,7 @@ export class Cluster {
   async status(
     options?: CallOptions,
   ): Promise<readonly (MemberStatus | { readonly endpoint: string; readonly error: RequestError })[]> {
-    warnOfUnknown("status()", options, CALL_OPTIONS);
+    checkOptions("status()", options, CALL_OPTIONS);
     return await Promise.all(
       this.#connection.endpoints.map(async (at) => {
         const endpoint = at.address;
@@ -136,7 +136,7 @@ export class Cluster {
   }
 
   async alarms(options?: CallOptions): Promise<readonly Alarm[]> {
-    warnOfUnknown("alarms()", options, CALL_OPTIONS);
+    checkOptions("alarms()", options, CALL_OPTIONS);
     const { alarms } = await this.#connection.call(rpcs.MaintenanceAlarm, { action: LIST }, options);
     return alarms.flatMap(({ memberID, alarm }) => {
       const kind = ALARM_KINDS[alarm - 1];
@@ -146,20 +146,20 @@ export class Cluster {
 
   /** Lets the cluster accept writes again after the reason of the alarm is gone. */
   async disarm({ member, kind }: Alarm, options?: CallOptions): Promise<void> {
-    warnOfUnknown("disarm()", options, CALL_OPTIONS);
+    checkOptions("disarm()", options, CALL_OPTIONS);
     const request = { action: DISARM, memberID: member, alarm: ALARM_KINDS.indexOf(kind) + 1 };
     await this.#connection.call(rpcs.MaintenanceAlarm, request, options);
   }
 
   /** Deletes the history before this revision. */
   async compact(revision: number, options?: CallOptions): Promise<void> {
-    warnOfUnknown("compact()", options, CALL_OPTIONS);
+    checkOptions("compact()", options, CALL_OPTIONS);
     await this.#connection.call(rpcs.KVCompact, { revision }, options);
   }
 
   /** Reclaims the disk space of deleted data, at one member after the other. */
   async defragment(options?: CallOptions): Promise<void> {
-    warnOfUnknown("defragment()", options, CALL_OPTIONS);
+    checkOptions("defragment()", options, CALL_OPTIONS);
     for (const endpoint of this.#connection.endpoints) {
       await this.#connection.callAt(endpoint, rpcs.MaintenanceDefragment, {}, options);
     }
@@ -167,7 +167,7 @@ export class Cluster {
 
   /** Makes another member the leader. Needs the address of the present one. */
   async moveLeader(to: bigint | string, options?: CallOptions): Promise<void> {
-    warnOfUnknown("moveLeader()", options, CALL_OPTIONS);
+    checkOptions("moveLeader()", options, CALL_OPTIONS);
     const targetID = await this.#idOf(to, options);
     const states = await this.status(options);
     const at = states.findIndex((state) => "id" in state && state.id === state.leader);
@@ -178,7 +178,7 @@ export class Cluster {
 
   /** All data of a member, as a file that `restore` accepts. */
   async *snapshot(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Uint8Array, void, undefined> {
-    warnOfUnknown("snapshot()", options, { signal: true });
+    checkOptions("snapshot()", options, { signal: true });
     const { signal } = options;
     for (let attempt = 0, hasBegun = false; ; attempt++) {
       const { call, credentials } = await this.#connection.read(rpcs.MaintenanceSnapshot, {}, signal);

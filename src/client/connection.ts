@@ -7,9 +7,9 @@ import type { Cancelable, StreamCall, UnaryRpc } from "./channel.ts";
 import { type Denials, isDenial, isFailedLogin, warnOfRetry } from "./denials.ts";
 import { type Endpoint, encodeRequest } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
+import type { OptionNames } from "./known-options.ts";
 import type { Credentials, Login } from "./login.ts";
 import { isFunctionError } from "./option-function.ts";
-import type { OptionNames } from "./option-warnings.ts";
 import {
   clientClosed,
   isDenied,

@@ -3,8 +3,8 @@ import { type Condition, compare } from "./conditions.ts";
 import type { CallOptions } from "./connection.ts";
 import type { KeyContext } from "./key-context.ts";
 import { type Key, keyBytes, wireKey } from "./key-range.ts";
+import { checkNoOptions, checkOptions } from "./known-options.ts";
 import { type Operation, put, remove } from "./operations.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
 import { pairOf } from "./pair.ts";
 import { RequestError } from "./request-error.ts";
 
@@ -28,7 +28,9 @@ export class Draft<Value> {
   }
 
   /** Returns the value that this function has written, or else that of the cluster. */
-  async get(key: Key): Promise<Value | undefined> {
+  get(key: Key): Promise<Value | undefined>;
+  async get(key: Key, surplus?: unknown): Promise<Value | undefined> {
+    checkNoOptions("draft.get()", surplus);
     const wire = wireKey(key);
     if (this.#written.has(wire)) return this.#written.get(wire)?.value;
     const known = this.#read.get(wire);
@@ -41,11 +43,13 @@ export class Draft<Value> {
 
   put(key: Key, value: Value): void;
   put(key: Key, value: Value, options?: unknown): void {
-    warnOfUnknown("draft.put()", options, {});
+    checkOptions("draft.put()", options, {});
     this.#written.set(wireKey(key), { value });
   }
 
-  delete(key: Key): void {
+  delete(key: Key): void;
+  delete(key: Key, surplus?: unknown): void {
+    checkNoOptions("draft.delete()", surplus);
     this.#written.set(wireKey(key), undefined);
   }
 

@@ -4,9 +4,9 @@ import { CALL_OPTIONS, type CallOptions } from "./connection.ts";
 import { outlastDenials } from "./denials.ts";
 import type { KeyContext } from "./key-context.ts";
 import { Keys } from "./keys.ts";
+import { checkOptions } from "./known-options.ts";
 import { LeaseLostError } from "./lease.ts";
 import { put } from "./operations.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { warnOfEtcd3, warnUnlessCandidate } from "./queue-warnings.ts";
 import { HOLD_OPTIONS, type HoldOptions } from "./recipes/hold-options.ts";
@@ -45,7 +45,7 @@ export class Election<Value> {
 
   /** Resolves when this program leads. */
   async campaign(value: Value, options: TurnOptions = {}): Promise<Leadership<Value>> {
-    warnOfUnknown("campaign()", options, TURN_OPTIONS);
+    checkOptions("campaign()", options, TURN_OPTIONS);
     const turn = await Turn.wait(this.#context, this.#name, value, options);
     void warnOfEtcd3(this.#context, "election", this.#name);
     const proclaim = async (next: Value): Promise<void> => {
@@ -66,8 +66,8 @@ export class Election<Value> {
    * or the end of the client, and when the function returns while it leads. Rejects with any other error of the function, and with
    * an error that no retry can cure.
    */
-  lead(value: Value, work: (leading: Leading) => unknown, options: HoldOptions = {}): Promise<void> {
-    warnOfUnknown("lead()", options, HOLD_OPTIONS);
+  async lead(value: Value, work: (leading: Leading) => unknown, options: HoldOptions = {}): Promise<void> {
+    checkOptions("lead()", options, HOLD_OPTIONS);
     // The value of another candidate need not be readable.
     const raw = new Election({ ...this.#context, codec: bytes }, this.#name);
     const candidacy: Candidacy = {
@@ -75,19 +75,19 @@ export class Election<Value> {
       campaign: (given) => this.campaign(value, given),
       first: async (signal) => (await raw.#first({ signal })).pair,
     };
-    return inBackground(() => lead(candidacy, work, options));
+    return await inBackground(() => lead(candidacy, work, options));
   }
 
   /** Returns undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<Leader<Value> | undefined> {
-    warnOfUnknown("leader()", options, CALL_OPTIONS);
+    checkOptions("leader()", options, CALL_OPTIONS);
     const { pair } = await this.#first(options);
     return pair && leaderOf(pair);
   }
 
   /** Yields the current leader, and then each new leader and each new value. Waits while there is no leader. */
   async *leaders(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Leader<Value>, void, undefined> {
-    warnOfUnknown("leaders()", options, { signal: true });
+    checkOptions("leaders()", options, { signal: true });
     const { signal } = options;
     const stopping = signal === undefined ? {} : { signal };
     let last: Pair<Value> | undefined;

@@ -5,7 +5,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import { settledWithin } from "../platform/abortable.ts";
 import { steadyNow } from "../platform/timers.ts";
 import type { CallKind, Connection } from "./connection.ts";
-import { warnOnce } from "./option-warnings.ts";
+import { checkOneLifetime } from "./known-options.ts";
 import { RequestError } from "./request-error.ts";
 
 /** The lease that a put needs before it is sent. */
@@ -27,10 +27,7 @@ const CLEAN_UP_MS = 1_000;
 /** Returns undefined for a put that needs no new lease. */
 export function expiryOf({ ttlSeconds, lease = 0n, keepLease }: ExpiryOptions): Expiry | undefined {
   if (ttlSeconds === undefined) return undefined;
-  if (lease !== 0n || keepLease === true) {
-    warnOnce('put() ignores the option "ttlSeconds" beside "lease" or "keepLease"', "The key expires with that lease.");
-    return undefined;
-  }
+  checkOneLifetime(ttlSeconds, lease !== 0n || keepLease === true);
   if (typeof ttlSeconds !== "number" || !(ttlSeconds > 0 && ttlSeconds <= MAX_TTL_SECONDS)) {
     throw new RangeError(
       `ttlSeconds must be a number above 0 and up to ${MAX_TTL_SECONDS}, not ${inspect(ttlSeconds)}`,

@@ -1,5 +1,5 @@
 import { afterPrefix, type Key, type KeyRange, OPEN, type WireRange, wireKey, wireRange } from "./key-range.ts";
-import { type OptionNames, warnOfUnknown, warnOnce } from "./option-warnings.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
 
 const RANGE_OPTIONS: OptionNames<KeyRange> = { prefix: true, from: true, to: true };
 
@@ -23,10 +23,9 @@ export class KeyPrefix {
     }
     if (typeof prefix === "string" && /[\p{L}\p{N}]$/u.test(prefix)) {
       const [own, other, better] = [prefix, `${prefix}2`, `${prefix}/`].map((each) => JSON.stringify(each));
-      warnOnce(
-        "the prefix of a namespace ends without a separator",
-        `The namespace ${own} also contains the keys of ${other}. Write ${better}, or pass the prefix as bytes to keep it.`,
-        "QUORATE_NO_SEPARATOR",
+      throw new TypeError(
+        `the namespace ${own} would also contain the keys of ${other}. For new keys, write ${better}. ` +
+          `For existing keys, write Buffer.from(${own}).`,
       );
     }
     return new KeyPrefix(this.key(prefix));
@@ -39,7 +38,9 @@ export class KeyPrefix {
   /** A range without a beginning or an end stops at the border of the namespace. */
   range(range: Key | KeyRange): WireRange {
     if (typeof range === "string" || ArrayBuffer.isView(range)) return { key: this.key(range), rangeEnd: "" };
-    warnOfUnknown("A range of keys", range, RANGE_OPTIONS);
+    checkOptions("a range of keys", range, RANGE_OPTIONS);
+    if (range.prefix !== undefined && (range.from !== undefined || range.to !== undefined))
+      throw new TypeError("a range of keys is either { prefix } or { from, to }");
     if (this.#wire === "") return wireRange(range);
     const { rangeEnd } = wireRange(range);
     const key = this.key(range.prefix ?? range.from);

@@ -4,9 +4,10 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { CallKind } from "./connection.ts";
 import type { Draft } from "./draft.ts";
-import { expiryOf, writeExpiring } from "./expiry.ts";
+import { type Expiry, expiryOf, writeExpiring } from "./expiry.ts";
 import type { KeyContext } from "./key-context.ts";
 import { type Key, type KeyRange, keyText } from "./key-range.ts";
+import { checkOptions } from "./known-options.ts";
 import {
   DELETE_OPTIONS,
   type DeleteOptions,
@@ -19,7 +20,6 @@ import {
   putRequest,
   putResult,
 } from "./operations.ts";
-import { warnOfUnknown } from "./option-warnings.ts";
 import { PAGE_OPTIONS, type PageOptions, Pages, READ_OPTIONS, type ReadOptions } from "./pages.ts";
 import { type Pair, pairOf } from "./pair.ts";
 import { countWrite } from "./pending-writes.ts";
@@ -55,7 +55,7 @@ export class Keys<Value> {
 
   /** Returns undefined if the key does not exist. */
   async get(key: Key, options: ReadOptions = {}): Promise<Pair<Value> | undefined> {
-    warnOfUnknown("get()", options, READ_OPTIONS);
+    checkOptions("get()", options, READ_OPTIONS);
     const { revision = 0, mayBeStale = false } = options;
     const { kvs } = await this.#context.connection.call(
       rpcs.KVRange,
@@ -67,13 +67,13 @@ export class Keys<Value> {
 
   /** Returns the pairs one after the other, in the order of their keys, as they were at one revision. */
   list(range: KeyRange, options: PageOptions = {}): AsyncIterable<Pair<Value>> {
-    warnOfUnknown("list()", options, PAGE_OPTIONS);
+    checkOptions("list()", options, PAGE_OPTIONS);
     return this.#pages(range, options).items((encoded) => pairOf(encoded, this.#context));
   }
 
   /** Like `list`, without the values. */
   names(range: KeyRange, options: PageOptions = {}): AsyncIterable<string> {
-    warnOfUnknown("names()", options, PAGE_OPTIONS);
+    checkOptions("names()", options, PAGE_OPTIONS);
     return this.#pages(range, options, true).items((encoded) =>
       keyText(this.#context.prefix.strip(decode(KeyValue, encoded).key)),
     );
@@ -81,7 +81,7 @@ export class Keys<Value> {
 
   /** Returns all pairs, and their revision. A watch after this revision returns every later change. */
   async getAll(range: KeyRange, options: PageOptions = {}): Promise<{ revision: number; pairs: Pair<Value>[] }> {
-    warnOfUnknown("getAll()", options, PAGE_OPTIONS);
+    checkOptions("getAll()", options, PAGE_OPTIONS);
     const pages = this.#pages(range, options);
     const pairs: Pair<Value>[] = [];
     for await (const pair of pages.items((encoded) => pairOf(encoded, this.#context))) pairs.push(pair);
@@ -89,7 +89,7 @@ export class Keys<Value> {
   }
 
   async count(range: KeyRange, options: ReadOptions = {}): Promise<number> {
-    warnOfUnknown("count()", options, READ_OPTIONS);
+    checkOptions("count()", options, READ_OPTIONS);
     const { revision = 0, mayBeStale = false } = options;
     const { count } = await this.#context.connection.call(
       rpcs.KVRange,
@@ -100,16 +100,15 @@ export class Keys<Value> {
   }
 
   put(key: Key, value: Value, options: PutOptions & WriteOptions = {}): Promise<PutResult<Value>> {
-    warnOfUnknown("put()", options, PUT_CALL_OPTIONS);
     // Not an async function, whose frame would double the memory of each put that waits in the queue.
     try {
+      checkOptions("put()", options, PUT_CALL_OPTIONS);
       const request = putRequest({ key, value, options }, this.#context);
       const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
       const { connection } = this.#context;
+      const expiry = expiryOf(options);
       const write =
-        options.ttlSeconds === undefined
-          ? connection.call(rpcs.KVPut, request, kind)
-          : this.#putExpiring(request, options, kind);
+        expiry === undefined ? connection.call(rpcs.KVPut, request, kind) : this.#putExpiring(request, expiry, kind);
       return countWrite(connection, write).then(this.#putResult);
     } catch (error) {
       return Promise.reject(error);
@@ -118,7 +117,7 @@ export class Keys<Value> {
 
   /** Deletes a key, or all keys of a range. */
   async delete(range: Key | KeyRange, options: DeleteOptions & WriteOptions = {}): Promise<DeleteResult<Value>> {
-    warnOfUnknown("delete()", options, DELETE_CALL_OPTIONS);
+    checkOptions("delete()", options, DELETE_CALL_OPTIONS);
     const request = deleteRequest({ range, options }, this.#context);
     const kind = { signal: options.signal, timeoutMs: options.timeoutMs, isRepeatable: options.repeat === true };
     const { connection } = this.#context;
@@ -139,33 +138,31 @@ export class Keys<Value> {
    * returns. With `repeat`, the function can also run again after its writes were applied. The signal ends the call even
    * while the function is pending.
    */
-  transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
-    warnOfUnknown("transact()", options, WRITE_OPTIONS);
-    return transact(this.#context, run, options);
+  async transact<Result>(run: (draft: Draft<Value>) => Promise<Result>, options: WriteOptions = {}): Promise<Result> {
+    checkOptions("transact()", options, WRITE_OPTIONS);
+    return await transact(this.#context, run, options);
   }
 
   /** Watches a key or a range. Resolves when no later change can be missed. */
-  watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
-    warnOfUnknown("watch()", options, WATCH_OPTIONS);
-    return Watch.open(this.#context, range, options);
+  async watch(range: Key | KeyRange, options: WatchOptions = {}): Promise<Watch<Value>> {
+    checkOptions("watch()", options, WATCH_OPTIONS);
+    return await Watch.open(this.#context, range, options);
   }
 
   /** Keeps a copy of a key or a range in memory, through outages, compactions and restores. Resolves when the copy is loaded. */
-  liveCopy(range: Key | KeyRange, options: LiveCopyOptions<Value> = {}): Promise<LiveCopy<Value>> {
-    warnOfUnknown("liveCopy()", options, LIVE_COPY_OPTIONS);
-    return LiveCopy.open(this.#context, range, options);
+  async liveCopy(range: Key | KeyRange, options: LiveCopyOptions<Value> = {}): Promise<LiveCopy<Value>> {
+    checkOptions("liveCopy()", options, LIVE_COPY_OPTIONS);
+    return await LiveCopy.open(this.#context, range, options);
   }
 
   /** Keeps a key in the cluster while this program lives, and writes it again if it disappears. Resolves when it is written. */
-  register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration<Value>> {
-    warnOfUnknown("register()", options, HOLD_OPTIONS);
-    return register(this.#context, key, value, options);
+  async register(key: Key, value: Value, options: HoldOptions = {}): Promise<Registration<Value>> {
+    checkOptions("register()", options, HOLD_OPTIONS);
+    return await register(this.#context, key, value, options);
   }
 
-  #putExpiring(request: Partial<PutRequest>, options: PutOptions, kind: CallKind): Promise<PutResponse> {
+  #putExpiring(request: Partial<PutRequest>, expiry: Expiry, kind: CallKind): Promise<PutResponse> {
     const { connection } = this.#context;
-    const expiry = expiryOf(options);
-    if (expiry === undefined) return connection.call(rpcs.KVPut, request, kind);
     const send = (given: CallKind) => connection.call(rpcs.KVPut, { ...request, lease: expiry.lease }, given);
     return writeExpiring(connection, { expiries: [expiry], send, usedBy: () => [expiry] }, kind);
   }

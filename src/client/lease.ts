@@ -1,5 +1,5 @@
 import { CALL_OPTIONS } from "./connection.ts";
-import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
 import "./dispose-symbols.ts";
 import { randomBytes } from "node:crypto";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -103,7 +103,7 @@ export class Lease implements AsyncDisposable {
 
   /** Ends the lease, which deletes its keys. */
   async revoke(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown("revoke()", options, CALL_OPTIONS);
+    checkOptions("revoke()", options, CALL_OPTIONS);
     this.#end("the lease was revoked");
     try {
       await this.#connection.call(rpcs.LeaseLeaseRevoke, { ID: this.id }, { ...options, isRepeatable: true });

@@ -5,8 +5,8 @@ import { withJsonForm } from "./json-form.ts";
 import type { KeyContext } from "./key-context.ts";
 import { exactKey, type Key } from "./key-range.ts";
 import { Keys } from "./keys.ts";
+import { checkOptions } from "./known-options.ts";
 import { LEASE_OPTIONS, Lease, type LeaseOptions } from "./lease.ts";
-import { warnOfUnknown, warnOnce } from "./option-warnings.ts";
 import { warnOfEtcd3 } from "./queue-warnings.ts";
 import { claimRun } from "./recipes/claim-run.ts";
 import { RETRY_OPTIONS, type RetryOptions } from "./recipes/retries.ts";
@@ -27,14 +27,14 @@ export class Namespace extends Keys<string> {
   }
 
   /** Grants a lease and renews it until it is revoked or the client is closed. */
-  lease(options: LeaseOptions = {}): Promise<Lease> {
-    warnOfUnknown("lease()", options, LEASE_OPTIONS);
-    return Lease.grant(this.#context.connection, options).then(withJsonForm);
+  async lease(options: LeaseOptions = {}): Promise<Lease> {
+    checkOptions("lease()", options, LEASE_OPTIONS);
+    return withJsonForm(await Lease.grant(this.#context.connection, options));
   }
 
   /** Returns the keys of this namespace that have the lease, in order. A key that is no UTF-8 comes as bytes. */
   async keysOfLease(id: bigint, options: CallOptions = {}): Promise<Key[]> {
-    warnOfUnknown("keysOfLease()", options, CALL_OPTIONS);
+    checkOptions("keysOfLease()", options, CALL_OPTIONS);
     const { connection, prefix } = this.#context;
     const request = { ID: id, keys: true };
     const { keys } = await connection.call(rpcs.LeaseLeaseTimeToLive, request, { ...options, isRepeatable: true });
@@ -49,7 +49,7 @@ export class Namespace extends Keys<string> {
    * key with that prefix blocks the lock, and a warning names it.
    */
   async lock(name: string, options: TurnOptions = {}): Promise<Turn> {
-    warnOfUnknown("lock()", options, TURN_OPTIONS);
+    checkOptions("lock()", options, TURN_OPTIONS);
     const turn = await Turn.wait({ ...this.#context, codec: bytes }, name, new Uint8Array(), options);
     void warnOfEtcd3(this.#context, "lock", name);
     return turn;
@@ -57,7 +57,7 @@ export class Namespace extends Keys<string> {
 
   /** Returns undefined if another program has the lock or waits for it. */
   async tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
-    warnOfUnknown("tryLock()", options, TURN_OPTIONS);
+    checkOptions("tryLock()", options, TURN_OPTIONS);
     const turn = await Turn.acquire({ ...this.#context, codec: bytes }, name, new Uint8Array(), options, false);
     if (turn !== undefined) void warnOfEtcd3(this.#context, "lock", name);
     return turn;
@@ -67,16 +67,16 @@ export class Namespace extends Keys<string> {
    * Returns true for at most one call with this name and time, in all programs. Pass the time for which the run was scheduled, not
    * the present time. The key `name` records the claims. The call waits during an outage, until its signal rejects it.
    */
-  claimRun(name: string, scheduled: Date | number, options: RetryOptions = {}): Promise<boolean> {
-    warnOfUnknown("claimRun()", options, RETRY_OPTIONS);
-    return claimRun(this.#context, name, scheduled, options);
+  async claimRun(name: string, scheduled: Date | number, options: RetryOptions = {}): Promise<boolean> {
+    checkOptions("claimRun()", options, RETRY_OPTIONS);
+    return await claimRun(this.#context, name, scheduled, options);
   }
 
   election(name: string): Election<string>;
   election<Value>(name: string, codec: ValueCodec<Value>): Election<Value>;
   election(name: string, codec: ValueCodec<unknown> = text as ValueCodec<unknown>): Election<unknown> {
     if (typeof codec?.encode !== "function")
-      warnOnce("election() takes a codec, and no options", "Pass options to campaign().");
+      throw new TypeError("election() takes a codec, and no options. Pass options to campaign().");
     return new Election({ ...this.#context, codec }, name);
   }
 }

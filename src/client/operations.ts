@@ -1,7 +1,7 @@
 import * as pb from "../../proto/generated/etcdserverpb.ts";
 import type { KeyContext } from "./key-context.ts";
 import type { Key, KeyRange } from "./key-range.ts";
-import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
+import { checkNoOptions, checkOptions, type OptionNames } from "./known-options.ts";
 import { type Pair, pairOf } from "./pair.ts";
 
 export interface PutOptions {
@@ -80,24 +80,26 @@ export type ResultOf<Value, Done> = Done extends { readonly kind: "put" }
 
 /** An operation for a transaction, which writes a key. */
 export function put<Value>(key: Key, value: Value, options: PutOptions = {}): PutOperation<Value> {
-  warnOfUnknown("The operation put()", options, PUT_OPTIONS);
+  checkOptions("the operation put()", options, PUT_OPTIONS);
   return { kind: "put", key, value, options };
 }
 
 /** An operation for a transaction, which reads a key. */
-export function get(key: Key): GetOperation {
+export function get(key: Key): GetOperation;
+export function get(key: Key, surplus?: unknown): GetOperation {
+  checkNoOptions("the operation get()", surplus);
   return { kind: "get", key };
 }
 
 /** An operation for a transaction, which reads the pairs of a range. It returns at most `limit` pairs. */
 export function list(range: KeyRange, options: { readonly limit?: number } = {}): ListOperation {
-  warnOfUnknown("The operation list()", options, { limit: true });
+  checkOptions("the operation list()", options, { limit: true });
   return { kind: "list", range, limit: options.limit ?? 0 };
 }
 
 /** An operation for a transaction, which deletes a key or all keys of a range. */
 export function remove(range: Key | KeyRange, options: DeleteOptions = {}): DeleteOperation {
-  warnOfUnknown("The operation remove()", options, DELETE_OPTIONS);
+  checkOptions("the operation remove()", options, DELETE_OPTIONS);
   return { kind: "delete", range, options };
 }
 

@@ -3,7 +3,7 @@ import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import type { WireRange } from "./key-range.ts";
-import type { OptionNames } from "./option-warnings.ts";
+import type { OptionNames } from "./known-options.ts";
 
 export interface ReadOptions extends CallOptions {
   /** Read the keys as they were at this revision. */

@@ -6,8 +6,8 @@ import { steadyNow } from "../platform/timers.ts";
 import type { Connection } from "./connection.ts";
 import type { KeyContext } from "./key-context.ts";
 import { keyText } from "./key-range.ts";
-import { warnOnce } from "./option-warnings.ts";
 import { isDenied, RequestError } from "./request-error.ts";
+import { warnOnce } from "./warn-once.ts";
 
 /** A lease id, as this library, etcd and etcd3 write it. */
 const CANDIDATE = /^-?[\da-f]+(-[\da-f]{8})?$/;

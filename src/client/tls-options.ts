@@ -1,7 +1,7 @@
 import { TlsContext } from "../platform/tls/tls-context.ts";
 import type { ChannelSettings, TlsSettings } from "./channel.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
 import { functionError, resultOf } from "./option-function.ts";
-import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 
 export interface TlsOptions {
   /** The authorities that may have signed the members' certificates. Default: those of the operating system. */
@@ -18,6 +18,7 @@ const TLS_OPTIONS: OptionNames<TlsOptions> = { ca: true, cert: true, key: true, 
 export function tlsSettingsOf(
   tls: TlsOptions | (() => unknown) | undefined,
 ): TlsSettings & Pick<ChannelSettings, "currentTls"> {
+  if (typeof tls === "object") checkOptions("connect({ tls })", tls, TLS_OPTIONS);
   if (typeof tls !== "function") return tls ? settingsOf(tls) : {};
   const currentTls = async (): Promise<TlsSettings> => {
     const options = checked(await resultOf("tls", tls));
@@ -31,7 +32,6 @@ export function tlsSettingsOf(
 }
 
 function settingsOf(options: TlsOptions): TlsSettings {
-  if (typeof options === "object") warnOfUnknown("connect({ tls })", options, TLS_OPTIONS);
   const { ca, cert, key, insecureSkipVerify } = options;
   const pem = (value: string | Uint8Array): string | Buffer => (typeof value === "string" ? value : Buffer.from(value));
   const own = {
@@ -50,6 +50,9 @@ function checked(result: unknown): TlsOptions {
     throw functionError("tls", "must return { ca, cert, key }");
   }
   const options: TlsOptions = result;
+  const unknown = Object.entries(options).find(([name, value]) => !(name in TLS_OPTIONS) && value !== undefined);
+  if (unknown !== undefined)
+    throw functionError("tls", `must return { ca, cert, key }, and no ${JSON.stringify(unknown[0])}`);
   for (const name of ["ca", "cert", "key"] as const) {
     if (options[name] !== undefined && !isWholePem(options[name])) {
       throw functionError("tls", `must return the whole content of a PEM file as ${name}`);

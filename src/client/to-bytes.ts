@@ -1,5 +1,5 @@
 /** The console's page includes this module, so it imports nothing from Node. */
-import { warnOnce } from "./option-warnings.ts";
+import { warnOnce } from "./warn-once.ts";
 
 const ADVICE = {
   key: 'Join the parts of a key, as in "users/ann".',

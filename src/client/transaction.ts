@@ -4,8 +4,8 @@ import { type Condition, compareOf } from "./conditions.ts";
 import { CALL_OPTIONS, type CallKind, type CallOptions } from "./connection.ts";
 import { type Expiry, expiryOf, writeExpiring } from "./expiry.ts";
 import type { KeyContext } from "./key-context.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
 import { type Operation, type ResultOf, requestOf, resultOf } from "./operations.ts";
-import { type OptionNames, warnOfUnknown } from "./option-warnings.ts";
 import { countWrite } from "./pending-writes.ts";
 
 export interface WriteOptions extends CallOptions {
@@ -59,7 +59,7 @@ export class Transaction<Value, Then extends Operations<Value> = [], Else extend
   }
 
   async commit(options: WriteOptions = {}): Promise<Outcome<Value, Then, Else>> {
-    warnOfUnknown("commit()", options, WRITE_OPTIONS);
+    checkOptions("commit()", options, WRITE_OPTIONS);
     const { onSuccess, onFailure } = this.#plan;
     const write = this.#send({ ...options, isRepeatable: options.repeat ?? false });
     const response = await countWrite(this.#context.connection, write);

@@ -2,8 +2,8 @@ import { settledWithin } from "../platform/abortable.ts";
 import { inBackground } from "./background.ts";
 import type { Condition } from "./conditions.ts";
 import type { KeyContext } from "./key-context.ts";
+import { checkOneLifetime, type OptionNames } from "./known-options.ts";
 import { Lease, LeaseLostError } from "./lease.ts";
-import type { OptionNames } from "./option-warnings.ts";
 import { writesEnded } from "./pending-writes.ts";
 import { deletedError, LEAVE_TIMEOUT_MS, type Place, WaitQueue } from "./wait-queue.ts";
 
@@ -72,6 +72,7 @@ export class Turn implements AsyncDisposable {
     { signal, ttlSeconds, lease: given }: TurnOptions,
     mayWait: boolean,
   ): Promise<Turn | undefined> {
+    checkOneLifetime(ttlSeconds, given !== undefined);
     const queue = new WaitQueue(context, name);
     const ownOptions = { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) };
     const lease = given ?? (await Lease.grant(context.connection, ownOptions));

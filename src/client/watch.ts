@@ -1,4 +1,4 @@
-import type { OptionNames } from "./option-warnings.ts";
+import type { OptionNames } from "./known-options.ts";
 import "./dispose-symbols.ts";
 import { inspect } from "node:util";
 import { WatchCreateRequest, type WatchRequest, type WatchResponse } from "../../proto/generated/etcdserverpb.ts";

@@ -1,5 +1,5 @@
 import { AbstractStartedContainer, GenericContainer, Wait } from "testcontainers";
-import { type Client, type ConnectOptions, connect } from "../client/client.ts";
+import { type Client, type ConnectOptions, connectTo } from "../client/client.ts";
 
 const CLIENT_PORT = 2379;
 
@@ -24,6 +24,6 @@ export class StartedQuorateContainer extends AbstractStartedContainer {
   }
 
   connect(options: Omit<ConnectOptions, "endpoints"> = {}): Client {
-    return connect({ ...options, endpoints: this.endpoint });
+    return connectTo(this.endpoint, options);
   }
 }

@@ -84,7 +84,7 @@ export interface MemberFlags {
   readonly enableGrpcGateway?: boolean | undefined;
   /** Host names that HTTP requests without TLS may be sent to; '*' allows all. Default: `*` */
   readonly hostWhitelist?: string | undefined;
-  /** Origins of web pages that may use HTTP, such as http://example.com:8080; '*' allows all. Default: `*` */
+  /** Origins of web pages that may send requests, such as http://example.com:8080; '*' allows all, as in etcd */
   readonly cors?: string | undefined;
   /** All members: n1=url,n2=url (default: NAME=advertised peer URLs) */
   readonly initialCluster?: string | undefined;

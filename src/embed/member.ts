@@ -1,4 +1,4 @@
-import { type Client, type ConnectOptions, connect } from "../client/client.ts";
+import { type Client, type ConnectOptions, connectTo } from "../client/client.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { logStart } from "../server/member/lifecycle/runner.ts";
 import { createNodeHost } from "../server/node-host.ts";
@@ -44,7 +44,7 @@ export async function startMember({ logger, signal, ...flags }: MemberOptions = 
     name,
     clientUrls,
     ended: running.ended,
-    connect: (options = {}) => connect({ ...options, endpoints: clientUrls }),
+    connect: (options) => connectTo(clientUrls, options),
     stop,
     [Symbol.asyncDispose]: stop,
   };

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { errors } from "../api/errors.ts";
-import { type Client, type ConnectOptions, connect } from "../client/client.ts";
-import { type OptionNames, warnOfUnknown } from "../client/option-warnings.ts";
+import { type Client, type ConnectOptions, connectTo } from "../client/client.ts";
+import { checkOptions, type OptionNames } from "../client/known-options.ts";
 import type { Timer } from "../platform/env.ts";
 import type { Logger } from "../platform/logging/log.ts";
 import { createNodeEnv } from "../platform/node-env.ts";
@@ -95,13 +95,14 @@ const CAMPAIGN_MS = 2;
 
 /** Starts a cluster in this process. Resolves when all members serve clients. */
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  warnOfUnknown("testCluster()", options, CLUSTER_OPTIONS);
+  checkOptions("testCluster()", options, CLUSTER_OPTIONS);
   const { size = 1, flags = {}, logger } = options;
   // Wrong options must not leave anything behind.
   if (!Number.isInteger(size) || size < 1 || size > MOST_PORTS) {
     throw new RangeError(`a test cluster cannot have ${inspect(size)} members: use a size of 1 or 3`);
   }
   if (options.dataDir === "") throw new TypeError("dataDir is empty: name a directory, or leave it out to use memory");
+  refuseOwnFlags(flags);
   configOf({ ...TIMING, ...flags });
   const { ports, release: releasePorts } = await reservePorts(size);
   // Members write the certificates that they generate into their data directory, which then cannot be in memory.
@@ -170,6 +171,14 @@ function addressesOf(index: number, port: number, size: number, { certFile, auto
   };
 }
 
+/** The cluster would replace these flags. */
+function refuseOwnFlags(flags: MemberFlags): void {
+  if (flags.dataDir !== undefined)
+    throw new TypeError("dataDir is no flag of a test cluster. Write testCluster({ dataDir }).");
+  const own = Object.keys(addressesOf(0, 0, 1, flags)).find((name) => flags[name as keyof MemberFlags] !== undefined);
+  if (own !== undefined) throw new TypeError(`a test cluster sets ${own} itself. Leave it out, or use startMember().`);
+}
+
 class LocalTestCluster implements TestCluster {
   readonly members: readonly LocalTestMember[];
   readonly endpoints: readonly string[];
@@ -195,7 +204,7 @@ class LocalTestCluster implements TestCluster {
   }
 
   connect(options: Omit<ConnectOptions, "endpoints"> = {}): Client {
-    const client = connect({ ...options, endpoints: this.endpoints });
+    const client = connectTo(this.endpoints, options);
     this.#clients.push(client);
     return client;
   }
@@ -205,7 +214,7 @@ class LocalTestCluster implements TestCluster {
   }
 
   advance(duration: string | number, options: AdvanceOptions = {}): Promise<void> {
-    warnOfUnknown("advance()", options, { keepAlive: true });
+    checkOptions("advance()", options, { keepAlive: true });
     const { keepAlive = false } = options;
     const ms = durationOf(duration);
     if (typeof keepAlive !== "boolean" && !(Array.isArray(keepAlive) && keepAlive.every(isBigint))) {

@@ -98,10 +98,8 @@ test("a lost grant is repeated, and its timeout means that the key is not writte
   expect(await keys()).toEqual(["a"]);
 });
 
-test("a given lease wins over ttlSeconds, with a warning", async () => {
-  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+test("a put with both a lease and ttlSeconds is refused", async () => {
   const { id } = await db.lease();
-  await db.put("a", "1", { lease: id, ttlSeconds: 600 });
-  expect((await db.get("a"))?.lease).toBe(id);
-  expect(warning.mock.lastCall?.[0]).toContain('ignores the option "ttlSeconds" beside "lease"');
+  await expect(db.put("a", "1", { lease: id, ttlSeconds: 600 })).rejects.toThrow("either after ttlSeconds or with");
+  expect(await keys()).toEqual([]);
 });

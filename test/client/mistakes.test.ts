@@ -97,11 +97,10 @@ test("an async callback that throws causes a warning, and the copy goes on", asy
   await eventually(() => copy.get("a")?.value).toBe("2");
 });
 
-test("a namespace without a separator causes a warning", () => {
+test("a namespace without a separator is refused", () => {
   for (const prefix of ["", "shop/", "shop:", Buffer.from("shop")]) db.namespace(prefix);
   expect(warnings()).toEqual([]);
-  db.namespace("shop");
-  expect(warnings()).toEqual([expect.stringContaining('"shop" also contains the keys of "shop2"')]);
+  expect(() => db.namespace("shop")).toThrow('"shop" would also contain the keys of "shop2"');
 });
 
 test("a key that blocks a lock or poses as a leader is named", async () => {

@@ -7,8 +7,8 @@ import type { Connection } from "../connection.ts";
 import type { KeyContext } from "../key-context.ts";
 import { Keys } from "../keys.ts";
 import { put } from "../operations.ts";
-import { warnOnce } from "../option-warnings.ts";
 import { ValueError } from "../pair.ts";
+import { warnOnce } from "../warn-once.ts";
 import { isClaimed, isClaimedRuns, NO_CLAIMS, nearClaim, withClaim } from "./claimed-runs.ts";
 import { Retries, type RetryOptions } from "./retries.ts";
 

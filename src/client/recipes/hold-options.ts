@@ -1,4 +1,4 @@
-import type { OptionNames } from "../option-warnings.ts";
+import type { OptionNames } from "../known-options.ts";
 import { RETRY_OPTIONS, type RetryOptions } from "./retries.ts";
 
 export interface HoldOptions extends RetryOptions {

@@ -6,7 +6,7 @@ import type { Change } from "../change.ts";
 import { withJsonForm } from "../json-form.ts";
 import type { KeyContext } from "../key-context.ts";
 import { type Key, type KeyRange, OPEN, wireKey } from "../key-range.ts";
-import type { OptionNames } from "../option-warnings.ts";
+import type { OptionNames } from "../known-options.ts";
 import { type Pair, ValueError } from "../pair.ts";
 import type { ValueCodec } from "../value-codec.ts";
 import { checkValue, type FeedReader, feedRange } from "./range-feed.ts";

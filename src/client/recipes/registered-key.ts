@@ -5,9 +5,9 @@ import { isUnchanged } from "../conditions.ts";
 import type { KeyContext } from "../key-context.ts";
 import { type Key, keyText, wireKey } from "../key-range.ts";
 import { put } from "../operations.ts";
-import { warnOnce } from "../option-warnings.ts";
 import { Transaction } from "../transaction.ts";
 import { bytes } from "../value-codec.ts";
+import { warnOnce } from "../warn-once.ts";
 
 interface Content {
   readonly value: Uint8Array;

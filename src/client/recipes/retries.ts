@@ -5,8 +5,8 @@ import { warnIfRejected } from "../async-callbacks.ts";
 import { inBackground } from "../background.ts";
 import type { Connection } from "../connection.ts";
 import { Denials, denialIn, WARN_EVERY_MS, warnOfRetry } from "../denials.ts";
+import type { OptionNames } from "../known-options.ts";
 import { LeaseLostError } from "../lease.ts";
-import type { OptionNames } from "../option-warnings.ts";
 import {
   type CodeName,
   clientClosed,
