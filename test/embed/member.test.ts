@@ -40,8 +40,8 @@ describe("the options of a member", () => {
       "--pre-vote=false",
       "--election-timeout=2000",
       "--backend-batch-interval=250ms",
-      "--watch-progress-notify-interval=2m",
       "--memory-limit=300MiB",
+      "--watch-progress-notify-interval=2m",
     ];
     expect({ kind: "run", config: configOf(options) }).toEqual(parseConfig(flags, {}, noFile));
   });

@@ -1,12 +1,17 @@
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { TLSSocket } from "node:tls";
 
 const ADDRESS_AS_HOST = /^(localhost|[\d.]+|\[[^\]]*\])(:\d+)?$/;
 
 /**
- * Whether a web page may have sent this request to the peer port, where no password protects the data. A browser sends Origin
- * with every POST. A page can read the response to a GET without that header only by DNS rebinding, and the request then has
- * the page's host name. Members have host names too, but unlike browsers they never send Accept-Language.
+ * Whether a web page may have sent this request to the peer port, where no password protects the data.
+ *
+ * A browser sends Origin with every POST. A page can read the response to a GET without that header only by DNS rebinding, which
+ * needs a host name and a port without TLS. Members use host names too, so Accept-Encoding tells them apart: Quorate does not
+ * send that header, etcd accepts only gzip, and a browser sends another value, which no page can change.
  */
-export function isFromWebPage({ origin, host = "", "accept-language": languages }: IncomingHttpHeaders): boolean {
-  return origin !== undefined || (languages !== undefined && !ADDRESS_AS_HOST.test(host));
+export function isFromWebPage({ headers, socket }: IncomingMessage): boolean {
+  const { origin, host = "", "accept-encoding": encodings = "gzip" } = headers;
+  if (origin !== undefined) return true;
+  return encodings !== "gzip" && !ADDRESS_AS_HOST.test(host) && !(socket instanceof TLSSocket);
 }

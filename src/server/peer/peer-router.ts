@@ -70,7 +70,7 @@ export class RequestRouter {
     const send = (reply: Reply): void => {
       if (reply !== undefined) this.#answer(request, response, "text" in reply ? this.#refuse(request, reply) : reply);
     };
-    const reply = isFromWebPage(request.headers)
+    const reply = isFromWebPage(request)
       ? refusal(403, "the peer port serves no web pages")
       : this.serve(request, (request.url ?? "").split("?", 1)[0] as string, response);
     if (reply instanceof Promise) reply.then(send).catch((error: unknown) => this.#abort(request, response, error));

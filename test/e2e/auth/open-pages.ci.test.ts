@@ -1,6 +1,7 @@
 /** What the listeners of a member give to a client without a login. */
 import { once } from "node:events";
 import { readFileSync, statSync } from "node:fs";
+import { get } from "node:http";
 import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -51,6 +52,16 @@ test("each listener refuses foreign origins, and accepts the member's own", asyn
   const call = { ":method": "POST", ":path": "/etcdserverpb.KV/Range", "content-type": "application/grpc" };
   const refused = await headersOverHttp2(`http://${member.endpoint}`, { ...call, origin: "https://news.example" });
   expect(refused).toMatchObject({ "grpc-status": "7", "grpc-message": expect.stringContaining("--cors") });
+});
+
+test("the peer port serves members that use a host name", async () => {
+  const member = await start(() => []);
+  // The second request has the header of Go's client.
+  for (const headers of [{}, { "accept-encoding": "gzip" }]) {
+    const request = get(`${member.peerUrl}/members`, { headers: { ...headers, host: "one.example:2380" } });
+    const [response] = await once(request, "response");
+    expect(response.resume().statusCode).toBe(200);
+  }
 });
 
 test("no page and no log shows a password of the command line, and only its owner reads a log file", async () => {

@@ -83,7 +83,7 @@ test("the peer port serves no page, whatever --cors allows", async () => {
   const member = (await startForTest(1, ["--cors=*"])).member(0);
   expect(await post(await open(`${member.peerUrl}/version`), "/members/promote/1")).toBe(403);
   const rebound = await open(`http://${REBOUND}:${member.peerPort}/version`);
-  for (const headers of [{}, { "accept-language": "" }, { "accept-language": "*" }]) {
+  for (const headers of [{}, { "accept-language": "", "accept-encoding": "gzip" }, { range: "bytes=0-" }]) {
     expect(await rebound.evaluate(async (headers) => (await fetch("/members", { headers })).status, headers)).toBe(403);
   }
 });
