@@ -21,6 +21,8 @@ x-member: &member
       exec /quorate/bin/container.sh
 
 x-environment: &environment
+  # This cluster has no password, so the ports below are published only on 127.0.0.1. For a password, add ETCD_ROOT_PASSWORD.
+  ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_JOIN: http://quorate1:2380,http://quorate2:2380,http://quorate3:2380
   ETCD_JOIN_TOKEN_FILE: /join/token
 

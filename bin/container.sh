@@ -18,7 +18,10 @@ case ${1##*/} in quorate | etcd)
   if [ -z "${ETCD_CONFIG_FILE-}" ]; then
     # The member prefers a volume that was mounted for another image of etcd (src/server/config/image-volumes.ts).
     set_default data-dir QUORATE_DEFAULT_DATA_DIR /data "$@"
+    given=${ETCD_LISTEN_CLIENT_URLS-}
     set_default listen-client-urls ETCD_LISTEN_CLIENT_URLS http://0.0.0.0:2379 "$@"
+    # With this default, a member bootstraps no cluster without a password (src/server/config/protection.ts).
+    [ "$given" = "${ETCD_LISTEN_CLIENT_URLS-}" ] || export QUORATE_LISTENS_BY_DEFAULT=true
     set_default advertise-client-urls ETCD_ADVERTISE_CLIENT_URLS http://127.0.0.1:2379 "$@"
     # A member without peers listens only on the loopback address (src/server/config/image-peer-port.ts).
     set_default listen-peer-urls QUORATE_DEFAULT_LISTEN_PEER_URLS http://0.0.0.0:2380 "$@"

@@ -24,6 +24,6 @@ printf 'annotations:\n  %s: "%s"\n' "$annotation" "$commit" >>"$copy/Chart.yaml"
 helm package "$copy" --destination "$work"
 
 file=$work/quorate-$version.tgz
-helm template quorate "$file" >"$work/rendered.yaml" && grep -qF "image: \"$PUBLISH_IMAGE:$version\"" "$work/rendered.yaml" ||
+helm template quorate "$file" --set insecure=true >"$work/rendered.yaml" && grep -qF "image: \"$PUBLISH_IMAGE:$version\"" "$work/rendered.yaml" ||
   fail "the packed chart does not install $PUBLISH_IMAGE:$version. Adapt scripts/publish/chart.sh to the chart's values.yaml."
 helm push "$file" "$PUBLISH_CHART" || fail "cannot push $chart. Check that CHART_USERNAME may push there, and run this step again."

@@ -20,7 +20,7 @@ BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker build --tag "$image" --build-arg "QUORAT
   ${BASE_IMAGE:+--build-arg "BASE_IMAGE=$BASE_IMAGE"} .
 
 # A member that serves a write has loaded the native modules of this architecture.
-container=$(docker run --detach --network=none "$image")
+container=$(docker run --detach --network=none --env=ALLOW_NONE_AUTHENTICATION=yes "$image")
 trap 'docker rm --force --volumes "$container" >/dev/null; rm -rf "$work"' EXIT
 docker exec "$container" quorate put greeting hello --dial-timeout=60s --command-timeout=60s || {
   docker logs "$container" >&2

@@ -7,6 +7,7 @@ const CLIENT_PORT = 2379;
 export class QuorateContainer extends GenericContainer {
   constructor(image: string) {
     super(image);
+    this.withEnvironment({ ALLOW_NONE_AUTHENTICATION: "yes" });
     this.withExposedPorts(CLIENT_PORT);
     this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT));
   }

@@ -8,6 +8,8 @@ import { run } from "../support/etcdctl.ts";
 import { BASE, BUILD_MS, type ComposeCluster, createComposeCluster, until } from "./compose-cluster.ts";
 
 const MIB = 1024 ** 2;
+const OPEN = "--env=ALLOW_NONE_AUTHENTICATION=yes";
+const PATIENT = ["--dial-timeout=60s", "--command-timeout=60s"];
 
 /** Returns stdout. Fails the test if the command fails. */
 async function docker(...words: string[]): Promise<string> {
@@ -108,9 +110,9 @@ describe("the image", { concurrent: true }, () => {
     const mount = `--volume=${volume}:${target}`;
     const once = ["run", "--rm", "--network=none", mount];
     await docker(...once, "--user=0", image, "sh", "-ec", `touch ${target}/used; chown -R ${user} ${target}`);
-    const id = await create(mount, `--user=${user}`, ...options, image);
+    const id = await create(mount, `--user=${user}`, OPEN, ...options, image);
     await docker("start", id);
-    await docker("exec", id, "etcdctl", "--dial-timeout=60s", "--command-timeout=60s", "put", "k", "v");
+    await docker("exec", id, "etcdctl", ...PATIENT, "put", "k", "v");
     await docker("exec", id, "test", "-d", `${target}/${dataDir}/member/wal`);
     if (target === "/var/lib/etcd") {
       // A relative directory must be where a member with the same setting looks for it.
@@ -124,6 +126,23 @@ describe("the image", { concurrent: true }, () => {
       code: 1,
       stderr: expect.stringContaining(`whether ${target}/${dataDir} has data`),
     });
+  });
+
+  test("bootstraps no open cluster by default, but serves one that exists", async () => {
+    const volume = `${cluster.project}_open`;
+    volumes.push(volume);
+    const mount = `--volume=${volume}:/data`;
+    expect(await run("docker", ["run", "--rm", "--network=none", mount, image])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/ETCD_ROOT_PASSWORD.*ALLOW_NONE_AUTHENTICATION=yes/),
+    });
+    const first = await create(mount, OPEN, image);
+    await docker("start", first);
+    await docker("exec", first, "etcdctl", ...PATIENT, "put", "k", "v");
+    await docker("stop", "--time=30", first);
+    const second = await create(mount, image);
+    await docker("start", second);
+    expect(await docker("exec", second, "etcdctl", ...PATIENT, "get", "k")).toBe("k\nv");
   });
 
   test("etcdctl runs when it was copied out, by the engine or into a shared folder", async () => {

@@ -74,7 +74,8 @@ test("the list is published only when both architectures are", async () => {
 
 test("a member runs from the pulled image", async () => {
   await removeLocalImages();
-  const container = await docker("run", "--detach", "--network=none", "--pull=always", image);
+  const open = "--env=ALLOW_NONE_AUTHENTICATION=yes";
+  const container = await docker("run", "--detach", "--network=none", open, "--pull=always", image);
   onTestFinished(async () => {
     await docker("rm", "--force", "--volumes", container);
   });
@@ -86,7 +87,7 @@ test("a member runs from the pulled image", async () => {
 
 test("the pulled chart installs the published image, unless the user names another", async () => {
   succeeded(await step("chart.sh"));
-  const template = ["template", "quorate", `${settings.PUBLISH_CHART}/quorate`, `--version=${version}`];
+  const template = ["template", "quorate", `${settings.PUBLISH_CHART}/quorate`, `--version=${version}`, "--set=insecure=true"];
   expect(await rehearsal.output("helm", ...template)).toContain(`image: "${image}"`);
   const mirrored = await rehearsal.output("helm", ...template, "--set=image.repository=mirror.example/quorate");
   expect(mirrored).toContain(`image: "mirror.example/quorate:${version}"`);

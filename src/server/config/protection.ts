@@ -14,6 +14,8 @@ import { type Ignored, labelOf, type Settings } from "./settings.ts";
 import { type Environment, variableOf } from "./sources.ts";
 import { TLS_FLAGS } from "./tls.ts";
 
+const LACKS = ["existing data", "a password"] as const;
+
 export interface ProtectionGap {
   /** Names the setting and the remedy. It appears in the metrics, so it quotes no secret. */
   readonly reason: string;
@@ -21,8 +23,8 @@ export interface ProtectionGap {
   readonly isClosedByLogins?: boolean;
   /** A new cluster closes the gap by itself. */
   readonly allowsBootstrap?: boolean;
-  /** A new cluster would lack data. This is no gap of an existing cluster. */
-  readonly isAboutData?: boolean;
+  /** What a new cluster would lack. With this field, an existing cluster has no gap. */
+  readonly newClusterLacks?: (typeof LACKS)[number];
 }
 
 export interface ProtectionSource {
@@ -37,6 +39,12 @@ type Endpoint = keyof typeof TLS_FLAGS;
 const ENDPOINTS = ["client", "peer"] as const;
 const ALLOWS_NONE = "ALLOW_NONE_AUTHENTICATION";
 const ENABLE = "add the user root with the role root, and run `quorate auth enable`";
+const OPEN_IMAGE: ProtectionGap = {
+  reason:
+    "the image listens on all addresses, so anyone who reaches the container could read and change all data. " +
+    `Set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE. For an open cluster, set ${ALLOWS_NONE}=yes`,
+  newClusterLacks: "a password",
+};
 
 export function protectionGaps(source: ProtectionSource, openContainer = thisContainer): readonly ProtectionGap[] {
   const { flags, env, given, ignored } = source;
@@ -54,7 +62,7 @@ export function protectionGaps(source: ProtectionSource, openContainer = thisCon
     ...dataOfVariables(flags, env, ignored),
   ];
   return [
-    ...unusedData.map((reason) => ({ reason, isAboutData: true })),
+    ...unusedData.map((reason) => ({ reason, newClusterLacks: "existing data" as const })),
     ...[...ignored.map(withMeantPath), ...strayVariables(env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
@@ -73,18 +81,19 @@ function strayVariables(env: Environment): Ignored[] {
 /** The reasons of the gaps that a running member has. */
 export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean): string[] {
   return gaps
-    .filter(({ isClosedByLogins, isAboutData }) => !isAboutData && !(isClosedByLogins && isAuthEnabled))
+    .filter(({ isClosedByLogins, newClusterLacks }) => newClusterLacks === undefined && !(isClosedByLogins && isAuthEnabled))
     .map(({ reason }) => reason);
 }
 
 /** Throws ConfigError. */
 export function refuseUnprotectedBootstrap(gaps: readonly ProtectionGap[]): void {
   const refusals = gaps.filter(({ allowsBootstrap }) => !allowsBootstrap);
-  const clause = (lack: string, isAboutData: boolean): string[] => {
-    const reasons = refusals.filter((gap) => Boolean(gap.isAboutData) === isAboutData).map(({ reason }) => reason);
-    return reasons.length === 0 ? [] : [`a new cluster would lack ${lack}: ${reasons.join("; ")}`];
+  const clause = (lack: string | undefined): string[] => {
+    const reasons = refusals.filter((gap) => gap.newClusterLacks === lack).map(({ reason }) => reason);
+    if (reasons.length === 0) return [];
+    return [`a new cluster would lack ${lack ?? "protection that its settings ask for"}: ${reasons.join("; ")}`];
   };
-  const clauses = [...clause("existing data", true), ...clause("protection that its settings ask for", false)];
+  const clauses = [...LACKS, undefined].flatMap(clause);
   if (clauses.length > 0) throw new ConfigError(clauses.join(". Also, "));
 }
 
@@ -118,7 +127,8 @@ function loginGap(source: ProtectionSource): ProtectionGap | undefined {
   const isDemanded = Object.entries(env).some(
     ([name, value]) => isMisspelling(name, ALLOWS_NONE) && value !== undefined && !isYes(value),
   );
-  if (empty === undefined && !isDemanded) return undefined;
+  // The entry point of the image sets this variable.
+  if (empty === undefined && !isDemanded) return env["QUORATE_LISTENS_BY_DEFAULT"] ? OPEN_IMAGE : undefined;
   const slip = empty ? `${empty} is empty` : "ALLOW_NONE_AUTHENTICATION is not yes, but ETCD_ROOT_PASSWORD is not set";
   const remedy = `give a new cluster a password (in an existing one, ${ENABLE}), or set ALLOW_NONE_AUTHENTICATION=yes`;
   return { reason: `${slip}, so authentication is off: ${remedy}`, isClosedByLogins: true };

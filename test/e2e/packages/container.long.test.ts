@@ -18,7 +18,7 @@ describe("the entry point of the image", () => {
     const programs = join(directory, "bin");
     await mkdir(programs, { recursive: true });
     const program = join(programs, "quorate");
-    await writeFile(program, '#!/bin/sh\necho "$(basename "$0") $*"; env | grep -e ^ETCD -e ^QUORATE_DEFAULT | sort\n');
+    await writeFile(program, '#!/bin/sh\necho "$(basename "$0") $*"; env | grep -e ^ETCD -e ^QUORATE_DEFAULT -e ^QUORATE_LISTENS | sort\n');
     await chmod(program, 0o755);
     await symlink(program, join(programs, "etcd")).catch(() => undefined);
     const inherited = Object.keys(process.env).filter((name) => name.startsWith("ETCD"));
@@ -33,6 +33,7 @@ describe("the entry point of the image", () => {
     "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
     "QUORATE_DEFAULT_DATA_DIR=/data",
     "QUORATE_DEFAULT_LISTEN_PEER_URLS=http://0.0.0.0:2380",
+    "QUORATE_LISTENS_BY_DEFAULT=true",
   ];
 
   test("runs a member with and without the word etcd, or another command", async () => {
@@ -49,6 +50,8 @@ describe("the entry point of the image", () => {
     expect(await started(["etcd", ...flags], env)).toBe(
       [`etcd ${flags.join(" ")}`, DEFAULTS[0], "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:4002", DEFAULTS[3]].join("\n"),
     );
+    expect(await started([], { ETCD_LISTEN_CLIENT_URLS: "http://0.0.0.0:2379" })).not.toContain(DEFAULTS[4]);
+    expect(await started([], { ETCD_LISTEN_CLIENT_URLS: "" })).toContain(DEFAULTS[4]);
     expect(await started(["--config-file=/etc/quorate.yaml"])).toBe("quorate --config-file=/etc/quorate.yaml");
   });
 });

@@ -120,3 +120,13 @@ test("one refusal names both the data and the protection", () => {
     /ETCD_START_FROM_SNAPSHOT.*lack protection.*ETCD_CFG_AUTO_TLS/,
   );
 });
+
+test("the default address of the image needs a password or consent, but only in a new cluster", () => {
+  const inImage = (variables: string) => gapsOf(`${OPEN} QUORATE_LISTENS_BY_DEFAULT=true ${variables}`);
+  expect(() => refuseUnprotectedBootstrap(inImage(""))).toThrow(/lack a password.*ALLOW_NONE_AUTHENTICATION=yes/);
+  expect(openGaps(inImage(""), false)).toEqual([]);
+  for (const variable of ["ALLOW_NONE_AUTHENTICATION=", "ALLOW_NONE_AUTHENTICATION=no", "ETCD_ROOT_PASSWORD="])
+    expect(() => refuseUnprotectedBootstrap(inImage(variable))).toThrow("ALLOW_NONE_AUTHENTICATION=yes");
+  for (const variable of ["ALLOW_NONE_AUTHENTICATION=yes", "ETCD_ROOT_PASSWORD=p", "ETCD_ROOT_PASSWORD_FILE=f"])
+    expect(() => refuseUnprotectedBootstrap(inImage(variable))).not.toThrow();
+});
