@@ -10,7 +10,7 @@ describe("a release with the defaults", { timeout: STEP_MS }, () => {
   const space = new Namespace("restricted");
   const release = new Release(space, "http");
 
-  test("needs only the image", async () => {
+  test("needs only the image, and the consent to an open cluster", async () => {
     await release.step("install with the defaults", 3, () => space.type(block("-- quorate put greeting")));
   });
 
@@ -39,7 +39,7 @@ describe("rendered manifests, with client certificates and without volumes", { t
 
 describe("a release with an archive", { timeout: STEP_MS }, () => {
   const space = new Namespace("restricted");
-  const release = new Release(space, "http");
+  const release = new Release(space, "https");
 
   test("is back without a command after all volumes were deleted", async () => {
     const env = {
@@ -58,6 +58,9 @@ describe("a release with an archive", { timeout: STEP_MS }, () => {
       "s3.env",
       `AWS_ENDPOINT_URL=http://${address}:9000\nAWS_ACCESS_KEY_ID=${env.MINIO_ROOT_USER}\nAWS_SECRET_ACCESS_KEY=${env.MINIO_ROOT_PASSWORD}\n`,
     );
+    await space.sh(`quorate certs "pods=*.quorate-headless.$NAMESPACE.svc.cluster.local"
+      kubectl create secret generic quorate-tls --from-file certs/pods
+      kubectl create secret generic quorate-root --from-literal password=a-password-of-this-test`);
     await release.step("install with an archive", 3, () => space.type(block("--from-env-file")));
     await space.sh("kubectl exec quorate-0 -- quorate put greeting hello");
     await space.until("kubectl exec quorate-0 -- quorate archive list s3://backups/prod | grep 'to revision 2 '");

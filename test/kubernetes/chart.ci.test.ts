@@ -15,7 +15,7 @@ const EVERYTHING =
   "archive.url=s3://b/p,archive.existingSecret=s3,archive.recipients={age1x},archive.identitySecret=age,archive.readOnly=true";
 
 const read = (file: string): string => readFileSync(join(root, file), "utf8");
-const helm = (...words: string[]) => run("helm", ["--set=image.repository=image", ...words], { cwd: root });
+const helm = (...words: string[]) => run("helm", ["--set=image.repository=image,insecure=true", ...words], { cwd: root });
 const template = (...words: string[]) => helm("template", "db", CHART, "--namespace=shop", ...words);
 
 /** Returns the last object of each kind. */
@@ -212,7 +212,7 @@ test("two aliases in one release need a selectorName each, and then select only 
     join(parent, "Chart.yaml"),
     JSON.stringify({ apiVersion: "v2", name: "shop", version: "1.0.0", dependencies }),
   );
-  const images = "config.image.repository=image,locks.image.repository=image";
+  const images = aliases.map((alias) => `${alias}.image.repository=image,${alias}.insecure=true`).join();
   const renderWith = (values: string) =>
     helm("template", "shop", parent, `--set=${images},locks.fullnameOverride=locks${values}`);
   expect(await renderWith("")).toMatchObject({ code: 1, stderr: expect.stringContaining("set locks.selectorName") });
@@ -260,6 +260,28 @@ test.each([
   ["service.headlessName=db-quorate", "set another service.name"],
 ])("%s is refused", async (values, message) => {
   expect(await template("--set", values)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
+});
+
+const FOR_CLIENTS = "for clients, set auth.existingSecret or tls.clientCertAuth";
+const FOR_PEERS = "for peers, set tls.existingSecret or tls.certManager.issuerRef";
+
+test.each([
+  ["replicaCount=3", `${FOR_CLIENTS}; ${FOR_PEERS}`],
+  ["auth.existingSecret=root,joinToken.existingSecret=token", FOR_PEERS],
+  ["tls.existingSecret=tls", FOR_CLIENTS],
+])("an open cluster is refused, and the error shows both ways: %s", async (values, remedy) => {
+  const words = ["template", "db", CHART, `--set=image.repository=image,${values}`];
+  const { code, stderr } = await run("helm", words, { cwd: root });
+  expect(code).toBe(1);
+  expect(stderr).toContain(`Either protect it: ${remedy} (`);
+  expect(stderr).toContain("--set insecure=true");
+});
+
+test.each([
+  "tls.existingSecret=tls,auth.existingSecret=root",
+  "tls.certManager.issuerRef.name=ca,tls.clientCertAuth=true",
+])("a protected cluster needs no consent: %s", async (values) => {
+  expect(await render(`--set=insecure=false,${values}`)).toEqual(await render(`--set=${values}`));
 });
 
 test("each pod starts with its own priority", async () => {

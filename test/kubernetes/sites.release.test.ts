@@ -16,6 +16,7 @@ describe("voters and replicas in two releases", { timeout: STEP_MS }, () => {
     const other = site === "east" ? "west" : "east";
     const values = {
       fullnameOverride: site,
+      insecure: true,
       replicaCount: SIZES[site],
       tls: { existingSecret: site, peerHostnames: [`${other}-0.${domain(other)}`] },
       networkPolicy: { peersFrom: [{ podSelector: { matchLabels: { "app.kubernetes.io/instance": other } } }] },

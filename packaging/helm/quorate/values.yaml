@@ -52,6 +52,10 @@ persistence:
   # For the claims, which get neither commonLabels nor commonAnnotations.
   annotations: {}
 
+# The chart needs TLS, which protects the peer port, and for clients auth.existingSecret or tls.clientCertAuth. This value allows a
+# cluster without them, whose data any pod that reaches it can read and change.
+insecure: false
+
 auth:
   # A secret with root's password. It enables authentication in a new cluster.
   existingSecret: ""

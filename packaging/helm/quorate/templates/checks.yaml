@@ -63,6 +63,18 @@ It cannot choose a new selector by itself either: under `helm template`, the ser
   {{- end }}
 {{- end }}
 
+{{- /* A NetworkPolicy does not count as protection, because a network plugin may ignore it. */ -}}
+{{- $open := list }}
+{{- if not (or .Values.auth.existingSecret .Values.tls.clientCertAuth) }}
+  {{- $open = append $open "for clients, set auth.existingSecret or tls.clientCertAuth" }}
+{{- end }}
+{{- if not (include "quorate.tlsSecret" .) }}
+  {{- $open = append $open "for peers, set tls.existingSecret or tls.certManager.issuerRef" }}
+{{- end }}
+{{- if and $open (not .Values.insecure) }}
+  {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true, which also keeps an existing release as it is" (join "; " $open)) }}
+{{- end }}
+
 {{- /* `lookup` finds nothing in `helm template`, and `helm rollback` renders nothing. */ -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
   {{- $selectorName := dig "selector" "matchLabels" "app.kubernetes.io/name" "quorate" .spec }}
