@@ -15,7 +15,8 @@ const EVERYTHING =
   "archive.url=s3://b/p,archive.existingSecret=s3,archive.recipients={age1x},archive.identitySecret=age,archive.readOnly=true";
 
 const read = (file: string): string => readFileSync(join(root, file), "utf8");
-const helm = (...words: string[]) => run("helm", ["--set=image.repository=image,insecure=true", ...words], { cwd: root });
+const helm = (...words: string[]) =>
+  run("helm", ["--set=image.repository=image,insecure=true", ...words], { cwd: root });
 const template = (...words: string[]) => helm("template", "db", CHART, "--namespace=shop", ...words);
 
 /** Returns the last object of each kind. */

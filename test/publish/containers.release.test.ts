@@ -87,7 +87,13 @@ test("a member runs from the pulled image", async () => {
 
 test("the pulled chart installs the published image, unless the user names another", async () => {
   succeeded(await step("chart.sh"));
-  const template = ["template", "quorate", `${settings.PUBLISH_CHART}/quorate`, `--version=${version}`, "--set=insecure=true"];
+  const template = [
+    "template",
+    "quorate",
+    `${settings.PUBLISH_CHART}/quorate`,
+    `--version=${version}`,
+    "--set=insecure=true",
+  ];
   expect(await rehearsal.output("helm", ...template)).toContain(`image: "${image}"`);
   const mirrored = await rehearsal.output("helm", ...template, "--set=image.repository=mirror.example/quorate");
   expect(mirrored).toContain(`image: "mirror.example/quorate:${version}"`);

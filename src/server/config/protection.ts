@@ -81,7 +81,9 @@ function strayVariables(env: Environment): Ignored[] {
 /** The reasons of the gaps that a running member has. */
 export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean): string[] {
   return gaps
-    .filter(({ isClosedByLogins, newClusterLacks }) => newClusterLacks === undefined && !(isClosedByLogins && isAuthEnabled))
+    .filter(
+      ({ isClosedByLogins, newClusterLacks }) => newClusterLacks === undefined && !(isClosedByLogins && isAuthEnabled),
+    )
     .map(({ reason }) => reason);
 }
 

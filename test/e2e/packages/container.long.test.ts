@@ -18,7 +18,10 @@ describe("the entry point of the image", () => {
     const programs = join(directory, "bin");
     await mkdir(programs, { recursive: true });
     const program = join(programs, "quorate");
-    await writeFile(program, '#!/bin/sh\necho "$(basename "$0") $*"; env | grep -e ^ETCD -e ^QUORATE_DEFAULT -e ^QUORATE_LISTENS | sort\n');
+    await writeFile(
+      program,
+      '#!/bin/sh\necho "$(basename "$0") $*"; env | grep -e ^ETCD -e ^QUORATE_DEFAULT -e ^QUORATE_LISTENS | sort\n',
+    );
     await chmod(program, 0o755);
     await symlink(program, join(programs, "etcd")).catch(() => undefined);
     const inherited = Object.keys(process.env).filter((name) => name.startsWith("ETCD"));
