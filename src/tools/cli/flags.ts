@@ -45,6 +45,7 @@ function durationMs(name: string, text: string): number {
 export class Flags {
   readonly #flags: ReadonlyMap<string, Flag>;
   readonly #given = new Map<string, string>();
+  readonly #fromVariables = new Set<string>();
 
   constructor(flags: readonly Flag[]) {
     this.#flags = new Map(flags.map((flag) => [flag.name, flag]));
@@ -63,6 +64,16 @@ export class Flags {
   set(name: string, value: string): void {
     const before = this.#flagOf(name).kind === "list" ? this.#given.get(name) : undefined;
     this.#given.set(name, before === undefined ? value : `${before},${value}`);
+  }
+
+  setFromVariable(name: string, value: string): void {
+    this.set(name, value);
+    this.#fromVariables.add(name);
+  }
+
+  /** Whether the command line has the flag. */
+  isTyped(name: string): boolean {
+    return this.isGiven(name) && !this.#fromVariables.has(name);
   }
 
   /** Whether the command has such a flag. */
@@ -196,7 +207,8 @@ function unknownFlag(message: string, written: string, known: readonly Flag[]): 
   return new UsageError(message + spellingHint(written.split("=")[0] as string, spellings));
 }
 
-export const variableOf = ({ name }: Flag): string => `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
+export const variableOf = ({ name }: Pick<Flag, "name">): string =>
+  `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
 
 /** The command line has precedence. */
 export function readEnvironment(flags: Flags, inherited: readonly Flag[]): void {
@@ -204,7 +216,7 @@ export function readEnvironment(flags: Flags, inherited: readonly Flag[]): void 
     const value = process.env[variableOf(flag)];
     if (value === undefined || value === "" || flags.isGiven(flag.name)) continue;
     checkValue(flag, value);
-    flags.set(flag.name, value);
+    flags.setFromVariable(flag.name, value);
   }
 }
 

@@ -1,13 +1,13 @@
 /** The start of dist/program/console.js. That bundle shares no classes with main.js, so it opens its own connections. */
 import type { BundledName, Run } from "../cli/command.ts";
-import { type Action, onCluster } from "../cli/connection/on-cluster.ts";
+import { onCluster, onClusterWithCode } from "../cli/connection/on-cluster.ts";
 
-const ACTIONS: Readonly<Record<BundledName, () => Promise<Action | Action<number>>>> = {
-  console: async () => (await import("./command.ts")).serveConsole,
-  doctor: async () => (await import("../doctor/command.ts")).doctor,
-  edit: async () => (await import("../cli/keys/edit.ts")).edit,
-  dump: async () => (await import("../cli/keys/dump.ts")).dump,
-  apply: async () => (await import("../cli/keys/apply.ts")).apply,
+const RUNS: Readonly<Record<BundledName, () => Promise<Run>>> = {
+  console: async () => onCluster((await import("./command.ts")).serveConsole),
+  doctor: async () => onCluster((await import("../doctor/command.ts")).doctor),
+  edit: async () => onCluster((await import("../cli/keys/edit.ts")).edit),
+  dump: async () => onCluster((await import("../cli/keys/dump.ts")).dump),
+  apply: async () => onClusterWithCode((await import("../cli/keys/apply.ts")).apply),
 };
 
-export const loadBundled = async (name: BundledName): Promise<Run> => onCluster(await ACTIONS[name]());
+export const loadBundled = (name: BundledName): Promise<Run> => RUNS[name]();

@@ -1,7 +1,7 @@
 /** What the rules judge. Everything here is pure. */
 
 import type { MemberState } from "../../platform/member-state.ts";
-import { isSamePlace } from "../../platform/network/address.ts";
+import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
 import { quoted } from "../../server/datadir/etcd/etcd-refusal.ts";
 import type { Backups } from "./backups.ts";
 import type { Problem } from "./diagnosis.ts";
@@ -168,6 +168,8 @@ export function commandOf(
   const urls = reached.length > 0 ? reached : survey.looks.filter(({ isGiven }) => isGiven).map(({ url }) => url);
   const hasUser = options.accessFlags.some((flag) => flag.startsWith("--user="));
   const needsRoot = !hasUser && survey.looks.some(({ hasUsers }) => hasUsers);
-  const flags = [`--endpoints=${urls.join(",")}`, ...options.accessFlags, ...(needsRoot ? ["--user=root"] : [])];
+  // The flags for TLS may come from variables. A command refuses them beside addresses without TLS.
+  const access = options.accessFlags.filter((flag) => flag.startsWith("--user=") || urls.some(isSecureUrl));
+  const flags = [`--endpoints=${urls.join(",")}`, ...access, ...(needsRoot ? ["--user=root"] : [])];
   return [options.program, ...words, ...flags].map(quoted).join(" ");
 }

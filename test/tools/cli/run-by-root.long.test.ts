@@ -55,14 +55,14 @@ test("heal, rebuild and defrag work as the owner, with certificates that only ro
   await typed(["certs", "--dir", certs, "m1=db1"]);
   const ca = join(certs, "m1/ca.crt");
   const succeed = async (...words: string[]): Promise<void> => {
-    const { code, stderr } = await run(quorate, words);
+    const { code, stderr } = await run(quorate, words, { env: { ETCDCTL_CACERT: ca } });
     expect(code, stderr).toBe(0);
     expect(stderr).not.toContain("works as root");
     expect(foreignIn(data), words[0]).toEqual([]);
   };
   const heal = ["heal", ...member.flags, `--peer-trusted-ca-file=${ca}`, `--log-outputs=stderr,${data}/log`];
   await succeed("defrag", `--data-dir=${data}`);
-  await succeed("rebuild", `--data-dir=${data}`, `--endpoints=${cluster.member(0).endpoint}`, `--cacert=${ca}`);
+  await succeed("rebuild", `--data-dir=${data}`, `--endpoints=${cluster.member(0).endpoint}`);
   await succeed(...heal);
   fs.rmSync(`${data}/member`, { recursive: true });
   await succeed(...heal);

@@ -7,7 +7,7 @@ import type { Command } from "../command.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { Flags } from "../flags.ts";
-import { fromKeyFlag, prefixFlag } from "../keys/range-flags.ts";
+import { fromKeyFlag, prefixFlag, rangeFlag, refuseUnnamedRange } from "../keys/range-flags.ts";
 import { quoted } from "../terminal/go-text.ts";
 import type { Line, Printer, Views } from "../terminal/printer.ts";
 
@@ -76,7 +76,8 @@ export const list: Command = {
 export const grantPermission: Command = {
   args: "ROLE read|write|readwrite KEY [END]",
   about: "allow a role some keys",
-  flags: [prefixFlag, fromKeyFlag],
+  notes: ['END needs --range. To grant all keys, use --from-key "".'],
+  flags: [prefixFlag, fromKeyFlag, rangeFlag],
   examples: ["editor readwrite /config/ --prefix"],
   run: onCluster(async (call) => {
     const [name, level, ...range] = call.args;
@@ -85,6 +86,7 @@ export const grantPermission: Command = {
     }
     const permType = (PermissionType as Readonly<Record<string, number>>)[level.toUpperCase()];
     if (permType === undefined) throw badArguments(`invalid permission type: ${level}`);
+    if (call.program === "quorate") refuseUnnamedRange(range, call.flags, "grant");
     const perm = { permType, ...rangeOf(range, call.flags) };
     await changeAuth(call, rpcs.AuthRoleGrantPermission, { name, perm }, `Role ${name} updated`);
   }),
@@ -93,7 +95,7 @@ export const grantPermission: Command = {
 export const revokePermission: Command = {
   args: "ROLE KEY [END]",
   about: "revoke a permission",
-  flags: [prefixFlag, fromKeyFlag],
+  flags: [prefixFlag, fromKeyFlag, rangeFlag],
   examples: ["editor /config/ --prefix"],
   run: onCluster(async (call) => {
     const [role, ...range] = call.args;

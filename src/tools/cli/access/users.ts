@@ -1,14 +1,13 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Command } from "../command.ts";
-import { onCluster } from "../connection/on-cluster.ts";
+import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import { flag } from "../flags.ts";
-import type { Input } from "../terminal/input.ts";
 import { changeAuth, READ, roleViews } from "./roles.ts";
 
 const interactiveFlag = flag(
   "interactive",
-  "ask for the password; false: read it from the standard input",
+  "ask for the password; false: read one line of the standard input",
   "bool",
   "true",
 );
@@ -23,16 +22,21 @@ export const add: Command = {
   ],
   examples: ["ann"],
   run: onCluster(async (call) => {
-    const { args, flags, input } = call;
+    const { args, flags, program } = call;
     const given = onlyArgument(args, "user add command requires user name as its argument");
     const noPassword = flags.bool("no-password");
+    if (flags.isGiven("new-user-password") && program === "quorate") {
+      if (noPassword) throw badArguments("--no-password and --new-user-password contradict each other: choose one");
+      refuseUnusable(flags.text("new-user-password"));
+    }
     let name = given;
     let password = noPassword ? "" : flags.text("new-user-password");
     if (!noPassword && password === "") {
       const colon = given.indexOf(":");
-      if (colon < 0) password = await passwordOf(input, given, flags.bool("interactive"));
+      if (colon < 0) password = await passwordOf(call, given);
       else [name, password] = [given.slice(0, colon), given.slice(colon + 1)];
       if (name === "") throw badArguments("empty user name is not allowed");
+      if (program === "quorate") refuseUnusable(password);
     }
     await changeAuth(call, rpcs.AuthUserAdd, { name, password, options: { noPassword } }, `User ${name} created`);
   }),
@@ -88,7 +92,8 @@ export const changePassword: Command = {
   examples: ["ann"],
   run: onCluster(async (call) => {
     const name = onlyArgument(call.args, "user passwd command requires user name as its argument");
-    const password = await passwordOf(call.input, name, call.flags.bool("interactive"));
+    const password = await passwordOf(call, name);
+    if (call.program === "quorate") refuseUnusable(password);
     await changeAuth(call, rpcs.AuthUserChangePassword, { name, password }, "Password updated");
   }),
 };
@@ -120,11 +125,25 @@ export const revokeRole: Command = {
 };
 
 /** Asks for a password twice, or reads it from the standard input. */
-async function passwordOf(input: Input, name: string, isInteractive: boolean): Promise<string> {
-  if (!isInteractive) return (await input.line())?.trim().split(/\s/)[0] ?? "";
+async function passwordOf({ flags, input, program, deps }: Call, name: string): Promise<string> {
+  if (!flags.bool("interactive")) {
+    const line = (await input.line()) ?? "";
+    if (program === "quorate") return line;
+    const [word = "", ...more] = line.trim().split(/\s/);
+    if (more.length > 0)
+      deps.err("warning: etcdctl takes only the first word as the password. quorate takes the line\n");
+    return word;
+  }
   const password = await input.secret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
   const again = await input.secret(`Type password of ${name} again for confirmation: `);
   if (again !== password) throw badArguments("given passwords are different");
   return password;
+}
+
+function refuseUnusable(password: string): void {
+  if (password === "") throw badArguments("empty password");
+  // Node has replaced these bytes, so different passwords would become the same.
+  if (password.includes("\ufffd"))
+    throw badArguments("the password has bytes that are no UTF-8: encode it with base64");
 }

@@ -4,15 +4,21 @@ import type { Terminal } from "../deps.ts";
 import { Flags, readEnvironment } from "../flags.ts";
 import { accessFlags, globalFlags } from "../shared-flags.ts";
 import { Input } from "../terminal/input.ts";
-import { type Access, accessOf, Session } from "./session.ts";
+import { refusePlainText } from "./plain-text.ts";
+import { type Access, accessOf, Session, urlOf } from "./session.ts";
 
 /** A cluster that needs a repair may be slow, so these are longer than for other commands. */
 const TIME_LIMITS = { "command-timeout": "10s", "keepalive-timeout": "10s" };
 
-/** Returns the global flags for a session, from accessFlags. Credentials that the command line lacks come from the environment. */
-export function clientFlagsOf(own: Flags): Flags {
+/**
+ * Returns the global flags for a session, from accessFlags. Credentials that the command line lacks come from the environment.
+ * With `isAlsoForPeers`, the certificates do not contradict an endpoint without TLS.
+ */
+export function clientFlagsOf(own: Flags, { isAlsoForPeers = false } = {}): Flags {
   if (own.isGiven("cert") !== own.isGiven("key")) throw new Error("--cert and --key are only useful together");
   if (own.isGiven("user") && own.text("user").indexOf(":") < 1) throw new Error("--user needs NAME:PASSWORD");
+  const urls = own.list("endpoints").map((address) => urlOf(address, false));
+  if (!isAlsoForPeers) refusePlainText(urls, own);
   const flags = new Flags(globalFlags);
   const given = own.givenOf(accessFlags.map(({ name }) => name));
   for (const [name, value] of Object.entries({ ...given, ...TIME_LIMITS })) flags.set(name, value);

@@ -12,13 +12,21 @@ export interface Call extends Invocation, SessionDeps {
   readonly printer: Printer;
 }
 
-/** Rejects with a CommandFailure after an error. A command with `hasResultCode` resolves with its exit code. */
+/** Rejects with a CommandFailure after an error. */
 export type Action<Result = void> = (call: Call) => Promise<Result>;
 
-export const onCluster =
-  (action: Action | Action<number>): Run =>
+/** The exit code is 0 unless the action rejects. A result of the type void can be any value, so it is never used. */
+export const onCluster = (action: Action): Run =>
+  onClusterWithCode(async (call) => {
+    await action(call);
+    return 0;
+  });
+
+/** For an action that resolves with its exit code. */
+export const onClusterWithCode =
+  (action: Action<number>): Run =>
   async (invocation) => {
-    const { command, flags, deps } = invocation;
+    const { program, command, flags, deps } = invocation;
     const withVariables = [...(command.flags ?? []).filter(({ hasVariable }) => hasVariable), ...globalFlags];
     readEnvironment(flags, withVariables);
     if (flags.bool("debug")) deps.err(withVariables.map((flag) => settingLine(flag, flags)).join(""));
@@ -26,9 +34,9 @@ export const onCluster =
     const printer = new Printer(format === command.ownFormat ? "simple" : format, flags.bool("hex"), deps.out);
     const input = new Input(() => process.stdin, command.printsFile ? deps.err : deps.out);
     const { log } = createProgress(deps.err, deps.now);
-    const session = new Session(flags, { input, log });
+    const session = new Session(flags, { input, log }, program);
     try {
-      return (await action({ ...invocation, session, printer, input, log })) ?? 0;
+      return await action({ ...invocation, session, printer, input, log });
     } finally {
       session.close();
     }

@@ -12,6 +12,7 @@ import { isSecureUrl } from "../../../platform/network/address.ts";
 import { type OutgoingFiles, outgoingTls } from "../../../platform/tls/outgoing.ts";
 import type { TlsContext } from "../../../platform/tls/tls-context.ts";
 import type { TlsFiles } from "../../../platform/tls/tls-files.ts";
+import type { Program } from "../command.ts";
 import { adviceFor, badArguments, CommandFailure, Exit, parsedArgument, requestMessage } from "../failure.ts";
 import type { Flags } from "../flags.ts";
 import type { Input } from "../terminal/input.ts";
@@ -19,6 +20,7 @@ import { CommandChannel } from "./channel/command-channel.ts";
 import type { MessageLimits } from "./channel/exchange.ts";
 import { discoveredEndpoints } from "./discovery.ts";
 import { isExplained } from "./own-certificate.ts";
+import { refusePlainText } from "./plain-text.ts";
 import { type Token, TokenLogin } from "./token-login.ts";
 
 /** Members close connections that are checked more often than every five seconds. Go's client has the same limit. */
@@ -46,12 +48,15 @@ export interface SessionDeps {
 export class Session {
   readonly #flags: Flags;
   readonly #deps: SessionDeps;
+  /** etcdctl sends plain text to an http:// address, whatever its other flags say. */
+  readonly #guardsTls: boolean;
   readonly #opened = new Set<Connection>();
   #access: Promise<Access> | undefined;
   #addresses: Promise<readonly string[]> | undefined;
   #connection: Promise<Connection> | undefined;
 
-  constructor(flags: Flags, deps: SessionDeps) {
+  constructor(flags: Flags, deps: SessionDeps, program: Program = "quorate") {
+    this.#guardsTls = program === "quorate";
     this.#flags = flags;
     this.#deps = deps;
   }
@@ -63,8 +68,22 @@ export class Session {
 
   /** The addresses as the user has written them. */
   get addresses(): Promise<readonly string[]> {
-    this.#addresses ??= discoveredEndpoints(this.#flags, this.#deps.log);
+    this.#addresses ??= discoveredEndpoints(this.#flags, this.#deps.log).then((addresses) => {
+      this.checkTls(addresses);
+      return addresses;
+    });
     return this.#addresses;
+  }
+
+  /** Throws if the flags ask for TLS, and one of the user's addresses has none. */
+  checkTls(addresses: readonly string[], prefix: "" | "dest-" = ""): void {
+    if (!this.#guardsTls) return;
+    const isSecure = impliesTls(this.#flags, prefix);
+    refusePlainText(
+      addresses.map((address) => urlOf(address, isSecure)),
+      this.#flags,
+      prefix,
+    );
   }
 
   /** The connection to all endpoints. Rejects if none can be reached, or if the login fails. */
@@ -76,6 +95,20 @@ export class Session {
   /** The addresses of the user, or with --cluster those of all members. */
   async memberAddresses(): Promise<readonly string[]> {
     if (!this.#flags.bool("cluster")) return await this.addresses;
+    const urls = await this.#advertisedUrls();
+    const plain = urls.find((url) => !isSecureUrl(url));
+    if (plain === undefined || !this.#guardsTls) return urls;
+    const given = await Promise.all((await this.addresses).map((address) => this.reach(address)));
+    if (!given.every(({ url, access }) => isSecureUrl(url) && access.user !== undefined)) return urls;
+    const advice = "Name the members in --endpoints instead of using --cluster.";
+    throw new CommandFailure(
+      Exit.failed,
+      `a member advertises ${plain}, which would get your login without TLS`,
+      advice,
+    );
+  }
+
+  async #advertisedUrls(): Promise<readonly string[]> {
     const connection = await this.connection;
     try {
       const { members } = await connection.call(rpcs.ClusterMemberList, { linearizable: true }, { isRepeatable: true });
@@ -206,11 +239,15 @@ export async function accessOf(flags: Flags, { input, log }: SessionDeps, prefix
     user: await userOf(flags, input, prefix),
     certificateFlag: `--${prefix}cert`,
     secureContext,
-    isSecure: hasFiles || !flags.bool(`${prefix}insecure-transport`),
+    isSecure: impliesTls(flags, prefix),
     verifiesServer: prefix !== "" || !flags.bool("insecure-skip-tls-verify"),
     tlsNames: tlsFlags(prefix),
   };
 }
+
+/** Whether an address without a scheme uses TLS. */
+const impliesTls = (flags: Flags, prefix: string): boolean =>
+  ["cacert", "cert", "key"].some((name) => flags.isGiven(prefix + name)) || !flags.bool(`${prefix}insecure-transport`);
 
 async function openFiles(files: OutgoingFiles, log: Logger): Promise<TlsFiles> {
   const { TlsFiles } = await import("../../../platform/tls/tls-files.ts");
@@ -233,7 +270,7 @@ async function userOf(flags: Flags, input: Input, prefix: "" | "dest-"): Promise
   return { name, password: await input.secret(prefix === "" ? "Password: " : "Destination Password: ") };
 }
 
-function urlOf(address: string, isSecure: boolean): string {
+export function urlOf(address: string, isSecure: boolean): string {
   if (/^[a-z]+:\/\//i.test(address)) return address;
   if (/^unixs?:/i.test(address)) return address.replace(/^(unixs?):/i, "$1://");
   return `${isSecure ? "https" : "http"}://${address}`;

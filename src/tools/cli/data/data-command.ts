@@ -25,6 +25,7 @@ export function dataCommand(read: Read): RunWithStores {
     const paths = dataDir === undefined ? args : [dataDir, ...args];
     const [path] = paths;
     if (path === undefined || paths.length !== 1) throw new UsageError(`accepts 1 path, received ${paths.length}`);
+    if (path === "") throw new UsageError("the path is empty");
     const format = outputFormatOf(flags.text("write-out"));
     const progress = createProgress(deps.err, deps.now);
     const stopped = { disk: deps.readOnlyDisk, progress, signal: deps.interruption() };

@@ -10,7 +10,7 @@ import type { Connection, Origin } from "../../../client/connection.ts";
 import { type WireRange, wireKey, wireRange } from "../../../client/key-range.ts";
 import { isStuck, requestErrorOf } from "../../../client/request-error.ts";
 import { shortestAttemptMs } from "../../../client/request-queue.ts";
-import type { Command } from "../command.ts";
+import type { Command, Program } from "../command.ts";
 import { onCluster } from "../connection/on-cluster.ts";
 import type { Session } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit } from "../failure.ts";
@@ -18,7 +18,15 @@ import { type Flags, flag, type ParsedWords } from "../flags.ts";
 import { leaseIdOf } from "../leases/lease-id.ts";
 import { clamped } from "../terminal/go-text.ts";
 import { deleteViews, putViews, rangeViews } from "./key-views.ts";
-import { consistencyFlag, fromKeyFlag, prefixFlag, prevKvFlag, RANGE_NOTE } from "./range-flags.ts";
+import {
+  consistencyFlag,
+  fromKeyFlag,
+  prefixFlag,
+  prevKvFlag,
+  RANGE_NOTE,
+  rangeFlag,
+  refuseUnnamedRange,
+} from "./range-flags.ts";
 
 type Words = Pick<ParsedWords, "args" | "flags">;
 
@@ -68,8 +76,8 @@ export const get: Command = {
     flag("print-value-only", "no keys (with --write-out=simple)"),
   ],
   examples: ["/config/color", "--prefix /config/ --keys-only"],
-  run: onCluster(async ({ args, flags, session, printer }) => {
-    const request = rangeRequest({ args, flags });
+  run: onCluster(async ({ args, flags, program, session, printer }) => {
+    const request = rangeRequest({ args, flags }, program);
     const options = { isRepeatable: true, needsNoLeader: request.serializable === true };
     const connection = await session.connection;
     const response = await (flags.bool("stream")
@@ -125,16 +133,11 @@ async function streamedRangeAt(
 export const del: Command = {
   args: "KEY [END]",
   about: "delete a key, or a range of keys",
-  notes: [RANGE_NOTE],
-  flags: [
-    prefixFlag,
-    fromKeyFlag,
-    prevKvFlag,
-    flag("range", "no effect; etcdctl 3.6 needs it to delete several keys at once"),
-  ],
-  examples: ["/config/color"],
-  run: onCluster(async ({ args, flags, session, printer }) => {
-    const request = deleteRequest({ args, flags });
+  notes: ['END needs --range. To delete all keys, use --from-key "".'],
+  flags: [prefixFlag, fromKeyFlag, rangeFlag, prevKvFlag],
+  examples: ["/config/color", "--prefix /config/"],
+  run: onCluster(async ({ args, flags, program, session, printer }) => {
+    const request = deleteRequest({ args, flags }, program);
     const response = await (await session.connection).call(rpcs.KVDeleteRange, request);
     printer.response(rpcs.KVDeleteRange, response, deleteViews(printer, response));
   }),
@@ -174,8 +177,8 @@ const ORDERS: Readonly<Record<string, number>> = { "": 0, ...RangeRequestSortOrd
 const { MOD, ...SAME_NAMES } = RangeRequestSortTarget;
 const TARGETS: Readonly<Record<string, number>> = { "": RangeRequestSortTarget.KEY, MODIFY: MOD, ...SAME_NAMES };
 
-export function rangeRequest({ args, flags }: Words): Partial<RangeRequest> {
-  if (args.length === 0) {
+export function rangeRequest({ args, flags }: Words, program: Program): Partial<RangeRequest> {
+  if (args.length === 0 || (args.length > 2 && program === "quorate")) {
     throw badArguments("get command needs one argument as key and an optional argument as range_end");
   }
   if (flags.bool("keys-only") && flags.bool("count-only")) {
@@ -220,10 +223,11 @@ export function isSerializable(consistency: string): boolean {
   throw badFeature(`unknown consistency flag "${consistency}"`);
 }
 
-export function deleteRequest({ args, flags }: Words): WireRange & { readonly prevKv: boolean } {
+export function deleteRequest({ args, flags }: Words, program: Program): WireRange & { readonly prevKv: boolean } {
   if (args.length === 0 || args.length > 2) {
     throw badArguments("del command needs one argument as key and an optional argument as range_end");
   }
+  if (program === "quorate") refuseUnnamedRange(args, flags, "delete");
   return { ...rangeOf({ args, flags }), prevKv: flags.bool("prev-kv") };
 }
 

@@ -1,10 +1,12 @@
 /** The flags that several commands for keys share. */
-import { flag } from "../flags.ts";
+import { badArguments } from "../failure.ts";
+import { type Flags, flag } from "../flags.ts";
 
 export const RANGE_NOTE = "A range has the keys from KEY up to END, without END itself.";
 
 export const prefixFlag = flag("prefix", "all keys that begin with KEY");
 export const fromKeyFlag = flag("from-key", "all keys from KEY on");
+export const rangeFlag = flag("range", "all keys from KEY up to END, without END itself");
 export const prevKvFlag = flag("prev-kv", "also print the previous values");
 export const consistencyFlag = flag(
   "consistency",
@@ -12,3 +14,21 @@ export const consistencyFlag = flag(
   "text",
   "l",
 );
+
+/** Keeps a second key or an empty variable from widening a deletion or a permission. `words` are KEY and END. */
+export function refuseUnnamedRange([key, end, ...more]: readonly string[], flags: Flags, verb: "delete" | "grant") {
+  if (more.length > 0) throw badArguments(`too many keys: a command can ${verb} one key, or one range`);
+  const hasOwnEnd = flags.bool("prefix") || flags.bool("from-key");
+  const isRange = flags.bool("range") && !hasOwnEnd;
+  if (end !== undefined && !isRange && !hasOwnEnd) {
+    throw badArguments(
+      `two keys are a range. To ${verb} all keys in it, add --range. Otherwise use one command for each key`,
+    );
+  }
+  if (key === "" && !flags.bool("from-key")) {
+    throw badArguments(
+      `the ${flags.bool("prefix") ? "prefix" : "key"} is empty. To ${verb} all keys, use --from-key ""`,
+    );
+  }
+  if (isRange && !end) throw badArguments("--range needs KEY and END. For a range without an end, use --from-key");
+}

@@ -9,7 +9,7 @@ import {
 } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Command } from "../command.ts";
-import { onCluster } from "../connection/on-cluster.ts";
+import { type Call, onCluster } from "../connection/on-cluster.ts";
 import type { Session } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit } from "../failure.ts";
 import { flag, parseFlags } from "../flags.ts";
@@ -34,7 +34,8 @@ export const txn: Command = {
   ],
   flags: [{ ...flag("interactive", "ask for each part"), short: "i" }],
   examples: ["--interactive"],
-  run: onCluster(async ({ args, flags, input, session, printer, deps }) => {
+  run: onCluster(async (call) => {
+    const { args, flags, input, session, printer, deps } = call;
     if (args.length > 0) throw badArguments("txn command does not accept argument");
     const connection = await session.connection;
     const prompt = (text: string): void => {
@@ -43,9 +44,9 @@ export const txn: Command = {
     prompt("compares");
     const compare = await Promise.all((await linesOf(input)).map((line) => compareOf(line, session)));
     prompt("success requests (get, put, del)");
-    const success = await Promise.all((await linesOf(input)).map((line) => requestOf(line, session)));
+    const success = await Promise.all((await linesOf(input)).map((line) => requestOf(line, call)));
     prompt("failure requests (get, put, del)");
-    const failure = await Promise.all((await linesOf(input)).map((line) => requestOf(line, session)));
+    const failure = await Promise.all((await linesOf(input)).map((line) => requestOf(line, call)));
     const response = await connection.call(
       rpcs.KVTxn,
       { compare, success, failure },
@@ -121,7 +122,7 @@ async function compareOf(line: string, session: Session): Promise<Compare> {
 const REQUESTS: ReadonlyMap<string, Command> = new Map(Object.entries({ put, get, del }));
 
 /** Parses a request, which is written like a command. */
-async function requestOf(line: string, session: Session): Promise<RequestOp> {
+async function requestOf(line: string, { program, session }: Call): Promise<RequestOp> {
   const [name = "", ...words] = wordsOf(line);
   if (words.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const command = REQUESTS.get(name);
@@ -133,9 +134,11 @@ async function requestOf(line: string, session: Session): Promise<RequestOp> {
       return { request: { kind: "requestPut", value } };
     }
     case "get":
-      return { request: { kind: "requestRange", value: RangeRequest.create(rangeRequest(parsed)) } };
+      return { request: { kind: "requestRange", value: RangeRequest.create(rangeRequest(parsed, program)) } };
     default:
-      return { request: { kind: "requestDeleteRange", value: DeleteRangeRequest.create(deleteRequest(parsed)) } };
+      return {
+        request: { kind: "requestDeleteRange", value: DeleteRangeRequest.create(deleteRequest(parsed, program)) },
+      };
   }
 }
 

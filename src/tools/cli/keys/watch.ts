@@ -107,12 +107,13 @@ async function watchInteractively(call: Call): Promise<void> {
 }
 
 /** Prints the responses, and runs the program for each event. Resolves when the member has canceled the watch. */
-async function print(stream: WatchStream, { printer, deps }: Call, program: readonly string[]): Promise<void> {
+async function print(stream: WatchStream, call: Call, program: readonly string[]): Promise<void> {
+  const { printer, deps } = call;
   for await (const response of stream.responses()) {
     if (response.canceled) deps.err(`watch was canceled (${reasonOf(response)})\n`);
     else if (response.events.length === 0) deps.out(`progress notify: ${response.header?.revision ?? 0}\n`);
     printWatch(printer, response);
-    for (const event of program.length === 0 ? [] : response.events) await runFor(event, response, program);
+    for (const event of program.length === 0 ? [] : response.events) await runFor(event, response, program, call);
   }
 }
 
@@ -150,12 +151,19 @@ function printWatch(printer: Printer, response: WatchResponse): void {
 }
 
 /** Rejects if the program fails. */
-async function runFor(encoded: Uint8Array, { header }: WatchResponse, program: readonly string[]): Promise<void> {
+async function runFor(
+  encoded: Uint8Array,
+  { header }: WatchResponse,
+  program: readonly string[],
+  call: Call,
+): Promise<void> {
   const { type, kv } = decode(Event, encoded);
-  const { key, value } = decode(KeyValue, kv);
+  const { key, value, modRevision } = decode(KeyValue, kv);
+  // The revision of the response can be later. A script that continues after it would miss the changes in between.
+  const revision = call.program === "etcdctl" ? (header?.revision ?? 0) : modRevision;
   const child = startProgram(program, {
     ...process.env,
-    ETCD_WATCH_REVISION: String(header?.revision ?? 0),
+    ETCD_WATCH_REVISION: String(revision),
     ETCD_WATCH_EVENT_TYPE: quotedText(type === EventEventType.DELETE ? "DELETE" : "PUT"),
     ETCD_WATCH_KEY: quoted(Buffer.from(key, "latin1")),
     ETCD_WATCH_VALUE: quoted(value),

@@ -62,7 +62,7 @@ function requestOf(flags: Flags) {
     isBack: back !== undefined,
     config,
     endpoints: endpoints?.split(",").map((endpoint) => endpoint.trim()),
-    clientFlags: clientFlagsOf(flags),
+    clientFlags: clientFlagsOf(flags, { isAlsoForPeers: true }),
     peerTls: outgoingTls({ trustedCa: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }),
   };
 }

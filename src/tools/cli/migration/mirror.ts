@@ -2,27 +2,35 @@ import { decode } from "../../../../proto/codec.ts";
 import { DeleteRangeRequest, PutRequest, type RequestOp } from "../../../../proto/generated/etcdserverpb.ts";
 import { Event, EventEventType, KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
-import { wireKey, wireRange } from "../../../client/key-range.ts";
+import { wireKey } from "../../../client/key-range.ts";
 import { Pages } from "../../../client/pages.ts";
 import type { Command } from "../command.ts";
-import { onCluster } from "../connection/on-cluster.ts";
+import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { accessOf } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit, onlyArgument } from "../failure.ts";
 import { flag } from "../flags.ts";
 import { WatchStream } from "../keys/watch-stream.ts";
+import { keysText } from "../terminal/count-text.ts";
 import { clamped } from "../terminal/go-text.ts";
+import { rangeOf, refuseOverlap, surplusOf } from "./mirror-surplus.ts";
 
 const REPORT_MS = 30_000;
 
 export const makeMirror: Command = {
   args: "ADDRESS",
   about: "copy all keys to another cluster, and then each change",
+  notes: [
+    "It refuses a destination with keys that the source lacks, such as those that",
+    "were deleted while the mirror was stopped. With --rev, it compares nothing.",
+  ],
   flags: [
     flag("prefix", "only keys that begin with this", "text"),
     flag("rev", "copy only the changes from this revision on", "number"),
     flag("max-txn-ops", "most changes in one transaction of the other cluster", "number", "128"),
     flag("dest-prefix", "what they begin with in the other cluster", "text"),
     flag("no-dest-prefix", "remove the prefix"),
+    flag("delete-surplus", "delete the keys of the destination's prefix that the source lacks"),
+    flag("keep-surplus", "keep those keys"),
     flag("dest-user", "like --user, for the other cluster", "text"),
     flag("dest-password", "like --password", "text"),
     flag("dest-cacert", "like --cacert", "text"),
@@ -34,6 +42,7 @@ export const makeMirror: Command = {
   run: onCluster(async (call) => {
     const { args, flags, session, deps } = call;
     const destination = onlyArgument(args, "make-mirror takes one destination argument");
+    if (call.program === "quorate") refuseEmptyPrefixes(call);
     const prefix = wireKey(flags.text("prefix"));
     const given = wireKey(flags.text("dest-prefix"));
     const hasNone = flags.bool("no-dest-prefix");
@@ -44,20 +53,32 @@ export const makeMirror: Command = {
     const firstRevision = clamped(flags.number("rev"));
     const maxOperations = clamped(flags.number("max-txn-ops"));
     if (maxOperations < 0) throw badArguments("--max-txn-ops must not be negative");
+    // Revision 1 is the empty store, so etcdctl copies all keys for it, too.
+    const copiesKeys = firstRevision <= 1;
+    const onSurplus = surplusChoiceOf(call, copiesKeys);
+    session.checkTls([destination], "dest-");
     const access = await accessOf(flags, call, "dest-");
     const target = await session.connect([destination], access);
     const source = await session.connection;
-    const range = wireRange({ prefix: flags.text("prefix") });
+    const from = { connection: source, prefix };
+    const to = { connection: target, prefix: destPrefix };
+    if (call.program === "quorate" || onSurplus === "delete") await refuseOverlap(from, to, onSurplus === "delete");
+    const range = rangeOf(from);
     const renamed = (key: string): string => destPrefix + key.slice(prefix.length);
     let copied = 0;
 
     /** Returns the revision of the copy. */
     const copyKeys = async (): Promise<number> => {
-      const pages = new Pages(source, range, { keysOnly: false });
+      const { header } = await source.call(rpcs.KVRange, { ...range, countOnly: true }, { isRepeatable: true });
+      const revision = header?.revision ?? 0;
+      const surplus = onSurplus === "keep" ? [] : await surplusOf(from, to, revision, onSurplus === "delete");
+      const pages = new Pages(source, range, { keysOnly: false, revision });
       for await (const { key, value } of pages.items((row) => decode(KeyValue, row))) {
         await target.call(rpcs.KVPut, { key: renamed(key), value }, { isRepeatable: true });
         copied++;
       }
+      for (const key of surplus) await target.call(rpcs.KVDeleteRange, { key }, { isRepeatable: true });
+      if (surplus.length > 0) deps.err(`Deleted ${keysText(surplus.length)} that the source lacks.\n`);
       return pages.revision;
     };
 
@@ -82,8 +103,7 @@ export const makeMirror: Command = {
 
     const report = setInterval(() => deps.out(`${copied}\n`), REPORT_MS);
     try {
-      // Revision 1 is the empty store, so etcdctl copies all keys for it, too.
-      const reached = firstRevision > 1 ? 0 : await copyKeys();
+      const reached = copiesKeys ? await copyKeys() : 0;
       const startRevision = Math.max(firstRevision, reached + 1);
       const stream = new WatchStream(source, { ...range, startRevision, reached });
       for await (const { events, canceled, compactRevision, cancelReason } of stream.responses()) {
@@ -99,6 +119,21 @@ export const makeMirror: Command = {
     }
   }),
 };
+
+function surplusChoiceOf({ flags, program }: Call, copiesKeys: boolean): "refuse" | "delete" | "keep" {
+  const [deletes, keeps] = [flags.bool("delete-surplus"), flags.bool("keep-surplus")];
+  if (deletes && keeps) throw badArguments("--delete-surplus and --keep-surplus contradict each other: choose one");
+  if (deletes && !copiesKeys) throw badArguments("--delete-surplus needs a copy of all keys: leave out --rev");
+  if (deletes) return "delete";
+  return keeps || program === "etcdctl" ? "keep" : "refuse";
+}
+
+/** An empty variable would copy all keys, or copy them to another place. */
+function refuseEmptyPrefixes({ flags }: Call): void {
+  const isEmpty = (name: string): boolean => flags.isGiven(name) && flags.text(name) === "";
+  if (isEmpty("prefix")) throw badArguments("--prefix is empty. To copy all keys, leave the flag out");
+  if (isEmpty("dest-prefix")) throw badArguments("--dest-prefix is empty. To remove the prefix, use --no-dest-prefix");
+}
 
 function operationOf(isDelete: boolean, key: string, value: Uint8Array): RequestOp {
   return {

@@ -6,7 +6,7 @@ import { wireRange } from "../../../client/key-range.ts";
 import type { Command } from "../command.ts";
 import { metricsOf } from "../connection/metrics.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
-import { CommandFailure, Exit, requestMessage } from "../failure.ts";
+import { badArguments, CommandFailure, Exit, requestMessage } from "../failure.ts";
 import { type Flag, flag } from "../flags.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 
@@ -123,14 +123,17 @@ function loadOf({ flags }: Call) {
 
 /** Rejects if there are keys with the prefix, because they are deleted after the check. */
 async function prepared({ session, flags, program }: Call) {
-  const connection = await session.connection;
   const prefix = flags.text("prefix");
+  if (prefix === "" && program === "quorate") {
+    throw badArguments("--prefix is empty, so the check would delete all keys at its end. Leave the flag out");
+  }
+  const connection = await session.connection;
   const range = { ...wireRange({ prefix }), limit: 1, keysOnly: true };
   const { kvs } = await connection.call(rpcs.KVRange, range, { isRepeatable: true });
   if (kvs.length === 0) return { connection, prefix };
   throw new CommandFailure(
     Exit.invalidInput,
-    `prefix "${prefix}" has keys. Delete with '${program} del --prefix ${prefix}' first`,
+    `prefix "${prefix}" has keys. Use another --prefix, or delete them if an earlier check has left them`,
   );
 }
 

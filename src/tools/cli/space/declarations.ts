@@ -23,5 +23,5 @@ export const defrag: Command = {
 /** Scripts for etcdctl can have `--cluster true`. */
 const isForDirectory = ({ program, args, flags }: Invocation): boolean =>
   program === "etcdutl" ||
-  flags.text("data-dir") !== "" ||
+  (program === "quorate" ? flags.isGiven("data-dir") : flags.text("data-dir") !== "") ||
   args.some((word) => word !== "true" || !flags.bool("cluster"));

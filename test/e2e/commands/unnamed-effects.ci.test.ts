@@ -1,0 +1,206 @@
+/** A second word or an empty variable must not make a command delete, grant or reveal more than its user has named. */
+import { symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { createAuthority } from "../../support/certificates.ts";
+import { quorate } from "../../support/cluster.ts";
+import { CommandSession, run } from "../../support/etcdctl.ts";
+import { directoryForTest, startForTest } from "../../support/fixtures.ts";
+import { typed } from "../../tools/cli/terminal.ts";
+import { oneMember } from "../../tools/console/servers.ts";
+
+const site = oneMember(quorate, ["--bcrypt-cost=4"]);
+const PATIENT = { timeout: 60_000 };
+
+beforeEach(() => {
+  vi.stubEnv("ETCDCTL_ENDPOINTS", site.member.endpoint);
+  vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "60s");
+  vi.stubEnv("ETCDCTL_DIAL_TIMEOUT", "60s");
+});
+afterEach(() => vi.unstubAllEnvs());
+
+/** `''` is an empty word. */
+const type = (line: string, program = "quorate") =>
+  typed(
+    line.split(" ").map((word) => (word === "''" ? "" : word)),
+    {},
+    program,
+  );
+const refused = (reason: string) => ({ code: 128, out: "", err: expect.stringContaining(reason) });
+const piped = (input: string, line: string, program = quorate) =>
+  run("sh", ["-c", `printf "$1" | "$0" ${line}`, program, input]);
+const keysOf = async (prefix: string, flags = "") =>
+  (await type(`get --prefix ${prefix} --keys-only ${flags}`.trim())).out.match(/\S+/g) ?? [];
+
+const UNNAMED_RANGES = [
+  ["/a /z", "add --range"],
+  ["/a ''", "add --range"],
+  ["--prefix ''", "the prefix is empty"],
+  ["--range --prefix ''", "the prefix is empty"],
+  ["--range '' /z", "the key is empty"],
+  ["--range /a ''", "needs KEY and END"],
+  ["--range /a", "needs KEY and END"],
+] as const;
+
+describe("del", () => {
+  beforeEach(async () => {
+    for (const key of ["/a", "/m", "/z"]) await site.client.put(key, "1");
+  });
+
+  test.each(UNNAMED_RANGES)("%s deletes nothing", async (words, reason) => {
+    expect(await type(`del ${words}`)).toEqual(refused(reason));
+    expect(await keysOf("/")).toEqual(["/a", "/m", "/z"]);
+  });
+
+  test.each(["del /a /z", 'del --prefix ""'])("a transaction with `%s` changes nothing", async (request) => {
+    expect(await piped(`\\nput /new 1\\n\\n${request}\\n\\n`, "txn")).toMatchObject({ code: 128, stdout: "" });
+    expect(await keysOf("/")).toEqual(["/a", "/m", "/z"]);
+  });
+
+  test.each([
+    ["quorate", "--range /a /z", ["/z"]],
+    ["quorate", "--from-key ''", []],
+    ["etcdctl", "/a /z", ["/z"]],
+    ["etcdctl", "--prefix ''", []],
+  ])("%s del %s deletes the range", async (program, words, left) => {
+    expect((await type(`del ${words}`, program)).code).toBe(0);
+    expect(await keysOf("/")).toEqual(left);
+  });
+});
+
+test("a role gets only a range that is named as one", async () => {
+  await type("role add app");
+  for (const [words, reason] of [...UNNAMED_RANGES, ["--range /a /b /c", "too many keys"] as const]) {
+    expect(await type(`role grant-permission app read ${words}`), words).toEqual(refused(reason));
+  }
+  const granted = async () => (await type("role get app")).out.match(/(?<=\t).*/g);
+  expect(await granted()).toBeNull();
+  await type("role grant-permission app read --range /a /z");
+  await type("role grant-permission app write --from-key ''");
+  expect(await granted()).toEqual(["[/a, /z)", "[\0, <open ended>"]);
+  await type("role revoke-permission app --range /a /z");
+  await type("role revoke-permission app --prefix ''");
+  expect(await granted()).toBeNull();
+});
+
+test.each([
+  ["get /a /b /c", "one argument as key"],
+  ["check perf --prefix ''", "would delete all keys"],
+  ["check datascale --prefix ''", "would delete all keys"],
+  ["make-mirror 127.0.0.1:1 --prefix ''", "--prefix is empty"],
+  ["make-mirror 127.0.0.1:1 --dest-prefix ''", "--dest-prefix is empty"],
+  ["make-mirror 127.0.0.1:1 --delete-surplus --keep-surplus", "choose one"],
+  ["make-mirror 127.0.0.1:1 --delete-surplus --rev=2", "leave out --rev"],
+  ["user add ann:", "empty password"],
+  ["user add ann --new-user-password ''", "empty password"],
+  ["user add ann --new-user-password x --no-password", "choose one"],
+])("`%s` is refused", async (line, reason) => expect(await type(line)).toEqual(refused(reason)));
+
+test("an empty directory does not make defrag work on the running members", async () => {
+  expect(await type("defrag --data-dir ''")).toMatchObject({ code: 1, err: expect.stringContaining("path is empty") });
+});
+
+test("the program of a watch gets the revision of its change", async () => {
+  const { revision } = await site.client.put("watched", "1");
+  await site.client.put("later", "1");
+  const watch = ["watch", "watched", `--rev=${revision}`, "--", "sh", "-c", "echo $ETCD_WATCH_REVISION; false"];
+  expect((await run(quorate, watch)).stdout).toBe(`PUT\nwatched\n1\n${revision}\n`);
+});
+
+test("a password is the whole line, and never empty", async () => {
+  const [endpoint = ""] = (await startForTest(1, ["--bcrypt-cost=4"])).endpoints;
+  vi.stubEnv("ETCDCTL_ENDPOINTS", endpoint);
+  const phrase = " my horse eats batteries ";
+  expect((await piped(`${phrase}\\r\\n`, "user add root --interactive=false")).code).toBe(0);
+  for (const input of ["\\n", "", "\\351\\n"]) {
+    expect((await piped(input, "user passwd root --interactive=false")).code).toBe(128);
+  }
+  const etcdctl = join(directoryForTest(), "etcdctl");
+  symlinkSync(quorate, etcdctl);
+  const first = await piped("two words\\n", "user add ann --interactive=false", etcdctl);
+  expect(first).toMatchObject({ code: 0, stderr: expect.stringContaining("only the first word") });
+  await type("auth enable");
+  const logsIn = async (user: string) => (await typed(["member", "list", `--user=${user}`])).code === 0;
+  expect([await logsIn(`root:${phrase}`), await logsIn("root:my"), await logsIn("ann:two")]).toEqual([
+    true,
+    false,
+    true,
+  ]);
+  expect((await piped(`${phrase}\\n`, "user list --user=root")).code).toBe(0);
+});
+
+describe("TLS flags with an address that has no TLS", () => {
+  const { cert } = createAuthority();
+  let [ca, plain] = ["", ""];
+  beforeAll(() => {
+    plain = `http://${site.member.endpoint}`;
+  });
+  beforeEach(() => {
+    ca = join(directoryForTest(), "ca.crt");
+    writeFileSync(ca, cert);
+  });
+
+  test.each(["put plain 1", "endpoint health", "defrag", "doctor", "top", "move-leader m1", "console --no-browser"])(
+    "%s sends nothing",
+    async (line) => {
+      const { code, err } = await type(`${line} --endpoints=${plain} --cacert=${ca}`);
+      expect(err).toContain(`${plain} does not use TLS, but --cacert is for TLS. Use https://${site.member.endpoint}`);
+      expect(code).not.toBe(0);
+      expect(await keysOf("plain")).toEqual([]);
+    },
+  );
+
+  test("each setting counts, also for a mirror and for a repair", async () => {
+    for (const flags of [`--cert=${ca} --key=${ca}`, "--insecure-transport=false", "--insecure-skip-tls-verify"]) {
+      expect(await type(`get a --endpoints=${plain} ${flags}`)).toEqual(refused("does not use TLS"));
+    }
+    expect(await type("get a --insecure-skip-tls-verify")).toEqual(refused("does not use TLS"));
+    expect(await type(`make-mirror ${plain} --dest-cacert=${ca}`)).toEqual(refused("--dest-cacert is for TLS"));
+    const rebuild = await type(`rebuild --data-dir=none --endpoints=${site.member.endpoint} --cacert=${ca}`);
+    expect(rebuild).toMatchObject({ code: 2, err: expect.stringContaining("does not use TLS") });
+  });
+
+  test("a typed address has precedence over a variable, and etcdctl keeps its rule", async () => {
+    expect((await type(`get a --endpoints=${plain} --cacert=${ca}`, "etcdctl")).code).toBe(0);
+    vi.stubEnv("ETCDCTL_CACERT", ca);
+    expect((await type(`get a --endpoints=${plain}`)).code).toBe(0);
+    vi.stubEnv("ETCDCTL_ENDPOINTS", plain);
+    expect(await type("get a")).toEqual(refused("ETCDCTL_CACERT is for TLS"));
+  });
+});
+
+describe("make-mirror", () => {
+  const failed = (reason: string) => ({ code: 1, out: "", err: expect.stringContaining(reason) });
+
+  test("refuses surplus keys, unless a flag keeps or deletes them", async () => {
+    const other = await startForTest(1);
+    const [there = ""] = other.endpoints;
+    const copies = () => keysOf("m", `--endpoints=${there}`);
+    for (const key of ["m/a", "m/gone", "m/z", "more"]) await other.client().put(key, "old");
+    const line = `make-mirror ${there} --prefix=m/`;
+    expect(await type(`${line} --delete-surplus`)).toEqual(failed("may be the last copy"));
+    for (const key of ["m/a", "m/b"]) await site.client.put(key, "new");
+    expect(await type(line)).toEqual(failed('2 keys that the source lacks: "m/gone", "m/z"'));
+    expect(await copies()).toEqual(["m/a", "m/gone", "m/z", "more"]);
+    for (const [flags, expected] of [
+      [["--keep-surplus"], ["m/a", "m/b", "m/gone", "m/z", "more"]],
+      [["--delete-surplus"], ["m/a", "m/b", "more"]],
+      [[], ["m/a", "m/b", "m/c", "more"]],
+    ] as const) {
+      if (flags.length === 0) await site.client.put("m/c", "new");
+      const mirror = new CommandSession(quorate, [site.member.endpoint], [...line.split(" "), ...flags]);
+      onTestFinished(() => mirror.stop());
+      await expect.poll(copies, PATIENT).toEqual(expected);
+      await mirror.stop();
+    }
+  });
+
+  test.each(["--dest-prefix=self/copy/", "--no-dest-prefix --delete-surplus"])(
+    "refuses to write into its own source with %s",
+    async (flags) => {
+      await site.client.put("self/a", "1");
+      expect(await type(`make-mirror ${site.member.endpoint} --prefix=self/ ${flags}`)).toEqual(failed("one cluster"));
+      expect(await keysOf("self/")).toEqual(["self/a"]);
+    },
+  );
+});
