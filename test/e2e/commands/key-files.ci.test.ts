@@ -38,6 +38,10 @@ describePrograms("keys in files", (binary) => {
   const site = oneMember(binary, ["--max-txn-ops=200"]);
   const testOnce = (name: string, body: () => Promise<void>) => binary === quorate && test(name, body);
   const type = (...words: string[]) => run(quorate, [...words, `--endpoints=${site.member.endpoint}`, ...patient]);
+  const atTerminal = (...words: string[]) => {
+    const line = ["NO_COLOR=1", quorate, ...words, `--endpoints=${site.member.endpoint}`, ...patient].join(" ");
+    return run("script", ["--quiet", "--return", "/dev/null", "--command", line]);
+  };
   const revision = async () => (await site.connection.call(rpcs.KVRange, { key: "a" })).header?.revision ?? 0;
   const newLease = async () => (await site.connection.call(rpcs.LeaseLeaseGrant, { TTL: 600 })).ID;
   const remove = (key: string) => site.connection.call(rpcs.KVDeleteRange, { key });
@@ -73,10 +77,11 @@ describePrograms("keys in files", (binary) => {
     await type("del", "--prefix", "odd/");
     const before = await revision();
     const words = ["apply", "odd/", await fileOf(dumped.stdout), "--yes"];
+    const { stdout: shown } = await type(...words, "--dry-run");
     const { stdout, stderr } = await type(...words);
     expect(stdout).toContain(`Changed 4 keys in one transaction. The revision is ${before + 1}.`);
-    expect(stdout).toContain('"odd/a\\n+ b" (new)\n+ "\\u009b2J"\n');
-    expect(stdout + stderr).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+    expect(shown).toContain('"odd/a\\n+ b" (new)\n+ "\\u009b2J"\n');
+    expect(shown + stdout + stderr).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
     expect(await stored("odd/")).toEqual(pairs);
     expect((await type(...words)).stdout).toBe("0 keys to add, 0 to change, 0 to delete, 4 already the same.\n");
     expect(await revision()).toBe(before + 1);
@@ -98,7 +103,7 @@ app/d (new)
 app/c (deleted)
 - 3
 1 key to add, 1 to change, 1 to delete, 1 already the same.
-This was a dry run. Nothing was written.
+This was a dry run at revision ${before}. Nothing was written.
 `,
     });
     expect(await (await asking(["app/", path]))("n", "written\n")).toBe("Error: nothing was written\nexit 1");
@@ -120,8 +125,8 @@ This was a dry run. Nothing was written.
     const printed = async (...words: string[]) => (await type(...words)).stdout;
     for (const [text, message] of [
       ["", "The file is empty."],
-      [await printed("dump", "none/"), "contains no keys"],
-      [(await printed("dump", "cut/")).split("\n").slice(0, 2).join("\n"), "it ends in line 2"],
+      [await printed("dump", "none/", "-w", "json"), 'an export of the prefix "none/", not of "cut/"'],
+      [(await printed("dump", "cut/", "-w", "json")).split("\n").slice(0, 2).join("\n"), "it ends in line 2"],
       [await printed("get", "--prefix", "cut/", "--limit=1", "-w", "json"), "only 1 of the 2 keys"],
       [await printed("get", "--prefix", "cut/", "--keys-only", "-w", "json"), "has no values"],
       [textOf({ "cut/a": "new", cut: "" }), 'The key "cut" in line 1 does not begin with "cut/".'],
@@ -135,9 +140,9 @@ This was a dry run. Nothing was written.
   test("keys with a lease stay out of a dump, and are neither written nor deleted", async () => {
     await put({ "mixed/plain": "1" });
     await put({ "mixed/leader": "ann", "mixed/lock": "", "mixed/ended": "x" }, await newLease());
-    const dumped = await type("dump", "mixed/");
+    const dumped = await type("dump", "mixed/", "-w", "json");
     expect([JSON.parse(dumped.stdout).count, dumped.stderr]).toEqual([1, expect.stringContaining("Skipped 3 keys")]);
-    const all = (await type("dump", "mixed/", "--with-leased")).stdout;
+    const all = (await type("dump", "mixed/", "-w", "json", "--with-leased")).stdout;
     await remove("mixed/ended");
     const path = await fileOf({ "mixed/plain": "2", "mixed/leader": "bob" });
     expect((await type("apply", "mixed/", await fileOf(all), "--yes")).stdout).toContain("Skipped 1 key with a lease");
@@ -170,7 +175,7 @@ exit 1`);
   });
 
   /** Writes the key `new`. Another client runs `meddle` right before each transaction. */
-  async function commitDespite(prefix: string, meddle: () => Promise<unknown>) {
+  async function commitDespite(prefix: string, meddle: () => Promise<unknown>, isStrict = false) {
     const call: Connection["call"] = async (method, request, options) => {
       if (method.path === rpcs.KVTxn.path) await meddle();
       return await site.connection.call(method, request, options);
@@ -182,6 +187,7 @@ exit 1`);
       range: wireRange({ prefix }),
       file: readImportFile(Buffer.from(textOf({ [`${prefix}new`]: "2" })), ""),
       withLeased: false,
+      isStrict,
       signal: closed,
     });
     return await seen.commit([{ key: `${prefix}new`, seen: 0, value: Buffer.from("2") }]);
@@ -197,8 +203,70 @@ exit 1`);
     expect(await commitDespite("busy/", () => put({ "busy/lock": "" }, lease))).toMatchObject({ kind: "written" });
   });
 
+  test("a strict transaction never drops the condition on the prefix, however busy the locks are", async () => {
+    const lease = await newLease();
+    const outcome = await commitDespite("strict/", () => put({ "strict/lock": "" }, lease), true);
+    expect(outcome).toEqual({ kind: "changed", keys: [] });
+  });
+
+  test("--if-unchanged-since writes nothing after a change since the dry run", async () => {
+    for (const [name, key, change] of CHANGES) {
+      const prefix = `since/${name}/`;
+      await put({ [`${prefix}same`]: "1" });
+      const words = ["apply", prefix, await fileOf("new: 2"), "--yes", `--if-unchanged-since=${await revision()}`];
+      await change(prefix);
+      const before = await revision();
+      expect(await type(...words)).toMatchObject({ code: 1, stderr: expect.stringContaining(`: "${prefix}${key}"`) });
+      expect(await revision()).toBe(before);
+    }
+  });
+
+  test("--if-unchanged-since leaves room for its condition, and ignores locks and other prefixes", async () => {
+    const since = `--if-unchanged-since=${await revision()}`;
+    await put({ "bound/lock": "" }, await newLease());
+    await put({ bound0: "" });
+    const { stdout } = await type("apply", "bound/", await fileOf(numbered("bound/", 200, "1")), "--yes", since);
+    expect(stdout).toContain("Changed 200 keys in 2 transactions");
+  });
+
+  test("a revision that is unknown, compacted or no number writes nothing and dumps nothing", async () => {
+    await put({ "past/a": "1" });
+    const old = await revision();
+    await put({ "past/a": "2", beside: "" });
+    expect((await type("dump", "past/", `--rev=${old}`)).stdout).toBe('a: "1"\n');
+    await site.connection.call(rpcs.KVCompact, { revision: old + 2 });
+    const path = await fileOf("a: 3");
+    for (const [value, message] of [
+      [old + 1, "compacted"],
+      [old + 3, /is only at revision|future revision/],
+      [0, "1 or more"],
+      ["", 'invalid argument ""'],
+    ] as const) {
+      const refusal = { stdout: "", stderr: expect.stringMatching(message) };
+      expect(await type("apply", "past/", path, "--yes", `--if-unchanged-since=${value}`)).toMatchObject(refusal);
+      expect(await type("dump", "past/", `--rev=${value}`)).toMatchObject(refusal);
+    }
+    expect(await revision()).toBe(old + 2);
+  });
+
+  testOnce("values are printed only to a terminal or by a dry run, also in errors", async () => {
+    await put({ "log/pw": "old-secret" });
+    for (const content of ['{"pw": secret}', "pw: |secret", "pw: *secret", "pw: !secret x", "pw: {secret}"]) {
+      const { code, stderr } = await type("apply", "log/", await fileOf(content), "--yes");
+      expect([code, stderr]).toEqual([3, expect.stringMatching(/line 1/i)]);
+      expect(stderr).not.toContain("secret");
+    }
+    const typed = await fileOf(JSON.stringify({ kvs: [{ key: btoa("log/pw"), value: "secret" }] }));
+    expect((await type("apply", "log/", typed, "--yes")).stderr).toMatch(/not in base64\.\n--dry-run shows/);
+    const { stdout, stderr } = await type("apply", "log/", await fileOf("pw: new-secret"), "--yes");
+    expect(stdout).toContain("log/pw (changed)\n");
+    expect(stdout + stderr).not.toContain("secret");
+    expect((await atTerminal("apply", "log/", await fileOf("pw: third"), "--yes")).stdout).toContain("+ third");
+  });
+
   test("it is one transaction up to the member's own limit, and says so beyond it", async () => {
-    const applied = async (pairs: Pairs) => await type("apply", "many/", await fileOf(pairs), "--delete", "--yes");
+    const applied = async (pairs: Pairs) =>
+      await type("apply", "many/", await fileOf(pairs), "--delete", "--max-deletes=200", "--yes");
     expect((await applied(numbered("many/", 200, "1"))).stdout).toContain("Changed 200 keys in one transaction");
     const { stdout } = await applied(numbered("many/x", 100, "2"));
     expect(stdout).toContain("and 50 keys more, which --dry-run shows\nmany/1000 (deleted)\n");
@@ -227,20 +295,24 @@ exit 1`);
     },
   );
 
-  testOnce("a deletion does not reach a neighbouring folder, and a typed word is not read as base64", async () => {
-    const pairs = { "near/a": "1", "near/b": "2", "near2/a": "3", "near-by/a": "4" };
+  testOnce("--delete deletes at most as many keys as stay in place, or as --max-deletes says", async () => {
+    const pairs = { "near/a": "1", "near/b": "hidden", "near/c": "3" };
     await put(pairs);
-    for (const [prefix, content, message] of [
-      ["near", "/a: 1\n", 'would delete "near-by/a"'],
-      ["near", textOf({ "near/a": "1" }), 'would delete "near-by/a"'],
-      ["near/", "/a: 1\n", 'would delete "near/a"'],
-      ["", "a: 1\n", "--delete would delete"],
-      ["near/", textOf({ "near/port": atob("8080") }), 'For the text 8080, write "ODA4MA=="'],
+    for (const [prefix, content, message, ...words] of [
+      ["near/", "a: 1\nx: 1\ny: 1\n", "would delete 2 keys, but the file keeps only 1 in place"],
+      ["near/", "{}\n", "would delete 3 keys, but the file keeps only 0", "--dry-run"],
+      ["", "a: 1\n", "keeps only 0 in place"],
+      ["near/", "a: 1\nc: 3\n", "would delete 1 key, but --max-deletes allows only 0", "--max-deletes=0"],
     ] as const) {
-      const result = await type("apply", prefix, await fileOf(content), "--delete", "--yes");
-      expect(result).toMatchObject({ code: 3, stdout: "", stderr: expect.stringContaining(message) });
+      const result = await type("apply", prefix, await fileOf(content), "--delete", "--yes", ...words);
+      expect(result).toMatchObject({ code: 3, stderr: expect.stringContaining(message) });
+      expect(result.stdout).not.toContain("hidden");
     }
-    expect(await stored("near")).toEqual(pairs);
+    expect(await stored("near/")).toEqual(pairs);
+    const { stderr } = await type("apply", "near/", await fileOf("a: 2"), "--delete", "--yes");
+    const [, command = ""] = /^ {2}quorate (apply .* --max-deletes 2)$/m.exec(stderr) ?? [];
+    expect(await run("sh", ["-c", `"$0" ${command}`, quorate])).toMatchObject({ code: 0 });
+    expect(await stored("near/")).toEqual({ "near/a": "2" });
   });
 
   testOnce("with --exit-code, only a difference has the exit code 1", async () => {
@@ -256,6 +328,10 @@ exit 1`);
     const toFullDisk = `"$0" apply drift/ "$1" --dry-run --exit-code --endpoints=${site.member.endpoint} ${patient.join(" ")} > /dev/full`;
     expect((await run("sh", ["-c", toFullDisk, quorate, await fileOf("a: 1")])).code).toBe(2);
     expect(await stored("drift/")).toEqual({ "drift/a": "1" });
+    await put({ "drift/lock": "theirs" }, await newLease());
+    expect(await codeOf("a: 1", "--dry-run", "--delete")).toBe(0);
+    expect(await codeOf("a: 1\nlock: mine", "--dry-run")).toBe(1);
+    expect(await codeOf("{}", "--dry-run", "--delete")).toBe(1);
   });
 
   testOnce("a question for a password does not mix with the file", async () => {
@@ -271,7 +347,7 @@ exit 1`);
         `--endpoints=${site.member.endpoint}`,
         ...patient,
       ]);
-    expect(await piped("password", "dump", "secret/", "-w", "yaml")).toMatchObject({ code: 0, stdout: "a: 1\n" });
+    expect(await piped("password", "dump", "secret/", "-w", "yaml")).toMatchObject({ code: 0, stdout: 'a: "1"\n' });
     expect(await piped("a: 2", "apply", "secret/", "-", "--yes")).toMatchObject({
       code: 128,
       stderr: expect.stringContaining("ETCDCTL_USER"),
@@ -295,7 +371,7 @@ exit 1`);
     const values = { color: "blue", "db/port": "8080", "nginx.conf": "server { listen 80; }\n", seed: atob("808A") };
     const below = (prefix: string, pairs: Pairs): Pairs =>
       Object.fromEntries(Object.entries(pairs).map(([key, value]) => [prefix + key, value]));
-    await put({ ...below("/test/", values), "/live/old": "x", "/live2/old": "x" });
+    await put({ ...below("/test/", values), "/live/color": "green", "/live/old": "x", "/live2/old": "x" });
     await shell("git init -qb main && git config user.name Tester && git config user.email tester@example.com");
     await runRecorded(block("quorate dump /test/"), shell);
     expect(await readFile(join(cwd, "config.yaml"), "utf8")).toBe(`${block("seed: !!binary", "yaml")}\n`);
@@ -311,8 +387,13 @@ exit 1`);
     const drift = block("--exit-code");
     await runRecorded(drift, shell);
     await put({ "/live/color": "red", "/live/debug": "on" });
-    expect(await shell(drift, 1)).toBe(`${block("/live/debug (deleted)", "text")}\n`);
+    const printed = block("/live/debug (deleted)", "text").replace(/revision \d+/, `revision ${await revision()}`);
+    expect(await shell(drift, 1)).toBe(`${printed}\n`);
     await runRecorded(block("git show main:config.yaml"), shell);
+    expect(await stored("/live/")).toEqual(merged);
+
+    await put({ "/live/color": "red" });
+    await runRecorded(block("--if-unchanged-since"), shell);
     expect(await stored("/live/")).toEqual(merged);
 
     const watch = new CommandSession(

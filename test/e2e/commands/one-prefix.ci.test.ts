@@ -17,7 +17,7 @@ const SCRIPTS: Readonly<Record<string, readonly [string, string]>> = {
   edit: ["VISUAL='echo typed >' quorate edit /app/edited; quorate get /app/edited", "typed"],
   txn: [`printf 'value("/app/theme") = "light"\\n\\nput /app/t 1\\n\\n\\n' | quorate txn`, "SUCCESS"],
   diff: ["quorate diff /app/ --rev=2; quorate diff /app/ --rev=2 --to=3", "- dark\n+ light\n"],
-  dump: ["quorate dump /app/", btoa("light")],
+  dump: ["quorate dump /app/", "theme: light\n"],
   apply: [
     "quorate dump /app/ > file; quorate put /app/theme x; quorate put /app/x x; quorate apply /app/ file --delete --yes",
     "Changed 2 keys in one transaction",

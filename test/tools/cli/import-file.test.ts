@@ -10,7 +10,7 @@ import { Random } from "../../simulator/random.ts";
 const read = (text: string) => readImportFile(Buffer.from(text), "");
 
 const planOf = (text: string, withLeased = false, present: Record<string, Present> = {}) =>
-  planImport(read(text), new Map(Object.entries(present)), { prefix: "", withLeased });
+  planImport(read(text), new Map(Object.entries(present)), { withLeased });
 
 /** As the console of Quorate 0.6 writes it, with keys that have a lease. */
 const EXPORT = `{"header":{"revision":3},"kvs":[
@@ -54,7 +54,7 @@ test.each([
   ["", "The file is empty."],
   [ETCDCTL.slice(0, -12), "not valid JSON"],
   ['{"header":{},"kvs":1}', '"kvs" (line 1) is no list'],
-  ['{"header":{}}', "contains no keys"],
+  ['{"prefix":1,"kvs":[]}', '"prefix" (line 1) is not in base64'],
   ['{"kvs":[{"key":"YQ=="},null]}', 'Entry 2 of "kvs" (line 1) is no object'],
   ['{"kvs":[{"value":"YQ=="}]}', "has no key"],
   ['{"kvs":[{"key":"/app/a"}]}', "key that is not in base64"],
@@ -82,17 +82,30 @@ test("an export that is cut anywhere is refused", () => {
   }
 });
 
-test("warns of missing keys, missing values and lost leases", () => {
-  expect(planOf('{"kvs":[{"key":"YQ==","lease":7587869000000000001}],"more":true,"count":9}', true).warnings).toEqual([
-    expect.stringContaining("only 1 of the 9 keys"),
-    expect.stringContaining("--keys-only"),
-    expect.stringContaining("1 key will lose the lease"),
-  ]);
+test("warns of missing keys and lost leases", () => {
+  expect(
+    planOf('{"kvs":[{"key":"YQ==","value":"","lease":7587869000000000001}],"more":true,"count":9}', true).warnings,
+  ).toEqual([expect.stringContaining("only 1 of the 9 keys"), expect.stringContaining("1 key will lose the lease")]);
+});
+
+test("a file without values writes no key", () => {
+  expect(() => planOf('{"kvs":[{"key":"YQ=="}]}')).toThrow("--keys-only");
+  expect(planOf('{"header":{"revision":1}}').puts).toEqual([]);
+});
+
+test("an export fits only its own prefix, also if it has no keys", async () => {
+  for (const keys of [["/app/prod/port"], []]) {
+    const pairs = keys.map((key) => KeyValue.create({ key }));
+    const file = Buffer.from(await text(jsonExport(Readable.from([pairs]), 1, "/app/prod/")));
+    expect(readImportFile(file, "/app/prod/").entries.map(({ key }) => key)).toEqual(keys);
+    for (const prefix of ["", "/app/", "/app/prod", "/app/prod/p", "/app/test/"])
+      expect(() => readImportFile(file, prefix)).toThrow(`export of the prefix "/app/prod/", not of "${prefix}"`);
+  }
 });
 
 test("a skipped entry still keeps its key from deletion", () => {
   const present = new Map([["b", { ...ABSENT, modRevision: 9 }]]);
-  expect(planImport(read(EXPORT), present, { prefix: "", withLeased: false, deletes: true }).deletions).toEqual([]);
+  expect(planImport(read(EXPORT), present, { withLeased: false, deletes: true }).deletions).toEqual([]);
 });
 
 test("batches keep to the default limits of a transaction", () => {
@@ -128,7 +141,9 @@ test.each([
 
 test("refuses a typed key, and warns of other words that may be text", () => {
   expect(() => planOf('{"kvs":[{"key":"port","value":"YWJj"}]}')).toThrow('"port" in line 1');
-  expect(planOf('{"kvs":[{"key":"YQ==","value":"a1b2"}]}').warnings).toEqual([expect.stringContaining('"a1b2"')]);
+  expect(planOf('{"kvs":[{"key":"YQ==","value":"a1b2"}]}').warnings).toEqual([
+    expect.stringContaining("line 1 may have typed text"),
+  ]);
   expect(planOf(exportOf("a1b2")).warnings).toEqual([]);
   expect(planOf(exportOf("a1b2"), false, { key0: { ...ABSENT, modRevision: 2, isText: true } }).warnings).toHaveLength(
     1,
@@ -139,7 +154,7 @@ test("bytes that look like a word are accepted from a dump, with the advised esc
   const pairs = ["8080", "true", "AAAB"].map((word) =>
     KeyValue.create({ key: word, value: Buffer.from(word, "base64") }),
   );
-  const dumped = await text(jsonExport(Readable.from([pairs]), 1));
+  const dumped = await text(jsonExport(Readable.from([pairs]), 1, ""));
   expect(JSON.parse(dumped).kvs.map(({ value }: { value: string }) => value)).toEqual(["8080", "true", "AAAB"]);
   expect(planOf(dumped)).toMatchObject({
     puts: [{ value: "8080" }, { value: "true" }, { value: "AAAB" }],

@@ -1,9 +1,9 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import { parse } from "yaml";
 import { YAML_LIMITS } from "../../../src/tools/cli/key-files/file-content.ts";
 import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
-import { jointWarning, strayKeyAmong } from "../../../src/tools/cli/key-files/prefix-check.ts";
 import { yamlExport } from "../../../src/tools/cli/key-files/yaml-export.ts";
 import { bytesOf } from "../../../src/tools/cli/terminal/text.ts";
 import { Random } from "../../simulator/random.ts";
@@ -44,6 +44,7 @@ const PIECES = [
     "!!binary ",
     "no",
     "null",
+    "<<",
     '"kvs":[',
     "\0",
     "\x7f",
@@ -84,7 +85,7 @@ test("a dump has the simplest form of each value", async () => {
     "a\r\n b",
     "\xf3O4",
   ];
-  expect(await dump(values.map((value, at) => [`k${at}`, value]))).toBe(`k0: 08080
+  expect(await dump(values.map((value, at) => [`k${at}`, value]))).toBe(`k0: "08080"
 k1: -v
 k2: http://a:1/b#c
 k3: Köln
@@ -102,6 +103,39 @@ k9: "a\\r\\n\\
   \\ b"
 k10: !!binary 8080
 `);
+});
+
+test("a dump quotes each text that another reader would take for another type", async () => {
+  const words = [
+    ...["1.10", "0644", "8080", "20481_77310", "1234e56", "12:30", "0x1F", "0o17", "0b1", "-.inf", ".NaN"],
+    ...["no", "Y", "ON", "true", "null", "~", "2027-01-04", "2027-01-04 10:00:00 +45", "<<", "="],
+    ...["-0O17", "0X_1f", "1e1_0", "1,000", "yEs"],
+  ];
+  const pairs = words.map((word) => [word, word] as const);
+  const file = await dump(pairs);
+  expect(file).toBe(words.map((word) => `"${word}": "${word}"\n`).join(""));
+  for (const version of ["1.1", "1.2"] as const) expect([...parse(file, { version, mapAsMap: true })]).toEqual(pairs);
+  expect(await dump([["host", "10.0.0.7"]])).toBe("host: 10.0.0.7\n");
+});
+
+test.each([
+  ["port: 8080 # the usual one\n", "8080"],
+  ["port: 8080\n  #indented\n", "8080"],
+  ['port: "8080" #1\n', "8080"],
+  ["port: 8080\n---\n", "8080"],
+  ["---\nport: 8080\n...\n--- # the end\n", "8080"],
+  ["port: &unused 8080\n", "8080"],
+  ["port:\n  8080\n", "8080"],
+  ["port: >-\n  80\n  80\n", "80 80"],
+  ["port: '80\n\n  80'\n", "80\n80"],
+])("accepts %j", (content, value) => {
+  expect(read(content)).toEqual([["port", value]]);
+});
+
+test("the dump of no keys is accepted, however an editor saves it", async () => {
+  const file = await dump([]);
+  for (const save of Object.values(SAVINGS)) expect(read(save(file))).toEqual([]);
+  expect(read(`# Settings\n${file}---\n`)).toEqual([]);
 });
 
 test("each value is the text that was typed", () => {
@@ -125,7 +159,18 @@ test.each(
   [
     [" \n", "The file is empty."],
     ["# nothing\n", "contains no keys"],
-    ["{}\n", "contains no keys"],
+    ["---\n", "contains no keys"],
+    ["{}\na: 1\n", "Line 2 is not valid YAML"],
+    ["a: 1\ncert:\n  BEGIN\n  END\n", "Line 3 has a value that continues in the next line."],
+    ["hosts: db1\n  - db2\n", "Line 1 has a value that continues"],
+    ["db/host: db1\n\n db/port:5432\n", "Line 1 has a value that continues"],
+    ['cert: "BEGIN\\\\\n  END"\n', "Line 1 has a value that continues"],
+    ["cert: 'BEGIN\\\n  END'\n", "Line 1 has a value that continues"],
+    ["a: 1\ntitle: Issue #42\n", "Line 2 has a # that may belong to the value."],
+    ["dial: 1 #\nb: 2\n", "Line 1 has a # that may belong"],
+    ["a: &x 1\n<<: *x\n", "Line 2 has <<, which merges maps"],
+    ["<<: {a: 1}\n", "Line 1 has <<"],
+    ["a: 1\n---\n---\nb: 2\n---\n", "Line 3 begins a second document."],
     ["a: 1\ndb:\n  port: 1\n", 'Line 3 has a nested map. Write each key with its whole path, as in "db/port: value".'],
     ['{"header":{"a":"1"}}', "Line 1 has a nested map"],
     [`a: "${"\\q".repeat(5_000_000)}"`, "Line 1 is not valid YAML"],
@@ -151,11 +196,10 @@ test.each(
     ["a: b: c\n", /Line 1 is not valid YAML.*in quotes/],
     ['a: "C:\\data"\n', /Line 1 is not valid YAML.*single quotes/],
     ["a: 1\n---\nb: 2\n", "Line 2 begins a second document."],
-    ["a: *.example.com\n", "Line 1 has the alias *.example.com"],
-    ["a: &x y\n", "Line 1 has the anchor &x, which no alias uses."],
-    ["a: !x y\n", "Line 1 has the tag !x."],
-    ["a: ! y\n", "Line 1 has the tag !."],
-    ["a: !!int 1\n", "Line 1 has the tag !!int."],
+    ["a: *.example.com\n", "Line 1 has an alias (*)"],
+    ["a: !x y\n", "Line 1 has a tag (!)"],
+    ["a: ! y\n", "Line 1 has a tag (!)"],
+    ["a: !!int 1\n", "Line 1 has a tag (!)"],
     ["a: !!binary blue!\n", "Line 1 has !!binary before a text that is not in base64."],
     ['a: "\\ud800"\n', "Line 1 has half of a surrogate pair."],
     [Buffer.from("a: 1\r\nb: K\xf6ln\r\n", "latin1"), "Line 2 is not valid UTF-8."],
@@ -170,36 +214,4 @@ test("aliases and dumps have a limit", async () => {
     "Line 102 has an alias too many",
   );
   await expect(dump(new Array(YAML_LIMITS.keys + 1).fill(["a", "b"]))).rejects.toThrow("may have 300,000 keys");
-});
-
-test.each([
-  ["/app/", "port: 1", "/app/db/host", false],
-  ["/app", "/port: 1", "/app/db/host", false],
-  ["/app", "/port: 1", "/app", false],
-  ["/app", "/port: 1", "/app2/port", true],
-  ["/app", "/port: 1", "/app.old", true],
-  ["/app", "/port: 1\n2/port: 1", "/apple/port", true],
-  ["/app", "port: 1", "/app/port", true],
-  ["/app/", "/app/port: 1", "/app/port", true],
-  ["app", ":port: 1", "app2:port", true],
-  ["/app", "port: 1", "/apple", true],
-  ["/app", '"": 1', "/apple", true],
-  ["/", "db/port: 1", "/registry/pods", true],
-  ["", "color: blue", "other:lock", true],
-  ["/live/", "db/port: 1", "/live/app/db/port", true],
-  ["node", "1: up", "node2", false],
-  ["", "db/port: 1", "/registry/pods", true],
-  ["", "db/port: 1", "db/host", false],
-])("with the prefix %j and the file %j, the deletion of %s is refused: %s", (prefix, content, key, isRefused) => {
-  const exists = (other: string): boolean => ["node1", "/app", "color"].includes(other);
-  expect(strayKeyAmong([key], prefix, fileOf(content, prefix), exists)).toBe(isRefused ? key : undefined);
-});
-
-test.each([
-  ["/app", "port: 1", 'give "/appport"'],
-  ["/app/", "/port: 1", 'give "/app//port"'],
-])("warns of the prefix %s with the file %j", (prefix, content, warning) => {
-  const file = fileOf(content, prefix);
-  const keys = file.entries.map(({ key }) => key);
-  expect(jointWarning(keys, prefix, file)).toContain(warning);
 });

@@ -1,6 +1,6 @@
 /** Words such as `8080` and `true` are valid base64. In a JSON export, they can be bytes, or text that someone has typed. */
 import { textOf, visible } from "../terminal/text.ts";
-import type { Entry } from "./file-content.ts";
+import { type Entry, QuotingError } from "./file-content.ts";
 
 const LONGEST_WORD = 64;
 const NUMBER = /^\d+$/;
@@ -53,20 +53,25 @@ export function checkWords(
   }
   const isChance = (word: string): boolean =>
     (binaries.get(word.length) ?? 0) >= (NUMBER.test(word) ? CHANCE.number : CHANCE.word);
-  const doubtful: { word: string; line: number }[] = [];
+  const doubtfulLines: number[] = [];
   for (const { key, value, line, origin } of written) {
     if (origin === undefined) continue;
     for (const word of (origin === "typed" ? [btoa(key), value] : [value]).filter(mayBeText)) {
-      if (looksTyped(word) && (hasText(key) || !isChance(word)))
-        throw new Error(`${explained(word, line)} For these bytes, write "${markedAsBytes(word)}".`);
-      if (origin === "typed" || hasText(key)) doubtful.push({ word, line });
+      if (looksTyped(word) && (hasText(key) || !isChance(word))) {
+        const message = `${explained(word, line)} For these bytes, write "${markedAsBytes(word)}".`;
+        throw new QuotingError(message, mayBeTyped(line));
+      }
+      if (origin === "typed" || hasText(key)) doubtfulLines.push(line);
     }
   }
-  const [first] = doubtful;
-  const more = doubtful.length > 1 ? ` The file has ${doubtful.length - 1} more like this.` : "";
-  return first && `${explained(first.word, first.line)}${more}`;
+  const [first] = doubtfulLines;
+  const more = doubtfulLines.length > 1 ? ` The file has ${doubtfulLines.length - 1} more like this.` : "";
+  return first === undefined ? undefined : `${mayBeTyped(first)}${more}`;
 }
+
+const mayBeTyped = (line: number): string =>
+  `This format has base64, but line ${line} may have typed text. For text, use the YAML of \`quorate dump\`.`;
 
 const explained = (word: string, line: number): string =>
   `This format has base64, so "${word}" in line ${line} means the bytes ${visible(atob(word))}. ` +
-  `For the text ${word}, write "${btoa(word)}", or use the format of \`quorate dump -w yaml\`.`;
+  `For the text ${word}, write "${btoa(word)}", or use the YAML of \`quorate dump\`.`;

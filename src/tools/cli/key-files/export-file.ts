@@ -34,10 +34,15 @@ export class ExportedKeys {
   }
 }
 
-/** Has the form of `etcdctl get -w json`, with a line for each key. */
-export async function* jsonExport(pages: PairPages, revision: number): AsyncGenerator<string> {
+/** Has the form of `etcdctl get -w json`, with a line for each key, and with the prefix in base64. */
+export async function* jsonExport(
+  pages: PairPages,
+  revision: number,
+  prefix: string,
+  isPartial = false,
+): AsyncGenerator<string> {
   let count = 0;
-  yield `{"header":{"revision":${revision}},"kvs":[`;
+  yield `{"header":{"revision":${revision}},"prefix":"${btoa(prefix)}","kvs":[`;
   for await (const pairs of pages) {
     const lines = pairs.map(({ key, value, createRevision, modRevision, version, lease }) => {
       const content = markedAsBytes(Buffer.from(value).toString("base64"));
@@ -47,5 +52,5 @@ export async function* jsonExport(pages: PairPages, revision: number): AsyncGene
     });
     yield lines.join("");
   }
-  yield `\n],"count":${count}}\n`;
+  yield `\n],${isPartial ? '"more":true,' : ""}"count":${count}}\n`;
 }

@@ -17,12 +17,27 @@ export interface Entry extends ImportedPair {
 export interface ImportFile {
   /** Their keys include the prefix. */
   readonly entries: readonly Entry[];
-  /** The keys in the file do not include the prefix. */
-  readonly isRelative: boolean;
   /** Set if the file says that it has only a part of the keys. */
   readonly incomplete: string | undefined;
   /** No entry has the field "value", as after `get --keys-only`. */
   readonly lacksValues: boolean;
+}
+
+/** A mistake whose message quotes the file, which may contain secrets. */
+export class QuotingError extends Error {
+  /** The message for a log. */
+  readonly withoutQuote: string;
+
+  constructor(message: string, withoutQuote: string) {
+    super(message);
+    this.withoutQuote = withoutQuote;
+  }
+}
+
+/** `mistake` is a result of `jsonMistake`, which quotes the file in backticks. */
+export function invalidJson(mistake: string): Error {
+  const message = `The file is not valid JSON: ${mistake}.`;
+  return mistake.includes("`") ? new QuotingError(message, message.replace(/`.*`/s, "other text")) : new Error(message);
 }
 
 /** The limits of the flat map. The parser needs up to 30 bytes of memory for a character, 300 for a line, and 2,000 for a key. */

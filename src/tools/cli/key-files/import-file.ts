@@ -20,7 +20,7 @@ export function readImportFile(
 ): ImportFile {
   const text = textIn(bytes);
   if (text.trim() === "") throw new Error('The file is empty. It needs a line such as "color: blue" for each key.');
-  return isJsonExport(text) ? readJsonExport(text) : readYamlFile(text, prefix, onProgress);
+  return isJsonExport(text) ? readJsonExport(text, prefix) : readYamlFile(text, prefix, onProgress);
 }
 
 function textIn(bytes: Uint8Array): string {

@@ -2,7 +2,6 @@
 import { keysText } from "../terminal/count-text.ts";
 import { checkWords } from "./base64-words.ts";
 import type { Entry, ImportedPair, ImportFile } from "./file-content.ts";
-import { jointWarning } from "./prefix-check.ts";
 
 /** What the cluster has for a key. */
 export interface Present {
@@ -17,8 +16,6 @@ export interface Present {
 export const ABSENT: Present = { modRevision: 0, isSame: false, isText: false, hasLease: false };
 
 export interface Choices {
-  /** The prefix with which the file was read. */
-  readonly prefix: string;
   /** Whether keys are written and deleted that have a lease, in the file or in the cluster. */
   readonly withLeased: boolean;
   /** Whether keys are deleted that the file lacks. */
@@ -29,6 +26,10 @@ export interface Plan {
   readonly puts: readonly (ImportedPair & { readonly modRevision: number })[];
   readonly deletions: readonly { readonly key: string; readonly modRevision: number }[];
   readonly unchanged: number;
+  /** The number of keys of the file that exist already, with any value. */
+  readonly inPlace: number;
+  /** The keys that differ from the file, and are skipped because of a lease. */
+  readonly skippedPuts: readonly string[];
   /** The number of keys that would be written or deleted only with `withLeased`. */
   readonly leased: number;
   /** The same number, or 0 with `withLeased`. */
@@ -42,11 +43,11 @@ export interface Plan {
 /** The default limit of a transaction is 128 operations and 1.5 MiB. */
 const BATCH = { pairs: 128, characters: 700_000 };
 
-/** `present` has the keys of the file that exist, and may have further keys. Throws if the file has text in place of base64. */
+/** `present` has the keys of the file that exist, and may have further keys. Throws if the file has text in place of base64, or no values. */
 export function planImport(
   file: ImportFile,
   present: ReadonlyMap<string, Present>,
-  { prefix, withLeased, deletes = false }: Choices,
+  { withLeased, deletes = false }: Choices,
 ): Plan {
   const { entries, incomplete, lacksValues } = file;
   const at = (key: string): Present => present.get(key) ?? ABSENT;
@@ -58,18 +59,20 @@ export function planImport(
   const deletable = others.filter((key) => withLeased || !at(key).hasLease);
   const leased = different.filter(isLeased).length + (deletes ? others.filter((key) => at(key).hasLease).length : 0);
   const unleased = written.filter(isLeased).length;
-  const added = written.map(({ key }) => key).filter((key) => at(key).modRevision === 0);
+  if (lacksValues && written.length > 0) {
+    throw new Error('The file has no values. Make it without --keys-only. For an empty value, write "value":"".');
+  }
   const warnings = [
     checkWords(entries, written, (key) => at(key).isText),
-    jointWarning(added, prefix, file),
     incomplete,
-    lacksValues ? "The file has no values. If it was made with --keys-only, do not import it." : undefined,
     unleased > 0 ? `${keysText(unleased)} will lose the lease, and never expire.` : undefined,
   ];
   return {
     puts: written.map(({ key, value }) => ({ key, value, modRevision: at(key).modRevision })),
     deletions: deletes ? deletable.map((key) => ({ key, modRevision: at(key).modRevision })) : [],
     unchanged: entries.length - different.length,
+    inPlace: entries.filter(({ key }) => at(key).modRevision > 0).length,
+    skippedPuts: withLeased ? [] : different.filter(isLeased).map(({ key }) => key),
     leased,
     skipped: withLeased ? 0 : leased,
     kept: deletes ? 0 : deletable.length,

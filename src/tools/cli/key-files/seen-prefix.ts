@@ -13,7 +13,7 @@ import type { Present } from "./import-plan.ts";
 
 /** A member reads all keys of a range to check a condition on it, and applies no other write meanwhile. */
 const MOST_GUARDED_KEYS = 10_000;
-/** After this many conflicts that only keys with a lease have caused, the condition on the whole prefix is dropped. */
+/** After this many conflicts that only keys with a lease have caused, the condition on the whole prefix is dropped, unless it is required. */
 const GUARDED_ATTEMPTS = 5;
 
 export type GuardedOutcome =
@@ -26,6 +26,8 @@ interface ImportQuery {
   readonly range: WireRange;
   readonly file: ImportFile;
   readonly withLeased: boolean;
+  /** The transaction must have the condition on the whole prefix, whatever that costs. */
+  readonly isStrict: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -40,11 +42,11 @@ export class SeenPrefix {
     this.keys = keys;
   }
 
-  /** Reads all keys at the latest revision. With `keysOnly`, the result says nothing about their values. */
-  static async read(question: ImportQuery, keysOnly = false): Promise<SeenPrefix> {
+  /** Reads all keys, by default at the latest revision. With `keysOnly`, the result says nothing about their values. */
+  static async read(question: ImportQuery, keysOnly = false, at?: number): Promise<SeenPrefix> {
     const { connection, range, file, signal } = question;
     const wanted = new Map(keysOnly ? [] : file.entries.map(({ key, value }) => [key, value]));
-    const revision = await latestRevision(connection, [range], { signal });
+    const revision = at ?? (await latestRevision(connection, [range], { signal }));
     const total = await countKeys(connection, [range], { revision, signal });
     const keys = new Map<string, Present>();
     const progress = progressLine();
@@ -62,6 +64,17 @@ export class SeenPrefix {
     return new SeenPrefix(question, revision, keys);
   }
 
+  /** The conditions for which the transaction of `commit` must have room. */
+  get requiredGuards(): readonly Compare[] {
+    return this.#question.isStrict ? [this.#noNewerKey()] : [];
+  }
+
+  /** Returns the keys that were changed, added or deleted after an earlier revision. Rejects if that revision is compacted. */
+  async changedSince(revision: number): Promise<string[]> {
+    const earlier = await SeenPrefix.read(this.#question, true, revision);
+    return earlier.#changesUntil(this, new Set(this.#question.file.entries.map(({ key }) => key)));
+  }
+
   /**
    * Commits the writes in one transaction, unless the prefix has changed. No condition can say that no key of a range was
    * deleted, or ignore keys with a lease. So this compares a new list of the keys, and the conditions cover the time after it.
@@ -70,11 +83,7 @@ export class SeenPrefix {
     const written = new Set(writes.map(({ key }) => key));
     for (let attempt = 1; ; attempt++) {
       const now = await SeenPrefix.read(this.#question, true);
-      const keys = [...new Set([...this.keys.keys(), ...now.keys.keys()])].filter((key) => {
-        const [before, after] = [this.keys.get(key), now.keys.get(key)];
-        if (before?.modRevision === after?.modRevision) return false;
-        return written.has(key) || this.#counts(before) || this.#counts(after);
-      });
+      const keys = this.#changesUntil(now, written);
       if (keys.length > 0) return { kind: "changed", keys };
       const outcome = await this.#commitWith(writes, now.#guards(written, attempt <= GUARDED_ATTEMPTS));
       if (outcome.kind !== "conflict") return outcome;
@@ -83,25 +92,34 @@ export class SeenPrefix {
     }
   }
 
+  /** The keys in `named` count even if they have a lease. */
+  #changesUntil(later: SeenPrefix, named: ReadonlySet<string>): string[] {
+    return [...new Set([...this.keys.keys(), ...later.keys.keys()])].filter((key) => {
+      const [before, after] = [this.keys.get(key), later.keys.get(key)];
+      if (before?.modRevision === after?.modRevision) return false;
+      return named.has(key) || this.#counts(before) || this.#counts(after);
+    });
+  }
+
   /** Locks and registrations come and go, and would otherwise prevent every write. */
   #counts(key: Present | undefined): boolean {
     return key !== undefined && (this.#question.withLeased || !key.hasLease);
   }
 
-  /** Returns conditions for the keys that are not written: the strictest ones first, and none last. */
-  #guards(written: ReadonlySet<string>, coversRange: boolean): readonly (readonly Compare[])[] {
-    if (this.keys.size > MOST_GUARDED_KEYS) return [[]];
+  #noNewerKey(): Compare {
     const { key, rangeEnd } = this.#question.range;
-    const noNewerKey = Compare.create({
-      ...isStillAt(key, this.revision + 1),
-      rangeEnd,
-      result: CompareCompareResult.LESS,
-    });
-    const ofRange = coversRange ? [noNewerKey] : [];
+    return Compare.create({ ...isStillAt(key, this.revision + 1), rangeEnd, result: CompareCompareResult.LESS });
+  }
+
+  /** Returns conditions for the keys that are not written: the strictest ones first, and only the required ones last. */
+  #guards(written: ReadonlySet<string>, coversRange: boolean): readonly (readonly Compare[])[] {
+    const required = this.requiredGuards;
+    if (this.keys.size > MOST_GUARDED_KEYS) return [required];
+    const ofRange = coversRange ? [this.#noNewerKey()] : required;
     const ofKeys = [...this.keys]
       .filter(([key, present]) => !written.has(key) && this.#counts(present))
       .map(([key, { modRevision }]) => isStillAt(key, modRevision));
-    return [[...ofRange, ...ofKeys], ofRange, []];
+    return [[...ofRange, ...ofKeys], ofRange, required];
   }
 
   /** Uses the first conditions that fit the limits of a transaction. */

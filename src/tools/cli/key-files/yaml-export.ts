@@ -2,6 +2,7 @@
  * Writes keys as a flat map in YAML. The library's own output would change with its version, and would depend on the spaces and
  * line breaks at the ends of lines, which editors and git change.
  */
+import { Schema } from "yaml";
 import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, textOf } from "../terminal/text.ts";
@@ -17,6 +18,11 @@ const HIDDEN = /(?![ \t\n])[\p{Cc}\p{Cf}\p{Z}\ufffe\uffff]/gu;
 const NOT_PLAIN = /^(?:$|[ ?:,[\]{}#&*!|>'"%@`<=]|-(?: |$)|---|\.\.\.)|[\t\n]|: | #|[: ]$/;
 /** A block would need an indicator of its indentation, or would have blanks at the end of a line or of the block. */
 const NOT_BLOCK = /^\s|[ \t](?:\n|$)|\n\n$/;
+/** The forms of numbers, booleans, dates and null in YAML 1.1 and 1.2. Readers differ in the times that may follow a date. */
+const OTHER_TYPES = ["yaml-1.1", "core"]
+  .flatMap((schema) => new Schema({ schema }).tags)
+  .flatMap((tag) => ("test" in tag && tag.test !== undefined ? [tag.test] : []))
+  .concat(/^\d{4}-\d\d?-\d\d?(?:t| +)\d\d?:/);
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\" };
 
 interface Pair {
@@ -34,7 +40,9 @@ export async function* yamlExport(pages: AsyncIterable<readonly Pair[]>, prefix:
     characters += text.length;
     if (keys > YAML_LIMITS.keys || lines > YAML_LIMITS.lines || characters > YAML_LIMITS.characters) {
       const limits = `${numberText(YAML_LIMITS.keys)} keys, ${numberText(YAML_LIMITS.lines)} lines and ${sizeText(YAML_LIMITS.characters)}`;
-      throw new Error(`A file in YAML may have ${limits}. Use a file for each of several prefixes, or use JSON.`);
+      throw new Error(
+        `A file in YAML may have ${limits}. Use a file for each of several prefixes, or use JSON (-w json).`,
+      );
     }
     yield text;
   }
@@ -54,9 +62,15 @@ function scalarText(bytes: string, write: (text: string) => string): string {
 
 const hasHidden = (text: string): boolean => text.search(HIDDEN) !== -1;
 
+/** The readers of Go and Ruby go beyond the schemas in signs, separators and capitals, as in -0O17 and 1,000. */
+function hasOtherType(text: string): boolean {
+  const simplified = text.replace(/^[-+]|[_,]/g, "").toLowerCase();
+  return OTHER_TYPES.some((form) => form.test(text) || form.test(simplified));
+}
+
 function inOneLine(text: string): string {
   if (hasHidden(text) || /[\t\n]/.test(text)) return `"${escaped(text)}"`;
-  if (!NOT_PLAIN.test(text)) return text;
+  if (!NOT_PLAIN.test(text) && !hasOtherType(text)) return text;
   return /["\\]/.test(text) ? `'${text.replaceAll("'", "''")}'` : `"${text}"`;
 }
 

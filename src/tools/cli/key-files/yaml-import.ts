@@ -19,7 +19,7 @@ import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, visible } from "../terminal/text.ts";
 import { isBase64 } from "./base64-words.ts";
-import { type Entry, type ImportFile, lineBreaksIn, YAML_LIMITS } from "./file-content.ts";
+import { type Entry, type ImportFile, invalidJson, lineBreaksIn, QuotingError, YAML_LIMITS } from "./file-content.ts";
 
 const BINARY = "tag:yaml.org,2002:binary";
 const TEXT = "tag:yaml.org,2002:str";
@@ -28,6 +28,8 @@ const MOST_TOKENS = 12 * YAML_LIMITS.keys;
 /** The parser's stack has the document, the map and a scalar. A mistake is named better if a few more levels are read. */
 const MOST_DEPTH = 20;
 const PROGRESS_TOKENS = 10_000;
+/** Matches at the end of a value. A clear comment has a space and a word after its #. */
+const UNCLEAR_COMMENT = /[ \t]+#(?!#*[ \t]+\S)/y;
 
 const EXAMPLE = 'Write a line such as "color: blue" for each key.';
 const QUOTES = "If the value is text, put it in single quotes.";
@@ -54,12 +56,13 @@ export function readYamlFile(
     throw new Error(`The file has more than ${numberText(YAML_LIMITS.lines)} lines. ${SPLIT}`);
   refuseConflict(text);
   // YAML would read a comment or a typographic quote in JSON as a part of a key.
-  const mistake = /^[^#\s]/m.exec(text.trimStart())?.[0] === "{" ? jsonMistake(text) : undefined;
-  if (mistake !== undefined) throw new Error(`The file is not valid JSON: ${mistake}.`);
+  const [start = ""] = /^[^#\s].*/m.exec(text.trimStart()) ?? [];
+  const mistake = /^\{(?!\})/.test(start) ? jsonMistake(text) : undefined;
+  if (mistake !== undefined) throw invalidJson(mistake);
   const lines = new LineCounter();
   const map = mapIn(tokensOf(text, lines, onProgress), text, lines);
-  const entries = new MapReader(lines, prefix).entriesOf(map);
-  return { entries, isRelative: true, incomplete: undefined, lacksValues: false };
+  const entries = new MapReader(text, lines, prefix).entriesOf(map);
+  return { entries, incomplete: undefined, lacksValues: false };
 }
 
 function refuseConflict(text: string): void {
@@ -97,14 +100,15 @@ type Place = number | readonly [number, ...number[]] | { readonly offset: number
 const offsetOf = (place: Place): number =>
   typeof place === "number" ? place : "offset" in place ? place.offset : place[0];
 
-/** Throws at the first mistake. The library would collect all, which can be one for every second character. */
+/** Returns the first two documents that are not empty. Throws at the first mistake. The library would collect all, which can be one for every second character. */
 function documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offset: number) => number) {
   let first: Error | undefined;
   const onError = (place: Place, code: YAMLError["code"], message: string, isWarning = false): void => {
     if (isWarning) return;
-    const what = visible(bytesOf(message));
+    const what = `Line ${lineAt(offsetOf(place))} is not valid YAML`;
+    const advice = ADVICE[code] ?? QUOTES;
     // The library catches this error once, and reports it as another.
-    first ??= new Error(`Line ${lineAt(offsetOf(place))} is not valid YAML: ${what}. ${ADVICE[code] ?? QUOTES}`);
+    first ??= new QuotingError(`${what}: ${visible(bytesOf(message))}. ${advice}`, `${what}. ${advice}`);
     throw first;
   };
   const composer = new Composer({
@@ -117,12 +121,18 @@ function documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offse
   });
   Object.assign(composer, { onError });
   const documents: Document.Parsed[] = [];
+  const accept = (composed: Iterable<Document.Parsed>): void => {
+    for (const document of composed) {
+      for (const { pos, code, message } of document.errors) onError(pos, code, message);
+      if (document.contents !== null && !isMissing(document.contents)) documents.push(document);
+    }
+  };
   for (const token of tokens) {
     if (token.type === "error") onError(token, "UNEXPECTED_TOKEN", token.message);
-    if (documents.push(...composer.next(token)) > 0) break;
+    accept(composer.next(token));
+    if (documents.length > 1) return documents;
   }
-  documents.push(...composer.end(true, length));
-  for (const { pos, code, message } of documents.flatMap(({ errors }) => errors)) onError(pos, code, message);
+  accept(composer.end(true, length));
   return documents;
 }
 
@@ -134,8 +144,7 @@ function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): Y
       `Line ${lineAt(second.range[0])} begins a second document. Remove the --- or ... between the keys.`,
     );
   const contents = document?.contents;
-  if (!contents || isMissing(contents) || (isMap(contents) && contents.items.length === 0))
-    throw new Error(`The file contains no keys. ${EXAMPLE}`);
+  if (!contents) throw new Error(`The file contains no keys. ${EXAMPLE}`);
   if (isMap(contents)) return contents;
   const what = isScalar(contents) ? "no key with a colon and a space after it" : "a list";
   throw new Error(`Line ${lineAt(contents.range[0])} has ${what}. ${EXAMPLE}`);
@@ -145,27 +154,30 @@ function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): Y
 const isMissing = (node: ParsedNode): boolean =>
   isScalar(node) && node.source === "" && node.type !== Scalar.QUOTE_DOUBLE && node.type !== Scalar.QUOTE_SINGLE;
 
-const isNull = (node: ParsedNode): boolean => isScalar(node) && node.type === Scalar.PLAIN && node.source === "null";
+const isPlain = (node: ParsedNode, word: string): boolean =>
+  isScalar(node) && node.type === Scalar.PLAIN && node.source === word;
 
 class MapReader {
+  readonly #text: string;
   readonly #lines: LineCounter;
   readonly #prefix: string;
   readonly #anchors = new Map<string, string>();
-  /** The line of each anchor that no alias has named yet. */
-  readonly #unusedAnchors = new Map<string, number>();
   #aliasedBytes = 0;
 
-  constructor(lines: LineCounter, prefix: string) {
+  constructor(text: string, lines: LineCounter, prefix: string) {
+    this.#text = text;
     this.#lines = lines;
     this.#prefix = prefix;
   }
 
   entriesOf({ items, flow }: YAMLMap.Parsed): Entry[] {
     const firstLines = new Map<string, number>();
-    const entries = items.map(({ key: keyNode, value: valueNode }, at): Entry => {
+    return items.map(({ key: keyNode, value: valueNode }, at): Entry => {
       const line = this.#lineOf(keyNode);
       if (at === YAML_LIMITS.keys) throw tooManyKeys(line);
       if (isMissing(keyNode)) throw new Error(`Line ${line} has a value without a key. ${EXAMPLE}`);
+      if (isPlain(keyNode, "<<"))
+        throw new Error(`Line ${line} has <<, which merges maps in YAML. Write each key in a line of its own.`);
       const name = this.#bytesOf(keyNode, "");
       const key = this.#prefix + name;
       if (key === "") throw new Error(`Line ${line} has an empty key, which needs a prefix.`);
@@ -173,17 +185,13 @@ class MapReader {
       if (first !== undefined)
         throw new Error(`Line ${line} repeats the key "${visible(name)}" of line ${first}. Remove one of the two.`);
       firstLines.set(key, line);
-      if (valueNode === null || isMissing(valueNode) || (flow && isNull(valueNode))) {
+      if (valueNode === null || isMissing(valueNode) || (flow && isPlain(valueNode, "null"))) {
         throw new Error(
           `The key "${visible(name)}" in line ${line} has no value. Write "" for an empty value, and put a value that begins with # or & in quotes.`,
         );
       }
       return { key, value: btoa(this.#bytesOf(valueNode, name)), line, wasLeased: false, origin: undefined };
     });
-    // YAML would drop the first word of a text such as "&x y".
-    for (const [name, line] of this.#unusedAnchors)
-      throw new Error(`Line ${line} has the anchor &${visible(bytesOf(name))}, which no alias uses. ${QUOTES}`);
-    return entries;
   }
 
   #lineOf({ range }: ParsedNode): number {
@@ -194,26 +202,44 @@ class MapReader {
     const wrong = (what: string): Error => new Error(`Line ${this.#lineOf(node)} has ${what}`);
     if (isAlias(node)) {
       const bytes = this.#anchors.get(node.source);
-      if (bytes === undefined)
-        throw wrong(`the alias *${visible(bytesOf(node.source))}, but no such anchor comes before it. ${QUOTES}`);
-      this.#unusedAnchors.delete(node.source);
+      if (bytes === undefined) throw wrong(`an alias (*), but no such anchor comes before it. ${QUOTES}`);
       this.#aliasedBytes += bytes.length;
       if (this.#aliasedBytes <= YAML_LIMITS.characters) return bytes;
       throw wrong(`an alias too many: all aliases may stand for ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
     }
     if (isMap(node)) {
       const inner = node.items[0]?.key;
-      const path = `${visible(key)}/${isScalar(inner) ? visible(bytesOf(inner.source)) : "name"}`;
+      const path = `${visible(key)}/${isScalar(inner) && !node.flow ? visible(bytesOf(inner.source)) : "name"}`;
       throw wrong(`a nested map. Write each key with its whole path, as in "${path}: value". ${QUOTES}`);
     }
     if (!isScalar(node)) throw wrong(`a list. Write a key for each item, as in "${visible(key)}/1: value". ${QUOTES}`);
     const bytes = scalarBytes(node, wrong);
-    if (node.anchor !== undefined) {
-      this.#anchors.set(node.anchor, bytes);
-      this.#unusedAnchors.set(node.anchor, this.#lineOf(node));
-    }
+    refuseAmbiguous(node, this.#text, wrong);
+    if (node.anchor !== undefined) this.#anchors.set(node.anchor, bytes);
     return bytes;
   }
+}
+
+/** Refuses a text of which YAML would drop a part that its author may have meant: line breaks, or the "#42" of "Issue #42". */
+function refuseAmbiguous({ type, tag, range }: Scalar.Parsed, text: string, wrong: (what: string) => Error): void {
+  if (tag === BINARY || type === Scalar.BLOCK_LITERAL || type === Scalar.BLOCK_FOLDED) return;
+  const [start, end] = range;
+  const lines = text.slice(start, end).split("\n");
+  if (type === Scalar.PLAIN ? lines.length > 1 : joinsLines(lines, type === Scalar.QUOTE_DOUBLE)) {
+    throw wrong(
+      "a value that continues in the next line. Begin each key at the start of its line. For a value of several lines, write | after the colon, and indent the lines below it.",
+    );
+  }
+  if (type !== Scalar.PLAIN) return;
+  UNCLEAR_COMMENT.lastIndex = end;
+  if (UNCLEAR_COMMENT.test(text))
+    throw wrong("a # that may belong to the value. Put the value in quotes, or put a space between # and a comment.");
+}
+
+/** In quotes, a line break becomes a space, unless it has an escape or is next to an empty line. */
+function joinsLines(lines: readonly string[], hasEscapes: boolean): boolean {
+  const isEscaped = (line: string): boolean => hasEscapes && line.replaceAll("\\\\", "").endsWith("\\");
+  return lines.some((line, at) => line.trim() !== "" && (lines[at + 1] ?? "").trim() !== "" && !isEscaped(line));
 }
 
 function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
@@ -222,7 +248,7 @@ function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: 
     if (!isBase64(base64)) throw wrong("!!binary before a text that is not in base64. Correct it, or remove !!binary.");
     return atob(base64);
   }
-  if (tag !== TEXT) throw wrong(`the tag ${visible(bytesOf(tag.replace("tag:yaml.org,2002:", "!!")))}. ${QUOTES}`);
+  if (tag !== TEXT) throw wrong(`a tag (!) other than !!binary and !!str. ${QUOTES}`);
   if (/\p{Cs}/u.test(source))
     throw wrong("half of a surrogate pair. For bytes that are no text, use !!binary and base64.");
   const [edge] = type === Scalar.PLAIN ? (/^[\s\u200b]|[\s\u200b]$/.exec(source) ?? []) : [];

@@ -4,20 +4,20 @@ import type { Connection } from "../../../client/connection.ts";
 import { keyBytes, wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action, Call } from "../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "../failure.ts";
-import type { ImportFile } from "../key-files/file-content.ts";
+import { type ImportFile, QuotingError } from "../key-files/file-content.ts";
 import { checkWrites, isRefusedInPart, rehearse } from "../key-files/import-batch.ts";
 import { readImportFile, refuseLargeFile } from "../key-files/import-file.ts";
-import { batchesOf, type Choices, type Plan, planImport } from "../key-files/import-plan.ts";
-import { strayKeyAmong } from "../key-files/prefix-check.ts";
+import { batchesOf, type Plan, planImport } from "../key-files/import-plan.ts";
 import { SeenPrefix } from "../key-files/seen-prefix.ts";
 import { commit, type Write } from "../key-space/commit.ts";
 import { isCompacted } from "../key-space/replay.ts";
+import { commandLineWith } from "../terminal/ask-once.ts";
 import { confirm } from "../terminal/confirm.ts";
 import { keysText, numberText } from "../terminal/count-text.ts";
-import { quoted, quotedText } from "../terminal/go-text.ts";
+import { clamped, quoted } from "../terminal/go-text.ts";
 import { progressLine } from "../terminal/progress-line.ts";
-import { firstLinesOf, linesOf } from "./diff.ts";
-import { readPair } from "./revisions.ts";
+import { firstLinesOf, keyName, linesOf } from "./diff.ts";
+import { givenRevision, readPair } from "./revisions.ts";
 
 const SHOWN_KEYS = 50;
 const NAMED_KEYS = 10;
@@ -26,20 +26,26 @@ const READ_KEYS = 50;
 /** Members may have higher limits than the default ones. A transaction beyond these is not even tried. */
 const LARGEST_TRY = { writes: 50_000, bytes: 16 << 20 };
 const AGAIN = "Run the command again to see what differs now.";
+const REVIEW_AGAIN = "Review a new dry run, and use its revision.";
 
 type Transactions = readonly (readonly Write[])[];
 
 export const apply: Action<number> = async (call) => {
   const { flags, session, input, deps } = call;
-  const { prefix, path } = argumentsOf(call);
-  const [withLeased, deletes] = [flags.bool("with-leased"), flags.bool("delete")];
-  const file = await fileAt(path, prefix, deletes);
+  const { prefix, path, since, maxDeletes } = argumentsOf(call);
+  const [withLeased, deletes, isDryRun] = [flags.bool("with-leased"), flags.bool("delete"), flags.bool("dry-run")];
+  const file = await fileAt(path, prefix, deletes).catch((error) => refuseFile(call, path, error));
   const connection = await session.connection;
   const signal = deps.interruption();
-  const seen = await SeenPrefix.read({ connection, range: wireRange({ prefix }), file, withLeased, signal }).catch(
-    explainCompaction,
-  );
-  const plan = checkedPlan(path, file, seen, { prefix: wireKey(prefix), withLeased, deletes });
+  const query = { connection, range: wireRange({ prefix }), file, withLeased, isStrict: since !== undefined, signal };
+  const seen = await SeenPrefix.read(query).catch(explainCompaction);
+  if (since !== undefined) await refuseChangesSince(since, seen);
+  let plan: Plan;
+  try {
+    plan = planImport(file, seen.keys, { withLeased, deletes });
+  } catch (error) {
+    return refuseFile(call, path, error);
+  }
   const puts = plan.puts.map(({ key, value, modRevision }) => ({
     key,
     seen: modRevision,
@@ -47,27 +53,39 @@ export const apply: Action<number> = async (call) => {
     lease: 0n,
   }));
   const deletions = plan.deletions.map(({ key, modRevision }) => ({ key, seen: modRevision, value: undefined }));
+  const refusal = refusalOfDeletions(plan, maxDeletes);
   // Each kind has its own list, so that many puts cannot hide a deletion.
-  for (const writes of [puts, deletions]) await show(call, writes, seen.revision, signal).catch(explainCompaction);
+  for (const writes of [puts, deletions]) {
+    // After a wrong prefix, the values would be those of other applications.
+    if (refusal !== undefined || !showsValues(call)) showNames(call, writes.map(nameLine));
+    else await showValues(call, writes, seen.revision, signal).catch(explainCompaction);
+  }
+  showNames(
+    call,
+    plan.skippedPuts.map((key) => `${keyName(key)} (differs, but has a lease)`),
+  );
   deps.out(summaryOf(plan));
   for (const warning of plan.warnings) deps.err(`Warning: ${warning}\n`);
   // The deletions come last, so that an interrupted rename loses no value.
   const writes = [...puts, ...deletions];
-  if (writes.length === 0) return 0;
+  const dryRunEnd = `This was a dry run at revision ${seen.revision}. Nothing was written.\n`;
   // A pipeline that looks for drift needs no permission to write.
-  if (flags.bool("exit-code")) return 1;
-  const transactions = await transactionsOf(connection, writes, signal);
+  if (flags.bool("exit-code")) {
+    if (refusal !== undefined) deps.err(`Warning: ${refusal.message}\n`);
+    deps.out(dryRunEnd);
+    return writes.length + plan.skippedPuts.length > 0 ? 1 : 0;
+  }
+  if (refusal !== undefined) throw refusal;
+  const transactions = await transactionsOf(connection, writes, seen, signal);
   if (transactions.length > 1) {
     deps.out(
       `This is too much for one transaction, and takes ${numberText(transactions.length)}. Clients will see the states in between.\n`,
     );
   }
-  if (flags.bool("dry-run")) {
-    deps.out("This was a dry run. Nothing was written.\n");
-    return 0;
-  }
+  if (isDryRun) deps.out(dryRunEnd);
+  if (isDryRun || writes.length === 0) return 0;
   if (!flags.bool("yes")) await confirm(`Change ${keysText(writes.length)}?`, input, deps.out, signal);
-  const revision = await write(connection, seen, transactions, signal);
+  const revision = await write(connection, seen, transactions, since === undefined ? AGAIN : REVIEW_AGAIN, signal);
   const how = transactions.length === 1 ? "one transaction" : `${numberText(transactions.length)} transactions`;
   deps.out(`Changed ${keysText(writes.length)} in ${how}. The revision is ${revision}.\n`);
   return 0;
@@ -88,11 +106,22 @@ function argumentsOf({ args, flags, printer }: Call) {
     throw badArguments(
       "apply cannot ask for a password if the file is the standard input: set ETCDCTL_USER=NAME:PASSWORD",
     );
-  return { prefix, path };
+  const maxDeletes = flags.isGiven("max-deletes") ? clamped(flags.number("max-deletes")) : undefined;
+  if (maxDeletes !== undefined && !flags.bool("delete")) throw badArguments("--max-deletes needs --delete");
+  if (maxDeletes !== undefined && maxDeletes < 0) throw badArguments("--max-deletes must be 0 or more");
+  return { prefix, path, maxDeletes, since: givenRevision(flags, "if-unchanged-since") };
 }
 
-const fileRefusal = (path: string, message: string, advice?: string): CommandFailure =>
-  new CommandFailure(Exit.invalidInput, `${path === "-" ? "the standard input" : path}: ${message}`, advice);
+/** Values can be secrets, and the output of a pipeline goes to its log. */
+const showsValues = ({ flags }: Call, stream: NodeJS.WriteStream = process.stdout): boolean =>
+  flags.bool("dry-run") || stream.isTTY === true;
+
+function refuseFile(call: Call, path: string, error: unknown): never {
+  const name = path === "-" ? "the standard input" : path;
+  if (error instanceof QuotingError && !showsValues(call, process.stderr))
+    throw new CommandFailure(Exit.invalidInput, `${name}: ${error.withoutQuote}`, "--dry-run shows the details.");
+  throw new CommandFailure(Exit.invalidInput, `${name}: ${messageOf(error)}`);
+}
 
 /** A pipe has no size that could be checked first. */
 async function bytesAt(path: string): Promise<Buffer> {
@@ -107,52 +136,44 @@ async function bytesAt(path: string): Promise<Buffer> {
 }
 
 async function fileAt(path: string, prefix: string, deletes: boolean): Promise<ImportFile> {
-  const refusal = (message: string, advice?: string) => fileRefusal(path, message, advice);
   const progress = progressLine();
   let file: ImportFile;
   try {
     const onProgress = (done: number, total: number): void => progress.show(done, total, "characters read");
     file = readImportFile(await bytesAt(path), wireKey(prefix), onProgress);
-  } catch (error) {
-    throw refusal(messageOf(error));
   } finally {
     progress.end();
   }
-  const start = wireKey(prefix);
-  const outside = file.entries.find(({ key }) => !key.startsWith(start));
-  if (outside !== undefined) {
-    throw refusal(
-      `The key ${quoted(keyBytes(outside.key))} in line ${outside.line} does not begin with ${quotedText(prefix)}.`,
-      "The keys of this format are whole, and in base64. For another prefix, use the file of `dump -w yaml`.",
-    );
-  }
   if (deletes && file.incomplete !== undefined) {
-    throw refusal(
-      file.incomplete,
-      '--delete would delete the others. If you want that, remove the fields "count" and "more" from the file.',
+    throw new Error(
+      `${file.incomplete} --delete would delete the others. If you want that, remove the fields "count" and "more" from the file.`,
     );
   }
   return file;
 }
 
-function checkedPlan(path: string, file: ImportFile, seen: SeenPrefix, choices: Choices): Plan {
-  let plan: Plan;
-  try {
-    plan = planImport(file, seen.keys, choices);
-  } catch (error) {
-    throw fileRefusal(path, messageOf(error));
-  }
-  if (file.lacksValues && plan.puts.some(({ modRevision }) => modRevision > 0)) {
-    const advice = 'Make the file without --keys-only. To empty a value on purpose, write "value":"".';
-    throw fileRefusal(path, "The file has no values.", advice);
-  }
-  const deleted = plan.deletions.map(({ key }) => key);
-  const stray = strayKeyAmong(deleted, choices.prefix, file, (key) => seen.keys.has(key));
-  if (stray === undefined) return plan;
-  throw fileRefusal(
-    path,
-    `--delete would delete ${quoted(keyBytes(stray))}, which may belong to another folder than the keys of the file.`,
-    `Check the prefix ${quoted(keyBytes(choices.prefix))}: that of a folder ends with a slash, and the keys in the file then begin without one. To delete that key, use \`quorate del\`.`,
+async function refuseChangesSince(revision: number, seen: SeenPrefix): Promise<void> {
+  const refusal = (why: string) => new CommandFailure(Exit.failed, why, `Nothing was written. ${REVIEW_AGAIN}`);
+  if (revision > seen.revision)
+    throw refusal(`the cluster is only at revision ${seen.revision}, so ${revision} is not a revision of this cluster`);
+  const keys = await seen.changedSince(revision).catch((error) => {
+    if (!isCompacted(error)) throw error;
+    throw refusal(`the revision ${revision} is compacted, so it is not known what has changed since`);
+  });
+  if (keys.length > 0) throw refusal(`the prefix has changed since revision ${revision}: ${namesOf(keys)}`);
+}
+
+/** A wrong prefix, a wrong file and a file that was cut all show in the same way: few keys stay, and many go. */
+function refusalOfDeletions({ deletions: { length }, inPlace }: Plan, maxDeletes: number | undefined) {
+  if (length <= (maxDeletes ?? inPlace)) return undefined;
+  const limit =
+    maxDeletes === undefined
+      ? `the file keeps only ${numberText(inPlace)} in place`
+      : `--max-deletes allows only ${numberText(maxDeletes)}`;
+  return new CommandFailure(
+    Exit.invalidInput,
+    `--delete would delete ${keysText(length)}, but ${limit}`,
+    `Nothing was written. Check the prefix and the file. If they are right, run:\n  ${commandLineWith(["--max-deletes", String(length)])}`,
   );
 }
 
@@ -160,7 +181,22 @@ function explainCompaction(error: unknown): never {
   throw isCompacted(error) ? new CommandFailure(Exit.failed, "the cluster was compacted meanwhile", AGAIN) : error;
 }
 
-async function show({ flags, session, deps }: Call, writes: readonly Write[], revision: number, signal: AbortSignal) {
+const nameLine = ({ key, seen, value }: Write): string =>
+  `${keyName(key)} (${value === undefined ? "deleted" : seen === 0 ? "new" : "changed"})`;
+
+const moreLine = (count: number): string => (count > 0 ? `and ${keysText(count)} more, which --dry-run shows\n` : "");
+
+function showNames({ flags, deps }: Call, lines: readonly string[]): void {
+  const shown = flags.bool("dry-run") ? lines : lines.slice(0, SHOWN_KEYS);
+  deps.out(shown.map((line) => `${line}\n`).join("") + moreLine(lines.length - shown.length));
+}
+
+async function showValues(
+  { flags, session, deps }: Call,
+  writes: readonly Write[],
+  revision: number,
+  signal: AbortSignal,
+) {
   const connection = await session.connection;
   const isWhole = flags.bool("dry-run");
   const shown = isWhole ? writes : writes.slice(0, SHOWN_KEYS);
@@ -177,9 +213,7 @@ async function show({ flags, session, deps }: Call, writes: readonly Write[], re
   } finally {
     progress.end();
   }
-  if (shown.length < writes.length) {
-    deps.out(`and ${keysText(writes.length - shown.length)} more, which --dry-run shows\n`);
-  }
+  deps.out(moreLine(writes.length - shown.length));
 }
 
 function summaryOf({ puts, deletions, unchanged, skipped, kept }: Plan): string {
@@ -193,11 +227,17 @@ function summaryOf({ puts, deletions, unchanged, skipped, kept }: Plan): string 
 }
 
 /** Clients cannot ask for the limits of a transaction, so this tries them. Rejects if the cluster would refuse a write. */
-async function transactionsOf(connection: Connection, writes: Write[], signal: AbortSignal): Promise<Transactions> {
+async function transactionsOf(
+  connection: Connection,
+  writes: Write[],
+  { requiredGuards: guards }: SeenPrefix,
+  signal: AbortSignal,
+): Promise<Transactions> {
+  if (writes.length === 0) return [];
   const bytes = writes.reduce((sum, { key, value }) => sum + 2 * key.length + (value?.length ?? 0), 0);
   if (writes.length <= LARGEST_TRY.writes && bytes <= LARGEST_TRY.bytes) {
     try {
-      await rehearse(connection, writes, signal);
+      await rehearse(connection, writes, signal, { guards });
       return [writes];
     } catch (error) {
       if (!isRefusedInPart(error)) throw error;
@@ -208,7 +248,7 @@ async function transactionsOf(connection: Connection, writes: Write[], signal: A
   let done = 0;
   try {
     for (const batch of batchesOf(writes)) {
-      transactions.push(...(await checkWrites(connection, batch, signal)));
+      transactions.push(...(await checkWrites(connection, batch, signal, done === 0 ? guards : [])));
       done += batch.length;
       progress.show(done, writes.length, "keys checked");
     }
@@ -219,12 +259,18 @@ async function transactionsOf(connection: Connection, writes: Write[], signal: A
 }
 
 /** Returns the revision of the last transaction. The first transaction checks the whole prefix, and the others their own keys. */
-async function write(connection: Connection, seen: SeenPrefix, transactions: Transactions, signal: AbortSignal) {
+async function write(
+  connection: Connection,
+  seen: SeenPrefix,
+  transactions: Transactions,
+  again: string,
+  signal: AbortSignal,
+) {
   const total = transactions.reduce((sum, { length }) => sum + length, 0);
   let [done, revision] = [0, 0];
   const stopped = (why: string, isKnown = true): CommandFailure => {
     const certain = done === 0 ? "Nothing was written" : `Only ${numberText(done)} of ${keysText(total)} were changed`;
-    return new CommandFailure(Exit.failed, why, isKnown ? `${certain}. ${AGAIN}` : AGAIN);
+    return new CommandFailure(Exit.failed, why, isKnown ? `${certain}. ${again}` : again);
   };
   const progress = progressLine();
   try {
@@ -249,7 +295,10 @@ async function write(connection: Connection, seen: SeenPrefix, transactions: Tra
 
 function changedText(keys: readonly string[]): string {
   if (keys.length === 0) return "another client has changed keys of the prefix meanwhile";
+  return `another client has changed ${keysText(keys.length)} meanwhile: ${namesOf(keys)}`;
+}
+
+function namesOf(keys: readonly string[]): string {
   const names = keys.slice(0, NAMED_KEYS).map((key) => quoted(keyBytes(key)));
-  const rest = keys.length > NAMED_KEYS ? ", …" : "";
-  return `another client has changed ${keysText(keys.length)} meanwhile: ${names.join(", ")}${rest}`;
+  return `${names.join(", ")}${keys.length > NAMED_KEYS ? ", …" : ""}`;
 }

@@ -71,13 +71,14 @@ export function linesOf({ key, before, after }: Changed, width = Infinity): stri
   let end = 0;
   while (end < Math.min(old.length, present.length) - start && old.at(-1 - end) === present.at(-1 - end)) end++;
   const what = before === undefined ? " (new)" : after === undefined ? " (deleted)" : "";
-  const name = key.includes("\n") ? quoted(keyBytes(key)) : shownText(keyBytes(key));
   return [
-    styleText("bold", `${name}${what}`),
+    styleText("bold", `${keyName(key)}${what}`),
     ...old.slice(start, old.length - end).map((line) => styleText("red", `- ${cut(line)}`)),
     ...present.slice(start, present.length - end).map((line) => styleText("green", `+ ${cut(line)}`)),
   ];
 }
+
+export const keyName = (key: string): string => (key.includes("\n") ? quoted(keyBytes(key)) : shownText(keyBytes(key)));
 
 /** Like `linesOf`, but short enough for the preview of many keys. */
 export function firstLinesOf(changed: Changed): string[] {

@@ -9,13 +9,17 @@ import { countKeys, latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
 import { keysText } from "../terminal/count-text.ts";
 import { progressLine } from "../terminal/progress-line.ts";
+import { givenRevision } from "./revisions.ts";
 
-export const dump: Action = async ({ args, flags, session, deps }) => {
+export const dump: Action = async ({ args, flags, session, printer, deps }) => {
   const prefix = onlyArgument(args, 'dump needs one prefix; "" is all keys');
   const ranges = [wireRange({ prefix })];
-  const isYaml = flags.text("write-out") === "yaml";
+  const isYaml = printer.format === "simple";
+  if (!isYaml && printer.format !== "json")
+    throw new CommandFailure(Exit.badFeature, `${printer.format} not supported as output format`, "Use yaml or json.");
+  const asked = givenRevision(flags, "rev");
   const connection = await session.connection;
-  const options = { revision: await latestRevision(connection, ranges, {}), signal: connection.closed };
+  const options = { revision: asked ?? (await latestRevision(connection, ranges, {})), signal: connection.closed };
   const keys = new ExportedKeys(flags.bool("with-leased"));
   const progress = progressLine();
   // A part of a file in YAML looks complete, and `apply --delete` would delete the rest. So nothing is printed before the end.
@@ -24,13 +28,14 @@ export const dump: Action = async ({ args, flags, session, deps }) => {
     // This fails before any output if the user may read only a part of the prefix.
     const total = await countKeys(connection, ranges, options);
     const pages = keys.of(pagesOf(connection, ranges, options));
-    for await (const text of isYaml ? yamlExport(pages, wireKey(prefix)) : jsonExport(pages, options.revision)) {
+    const start = wireKey(prefix);
+    for await (const text of isYaml ? yamlExport(pages, start) : jsonExport(pages, options.revision, start)) {
       if (isYaml) withheld.push(text);
       else deps.out(text);
       if (isYaml || !process.stdout.isTTY) progress.show(keys.exported + keys.skipped, total, "keys");
     }
   } catch (error) {
-    if (!isCompacted(error)) throw error;
+    if (!isCompacted(error) || asked !== undefined) throw error;
     throw new CommandFailure(Exit.failed, "the cluster was compacted meanwhile", "Run the command again.");
   } finally {
     progress.end();

@@ -11,12 +11,23 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { type PageOptions, Pages } from "../../../client/pages.ts";
+import { badArguments } from "../failure.ts";
+import type { Flags } from "../flags.ts";
+import { clamped } from "../terminal/go-text.ts";
 
 /** One key at two revisions. It exists in at least one of them. */
 export interface KeyTwice {
   readonly key: string;
   readonly before: KeyValue | undefined;
   readonly after: KeyValue | undefined;
+}
+
+/** Returns the value of a flag that names a revision, if the flag is given. */
+export function givenRevision(flags: Flags, name: string): number | undefined {
+  if (!flags.isGiven(name)) return undefined;
+  const revision = clamped(flags.number(name));
+  if (revision < 1) throw badArguments(`--${name} needs a revision, which is 1 or more`);
+  return revision;
 }
 
 /** Returns the first pair of the range, and the current revision of the cluster. */

@@ -35,13 +35,14 @@ export function askOnce({ err }: Pick<Terminal, "err">, options: Options = {}): 
   };
 }
 
-/** The output may go to a log, so it hides the password of --user and --password. */
+/** The output may go to a log, so it hides the password of --user and --password, and the token. */
 export function commandLineWith(flags: readonly string[]): string {
   const given = process.argv.slice(2);
   const words = given.map((word, at) => {
     const [, flag = given[at - 1], value = word] = /^(--[\w-]+)=(.*)$/s.exec(word) ?? [];
     const start = word.slice(0, word.length - value.length);
     if (flag === "--password") return `${start}PASSWORD`;
+    if (flag === "--auth-jwt-token") return `${start}TOKEN`;
     return flag === "--user" ? start + value.replace(/:.*/s, ":PASSWORD") : word;
   });
   return ["quorate", ...words, ...new Set(flags)]

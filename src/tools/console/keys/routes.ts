@@ -8,7 +8,7 @@ import { ExportedKeys, jsonExport } from "../../cli/key-files/export-file.ts";
 import { checkPuts, writePuts } from "../../cli/key-files/import-batch.ts";
 import { yamlExport } from "../../cli/key-files/yaml-export.ts";
 import { pagesOf } from "../../cli/key-space/range-reader.ts";
-import { countKeys, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
+import { countKeys, isSameRange, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
 import { measureSpace } from "../../cli/key-space/space.ts";
 import { keysText } from "../../cli/terminal/count-text.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
@@ -91,12 +91,19 @@ export const keyRoutes = {
     { prefix: bytes, format: v.picklist(["yaml", "json", "csv"]), withLeased: v.optional(v.boolean(), false) },
     async (cluster, { prefix, format, withLeased }, signal) => {
       const ranges = await readableRanges(cluster, prefix, signal);
+      const isPartial = !isSameRange(prefixRange(prefix), ranges[0]);
+      // A file in YAML would look complete, and `apply --delete` would delete the other keys.
+      if (isPartial && format === "yaml") {
+        throw new Refusal(
+          "You may read only a part of this prefix. Choose JSON, or a prefix that you may read in full.",
+        );
+      }
       const revision = await latestRevision(cluster.connection, ranges, { signal });
       const keys = new ExportedKeys(withLeased);
       const pages = keys.of(pagesOf(cluster.connection, ranges, { revision, signal }));
       const bodies = {
         yaml: () => yamlExport(pages, prefix),
-        json: () => jsonExport(pages, revision),
+        json: () => jsonExport(pages, revision, prefix, isPartial),
         csv: () => csvExport(pages),
       };
       return {

@@ -1,21 +1,27 @@
 /** An import first checks the whole file against the cluster. It then writes only what it has announced. */
+import "./import-dialog.css";
 import { useMemo, useState } from "preact/hooks";
 import type { ImportedPair, ImportFile } from "../../../cli/key-files/file-content.ts";
+import type { CheckedPut, OldPart } from "../../../cli/key-files/import-batch.ts";
 import { readImportFile, refuseLargeFile } from "../../../cli/key-files/import-file.ts";
-import { batchesOf, type Plan, type Present, planImport } from "../../../cli/key-files/import-plan.ts";
+import { batchesOf, type Plan, planImport } from "../../../cli/key-files/import-plan.ts";
 import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
+import { bytesOf, piecesOf, textOf } from "../../../cli/terminal/text.ts";
 import { call } from "../api.ts";
-import { Button } from "../controls.tsx";
+import { Button, TextField } from "../controls.tsx";
 import { Dialog } from "../dialog.tsx";
 import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 
+const LISTED_KEYS = 100;
+const SHOWN_BYTES = 80;
+
 /** A file, and what the cluster has for each of its entries. */
 interface Checked {
   readonly file: ImportFile;
-  readonly present: ReadonlyMap<string, Present>;
+  readonly present: ReadonlyMap<string, CheckedPut>;
 }
 
 interface Outcome {
@@ -24,32 +30,60 @@ interface Outcome {
   readonly skipped: readonly string[];
 }
 
-export function ImportKeys({ prefix, onClose }: { readonly prefix: string; readonly onClose: () => void }) {
+export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: string; readonly onClose: () => void }) {
   const job = useJob();
+  // A field would change or hide some characters.
+  const fixed = piecesOf(opened).some(({ isEscape }) => isEscape) ? opened : "";
+  const [typed, setTyped] = useState(textOf(opened.slice(fixed.length)) ?? "");
+  const [chosen, setChosen] = useState<File>();
+  /** The prefix was edited after the last check of the file. */
+  const [needsCheck, setNeedsCheck] = useState(false);
   const [checked, setChecked] = useState<Checked>();
   const [withLeased, setWithLeased] = useState(false);
   const plan = useMemo(
-    () => checked && planImport(checked.file, checked.present, { prefix, withLeased }),
-    [checked, prefix, withLeased],
+    () => checked && planImport(checked.file, checked.present, { withLeased }),
+    [checked, withLeased],
   );
   const [outcome, setOutcome] = useState<Outcome>();
+
+  const forgetPlan = (): void => {
+    setChecked(undefined);
+    setWithLeased(false);
+    setOutcome(undefined);
+  };
+
+  const startCheck = (file: File): void => {
+    forgetPlan();
+    setNeedsCheck(false);
+    void job.run(async (signal, report) => {
+      try {
+        setChecked(await check(file, fixed + bytesOf(typed), signal, report));
+      } catch (error) {
+        throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
+      }
+    });
+  };
 
   const choose = (input: HTMLInputElement): void => {
     // A file can be dropped at any time. Its name must not stand above the plan of another file.
     if (job.isRunning) input.value = "";
     const file = input.files?.[0];
     if (file === undefined) return;
-    setChecked(undefined);
-    setWithLeased(false);
-    setOutcome(undefined);
-    void job.run(async (signal, report) => {
-      try {
-        setChecked(await check(file, prefix, signal, report));
-      } catch (error) {
-        throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
-      }
-    });
+    setChosen(file);
+    startCheck(file);
   };
+
+  const editPrefix = (text: string): void => {
+    setTyped(text);
+    setNeedsCheck(true);
+    forgetPlan();
+  };
+  const checkAgain = needsCheck && chosen !== undefined ? () => startCheck(chosen) : undefined;
+  const afterFixed = (
+    <span>
+      Prefix, after <UserText bytes={fixed} plain />
+    </span>
+  );
 
   const write: Work = async (signal, report) => {
     const { puts } = plan as Plan;
@@ -72,11 +106,18 @@ export function ImportKeys({ prefix, onClose }: { readonly prefix: string; reado
   return (
     <Dialog title="Import keys" onClose={job.isRunning ? job.cancel : onClose}>
       <div class="stack">
+        <TextField
+          caption={fixed === "" ? "Prefix" : afterFixed}
+          class="mono"
+          value={typed}
+          readOnly={job.isRunning}
+          onText={editPrefix}
+          onKeyDown={({ key }) => key === "Enter" && checkAgain?.()}
+        />
         <label class="field">
           <span>
-            A file in YAML or JSON, with a line such as <code>color: blue</code> for each key
-            {prefix !== "" && " below "}
-            {prefix !== "" && <UserText bytes={prefix} />}, or an export in base64
+            A file in YAML or JSON, with a line such as <code>color: blue</code> for each key below the prefix, or an
+            export of this prefix
           </span>
           <input
             type="file"
@@ -90,7 +131,7 @@ export function ImportKeys({ prefix, onClose }: { readonly prefix: string; reado
           />
         </label>
         <div class="stack" role="status">
-          {plan && <PlanView plan={plan} />}
+          {plan && checked && <PlanView plan={plan} present={checked.present} />}
           {outcome && <OutcomeView outcome={outcome} />}
         </div>
         {plan !== undefined && plan.leased > 0 && (
@@ -99,9 +140,10 @@ export function ImportKeys({ prefix, onClose }: { readonly prefix: string; reado
             with a lease, such as locks and registrations
           </label>
         )}
-        <JobStatus job={job} />
+        {!needsCheck && <JobStatus job={job} />}
         <div class="actions" hidden={job.isRunning}>
           <Button label={plan?.puts.length ? "Cancel" : "Close"} onClick={onClose} />
+          {checkAgain && <Button label="Check the file" class="primary" onClick={checkAgain} />}
           {plan !== undefined && plan.puts.length > 0 && (
             <Button
               label={`Write ${keysText(plan.puts.length)}`}
@@ -119,24 +161,27 @@ async function check(chosen: File, prefix: string, ...[signal, report]: Paramete
   refuseLargeFile(chosen.size);
   report({ label: "Reading the file" });
   const file = readImportFile(new Uint8Array(await chosen.arrayBuffer()), prefix);
-  const present = new Map<string, Present>();
+  const present = new Map<string, CheckedPut>();
   for (const batch of batchesOf(file.entries)) {
     report({ label: "Checking", done: present.size, total: file.entries.length });
     const found = await call("keys.checkImport", { puts: batch.map(({ key, value }) => ({ key, value })) }, signal);
-    for (const [at, { key }] of batch.entries()) present.set(key, found[at] as Present);
+    for (const [at, { key }] of batch.entries()) present.set(key, found[at] as CheckedPut);
   }
   // This throws for a file that is refused. The checkbox must not lead to such a plan later.
-  planImport(file, present, { prefix, withLeased: true });
+  planImport(file, present, { withLeased: true });
   return { file, present };
 }
 
-function PlanView({ plan }: { readonly plan: Plan }) {
-  const keysWhere = (exists: boolean) => plan.puts.filter((put) => put.modRevision > 0 === exists);
+function PlanView({ plan, present }: { readonly plan: Plan } & Pick<Checked, "present">) {
+  const keysWhere = (exists: boolean) =>
+    plan.puts
+      .filter((put) => put.modRevision > 0 === exists)
+      .map((put) => ({ ...put, old: present.get(put.key)?.old }));
   return (
     <>
       <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
-      <KeyList title="add" keys={keysWhere(false)} />
       <KeyList title="overwrite" keys={keysWhere(true)} />
+      <KeyList title="add" keys={keysWhere(false)} />
       {plan.unchanged > 0 && <p class="muted">Already the same as in the file: {keysText(plan.unchanged)}.</p>}
       {plan.skipped > 0 && <p>Skipped: {keysText(plan.skipped)} with a lease.</p>}
       {plan.warnings.map((warning) => (
@@ -160,27 +205,41 @@ function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcom
   );
 }
 
-type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair>;
+type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair> & { readonly old?: OldPart | undefined };
 
 function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly Listed[] }) {
+  const [most, setMost] = useState(LISTED_KEYS);
   if (keys.length === 0) return null;
+  const heading = `${title} ${keysText(keys.length)}`;
   return (
-    <details open={keys.length <= 5}>
-      <summary>
-        <strong>{`${title} ${keysText(keys.length)}`}</strong>
-      </summary>
-      <List class="key-list" items={keys} show={lineOf} />
-    </details>
+    <div>
+      <strong>{heading}</strong>
+      <List class="key-list import-list" aria-label={heading} tabIndex={0} items={keys} most={most} show={lineOf} />
+      {keys.length > most && <Button label="Show more keys" class="link" onClick={() => setMost(2 * most)} />}
+    </div>
   );
 }
 
-/** Shows the value as it would be stored. */
-function lineOf({ key, value }: Listed) {
+/** Shows the value as it would be stored, after the value that it replaces. */
+function lineOf({ key, value, old }: Listed) {
+  const from = old?.from ?? 0;
   return (
     <>
       <UserText bytes={key} />
-      {value !== undefined && <span class="muted">{value === "" ? " with an empty value" : " = "}</span>}
-      {value && <UserText bytes={atob(value)} most={80} />}
+      {value !== undefined && <span class="muted">{old === undefined ? " = " : " from "}</span>}
+      {old !== undefined && <ValuePart {...old} plain />}
+      {old !== undefined && <span class="muted"> to </span>}
+      {value !== undefined && <ValuePart from={from} bytes={atob(value).slice(from)} plain={from > 0} />}
+    </>
+  );
+}
+
+function ValuePart({ from, bytes, plain }: OldPart & { readonly plain: boolean }) {
+  if (bytes === "" && from === 0) return <span class="muted">an empty value</span>;
+  return (
+    <>
+      {from > 0 && "…"}
+      <UserText bytes={bytes} most={SHOWN_BYTES} plain={plain} />
     </>
   );
 }
