@@ -60,7 +60,7 @@ export const REQUESTS: { readonly [Name in MethodName]: (draw: Draw & Known) => 
     memberID: random.pick(memberIds),
     alarm: random.below(3),
   }),
-  MaintenanceStatus: nothing,
+  MaintenanceStatus: () => ({ withTimeline: false }),
   MaintenanceDefragment: nothing,
   MaintenanceHash: nothing,
   MaintenanceHashKV: (draw) => ({ revision: draw.random.pick([0, someRevision(draw)]) }),
