@@ -232,7 +232,13 @@ describe.each([
   });
 
   test.each(SYSTEMS)("trusts the system without a CA file: %s", async (_, env, names) => {
-    const member = await start(binary, ["--client-cert-auth", "--peer-client-cert-auth"], env);
+    // Quorate bootstraps no cluster that trusts every public CA, so the member first gets its data.
+    const first = await start(binary, [], env);
+    await first.ready();
+    await first.kill("SIGTERM");
+    const member = first.variant(["--client-cert-auth", "--peer-client-cert-auth"]);
+    members.push(member);
+    member.start();
     await member.ready();
     for (const port of [member.clientPort, member.peerPort]) expect(await servedAt(port, PLACES)).toEqual(only(names));
     await expectDialled(PLACES, asPeers(binary, [], env), only(names));

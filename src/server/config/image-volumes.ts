@@ -53,9 +53,8 @@ export function withImageDataDir(
   const flags = new FlagReader(settings);
   const given = flags.text("data-dir");
   const container = openContainer();
-  const known = knownDirectories(container, flags.text("name"));
   if (posix.isAbsolute(given)) {
-    warnIfBesideVolume(container, posix.resolve(given), known, warnings);
+    warnings.push(...besideVolume(container, given, flags.text("name")));
     return settings;
   }
   const usual = posix.resolve(
@@ -63,7 +62,10 @@ export function withImageDataDir(
     given || env["QUORATE_DEFAULT_DATA_DIR"] || `${flags.text("name")}.etcd`,
   );
   const relative = belowWorkingDirectories(container, given);
-  const value = choose(container, usual, given ? { forNewData: relative, forOldData: relative } : known, warnings);
+  const known = given
+    ? { forNewData: relative, forOldData: relative }
+    : knownDirectories(container, flags.text("name"));
+  const value = choose(container, usual, known, warnings);
   const walDir = flags.text("wal-dir");
   if (walDir !== "" && !posix.isAbsolute(walDir) && value !== usual) {
     throw new ConfigError(
@@ -122,14 +124,17 @@ function othersWithData(container: Container, own: string, directories: readonly
   );
 }
 
-function warnIfBesideVolume(container: Container, dataDir: string, known: Directories, warnings: string[]): void {
+/** Returns a reason if the data directory is lost with the container, and a volume that was probably meant for it is unused. */
+export function besideVolume(container: Container, directory: string, name: string): string[] {
   const { isKept } = volumesOf(container);
-  if (isKept(dataDir)) return;
+  const dataDir = posix.resolve(container.workingDirectory, directory);
+  if (isKept(dataDir)) return [];
+  const known = knownDirectories(container, name);
   const unused = [...othersWithData(container, dataDir, known.forOldData), ...known.forNewData].find(isKept);
-  if (unused === undefined) return;
-  warnings.push(
+  if (unused === undefined) return [];
+  return [
     `the data directory ${dataDir} is lost with this container, and the volume for ${unused} is not used: ${REMEDY}`,
-  );
+  ];
 }
 
 /** `usual` is the directory of a container without volumes. */

@@ -7,14 +7,14 @@ import { isLocal, isSecureUrl } from "../../platform/network/address.ts";
 import { dataOfVariables, isYes, unreadConfigFile, unusedClientUrls, withMeantPath } from "./bitnami-settings.ts";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError } from "./flag-values.ts";
-import { dataOnOtherVolumes, isInImage, thisContainer } from "./image-volumes.ts";
+import { besideVolume, dataOnOtherVolumes, isInImage, thisContainer } from "./image-volumes.ts";
 import { isMisspelling } from "./misspelling.ts";
 import { isRunByBitnami } from "./root-password.ts";
 import { type Ignored, labelOf, type Settings } from "./settings.ts";
 import { type Environment, variableOf } from "./sources.ts";
 import { TLS_FLAGS } from "./tls.ts";
 
-const LACKS = ["existing data", "a password"] as const;
+const LACKS = ["existing data", "a volume", "a password"] as const;
 
 export interface ProtectionGap {
   /** Names the setting and the remedy. It appears in the metrics, so it quotes no secret. */
@@ -61,8 +61,11 @@ export function protectionGaps(source: ProtectionSource, openContainer = thisCon
     ...(container ? dataOnOtherVolumes(container, flags.text("data-dir"), flags.text("name")) : []),
     ...dataOfVariables(flags, env, ignored),
   ];
+  const unusedVolume =
+    container && unusedData.length === 0 ? besideVolume(container, flags.text("data-dir"), flags.text("name")) : [];
   return [
     ...unusedData.map((reason) => ({ reason, newClusterLacks: "existing data" as const })),
+    ...unusedVolume.map((reason) => ({ reason, newClusterLacks: "a volume" as const })),
     ...[...ignored.map(withMeantPath), ...strayVariables(env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
@@ -144,7 +147,7 @@ function listenUrlsOf(flags: FlagReader, endpoint: Endpoint): readonly string[] 
   return names.flatMap((name) => (flags.text(name) === "" ? [] : flags.urls(name)));
 }
 
-function tlsGap({ flags, given }: ProtectionSource, endpoint: Endpoint): string | undefined {
+function tlsGap({ flags, given, env }: ProtectionSource, endpoint: Endpoint): string | undefined {
   const { cert, auto, certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[endpoint];
   const firstOf = (...names: string[]): string | undefined =>
     names
@@ -166,7 +169,9 @@ function tlsGap({ flags, given }: ProtectionSource, endpoint: Endpoint): string 
   }
   // A plain port for the member's own machine is common beside a guarded one.
   const open = urls.find((url) => !isSecureUrl(url) && !isLocal(url));
-  return open && `${check} asks for certificates, but ${open} needs none: use https or a loopback address there`;
+  if (open) return `${check} asks for certificates, but ${open} needs none: use https or a loopback address there`;
+  const isNarrowed = firstOf(trustedCa, allowedNames, allowedHostnames) || env["SSL_CERT_FILE"] || env["SSL_CERT_DIR"];
+  return isNarrowed ? undefined : `${check} accepts the certificates of every public CA: set --${trustedCa}`;
 }
 
 interface Protection {

@@ -158,9 +158,6 @@ function checkListenUrl({ endpoint, files }: TlsConfig, hasCertAuth: boolean, ur
 
 function warnAboutClientCerts(config: TlsConfig, warnings: string[]): void {
   const { certAuth, trustedCa, crl, allowedNames, allowedHostnames } = TLS_FLAGS[config.endpoint];
-  if (config.clientCertRequired && config.files.trustedCa === undefined) {
-    warnings.push(`--${certAuth} without --${trustedCa} trusts every public certificate authority: name your own`);
-  }
   if (config.clientCertRequired) return;
   for (const [flag, isSet] of [
     [crl, config.files.crl !== undefined],

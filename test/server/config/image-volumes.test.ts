@@ -118,12 +118,18 @@ test.each<[string, Scene]>([
 });
 
 test.each<Scene>([
-  BESIDE,
+  { ...BESIDE, volumes: [] },
   { ...BESIDE, flags: [`--data-dir=${BITNAMI}/`], data: [BITNAMI] },
   { ...BESIDE, data: [BITNAMI], env: {} },
   { ...BESIDE, volumes: [], unreadable: "/var/lib/etcd" },
 ])("a cluster may be bootstrapped: %j", (scene) => {
   expect(gapsOf(scene)).toEqual([]);
+});
+
+test("no cluster is bootstrapped beside an empty volume", () => {
+  const gaps = gapsOf(BESIDE);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow("would lack a volume: the data directory /etcd_data is lost");
+  expect(openGaps(gaps, false)).toEqual([]);
 });
 
 test.each([[[]], [[BITNAMI]], [["/etcd_data"]]])("a data directory beside the volume causes a warning: %j", (data) => {

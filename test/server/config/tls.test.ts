@@ -59,7 +59,7 @@ describe.each(ports)("TLS for the $endpoint port", ({ endpoint, key, prefix, at,
     });
     const open = config([...at, ...pair, auth]);
     expect(open[key]).toMatchObject({ files: { trustedCa: undefined }, clientCertRequired: true });
-    expect(open.warnings).toEqual([expect.stringContaining("trusts every public certificate authority")]);
+    expect(open.protectionGaps).toEqual([{ reason: expect.stringContaining("the certificates of every public CA") }]);
   });
 
   test("certificates can be limited to names and by a revocation list", () => {
