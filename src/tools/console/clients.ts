@@ -3,6 +3,7 @@ import { ONLY_ROOT } from "../cli/usage/reader.ts";
 import { ORDERS, type Order, summaryOf } from "../cli/usage/summary.ts";
 import { Surveyor, usageIn } from "../doctor/survey.ts";
 import type { OpenCluster } from "./open-cluster.ts";
+import { isOwnAddress } from "./own-addresses.ts";
 import { Refusal, route } from "./route.ts";
 
 const LINES = 15;
@@ -26,6 +27,6 @@ export const clientRoutes = {
         "Only a user with the role root may see the clients. Start the console again with --user root.",
       );
     }
-    return { ...summaryOf(members, order, LINES), isCounted };
+    return { ...summaryOf(members, order, LINES, isOwnAddress), isCounted };
   }),
 };

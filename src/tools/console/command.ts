@@ -11,6 +11,7 @@ import { openBrowser } from "./browser.ts";
 import { Members } from "./cluster/members.ts";
 import { Checkups } from "./health.ts";
 import { OpenCluster, type OpenPast } from "./open-cluster.ts";
+import { recordOwnAddresses } from "./own-addresses.ts";
 import { untilRestored } from "./restore.ts";
 import { startServer } from "./server.ts";
 
@@ -18,6 +19,7 @@ export const serveConsole: Action = async (call) => {
   const { flags, deps } = call;
   const port = flags.isGiven("port") ? Number(flags.number("port")) : undefined;
   if (port !== undefined && (port < 0 || port > 65_535)) throw badArguments("--port must be between 0 and 65535");
+  recordOwnAddresses();
   const clusters: OpenCluster[] = [];
   try {
     const sessions = sessionsOf(call);

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
+import { connect } from "../../../src/client/exports.ts";
 import { quorate } from "../../support/cluster.ts";
 import { axe, describeConsole, PHONE, picture } from "./harness.ts";
-import { button, click, eventually, shows, textsIn } from "./pages.ts";
+import { button, click, eventually, PATIENT, shows, textsIn } from "./pages.ts";
 
 describeConsole("the page Clients", (stage) => {
   if (stage.binary !== quorate) {
@@ -9,6 +10,24 @@ describeConsole("the page Clients", (stage) => {
       await shows(await stage.open("clients"), "The clients of m2 are missing: it runs etcd");
     });
   }
+
+  stage.testOnce("names the call of many short connections, and lists the console last", async () => {
+    const { endpoints } = await stage.cluster();
+    const page = await stage.open("clients");
+    let count = 0;
+    await eventually(async () => {
+      const client = connect({ endpoints, timeoutMs: PATIENT.timeout });
+      await client.put(`/loop/${count++}`, "x");
+      await client.close();
+      const rows = await textsIn(page, "[aria-label=Clients] tbody tr");
+      return { first: rows[0], last: rows.at(-1), reading: rows.slice(0, -1).filter((row) => row.includes("Range")) };
+    }).toEqual({
+      first: expect.stringMatching(/^127\.0\.0\.1 .*Put \/loop\/$/),
+      last: expect.stringMatching(/^\(this console\)/),
+      reading: [],
+    });
+    await picture(page, "clients-loop");
+  });
 
   stage.testOnce("shows the heaviest client and prefix as text, and a member that is down", async () => {
     const cluster = await stage.cluster();

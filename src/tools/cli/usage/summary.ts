@@ -59,27 +59,47 @@ interface Branch {
   readonly amounts: Amounts;
   readonly children: Branch[];
   hasOwnRow: boolean;
-  typical: { readonly load: number; readonly method: string; readonly prefix: string };
+  /** The load of the rows by their typical method, and then by their prefix. */
+  readonly calls: Map<string, Map<string, number>>;
 }
 
 /** A member that has just started would turn a few calls into a high rate. */
 const MIN_PERIOD_MS = 1_000;
 
-export function summaryOf(members: readonly MemberUsage[], order: Order, limit: number): UsageSummary {
-  const clients = treeOf(members, "clients");
+/** The path of the console's own connections. A real name is followed by a separator. */
+const OWN = "(this console)";
+
+/** The connections whose address `isOwn` accepts share one line, which comes last. */
+export function summaryOf(
+  members: readonly MemberUsage[],
+  order: Order,
+  limit: number,
+  isOwn: (address: string) => boolean = () => false,
+): UsageSummary {
+  const clients = treeOf(members, "clients", (path) => (isOwn(clientAt(path).address) ? OWN : path));
   return {
     total: totalOf(clients),
-    clients: ranked(clients, order, limit).map(([{ path, member }, line]) => {
-      const [name = "", host = "", port = ""] = path.split(CLIENT_SEPARATOR);
-      return { name, address: port === "" ? host : `${host}:${port}`, member, ...line };
-    }),
+    clients: ranked(clients, order, limit, OWN).map(([{ path, member }, line]) => ({
+      ...clientAt(path),
+      member,
+      ...line,
+    })),
     prefixes: ranked(treeOf(members, "prefixes"), order, limit).map(([{ path }, line]) => ({ ...line, prefix: path })),
     missing: members.flatMap(({ member, usage }) => (typeof usage === "string" ? { member, reason: usage } : [])),
   };
 }
 
+function clientAt(path: string): Pick<ClientLine, "name" | "address"> {
+  const [name = "", host = "", port = ""] = path.split(CLIENT_SEPARATOR);
+  return { name, address: port === "" ? host : `${host}:${port}` };
+}
+
 /** Returns the top level. There, the empty path stands for the rows that members have folded completely. */
-function treeOf(members: readonly MemberUsage[], kind: "clients" | "prefixes"): Branch[] {
+function treeOf(
+  members: readonly MemberUsage[],
+  kind: "clients" | "prefixes",
+  pathOf = (path: string) => path,
+): Branch[] {
   const separator = kind === "clients" ? CLIENT_SEPARATOR : KEY_SEPARATOR;
   const top: Branch[] = [];
   const branches = new Map<string, Branch>();
@@ -89,8 +109,7 @@ function treeOf(members: readonly MemberUsage[], kind: "clients" | "prefixes"): 
     const ancestors = parent === "" ? [] : chainOf(parent, "");
     let branch = branches.get(path + member);
     if (branch === undefined) {
-      const typical = { load: -1, method: "", prefix: "" };
-      branch = { path, member, amounts: noAmounts(), children: [], hasOwnRow: false, typical };
+      branch = { path, member, amounts: noAmounts(), children: [], hasOwnRow: false, calls: new Map() };
       branches.set(path + member, branch);
       (ancestors[0]?.children ?? top).push(branch);
     }
@@ -99,12 +118,14 @@ function treeOf(members: readonly MemberUsage[], kind: "clients" | "prefixes"): 
   for (const { member, usage } of members) {
     if (typeof usage === "string") continue;
     for (const row of usage[kind]) {
-      const isConnection = kind === "clients" && row.path.split(separator).length > 3;
-      const load = loadOf(row);
-      for (const branch of chainOf(row.path, isConnection ? member : "")) {
+      const path = pathOf(row.path);
+      const isConnection = kind === "clients" && path.split(separator).length > 3;
+      for (const branch of chainOf(path, isConnection ? member : "")) {
         addAmounts(branch.amounts, row, 1_000 / Math.max(MIN_PERIOD_MS, usage.periodMs));
-        branch.hasOwnRow ||= branch.path === row.path;
-        if (load > branch.typical.load) branch.typical = { load, method: row.method, prefix: row.prefix };
+        branch.hasOwnRow ||= branch.path === path;
+        const loads = branch.calls.get(row.method) ?? new Map<string, number>();
+        loads.set(row.prefix, (loads.get(row.prefix) ?? 0) + loadOf(row));
+        branch.calls.set(row.method, loads);
       }
     }
   }
@@ -117,25 +138,44 @@ function collapsed(branch: Branch): Branch {
   return children.length === 1 && !branch.hasOwnRow ? (children[0] as Branch) : { ...branch, children };
 }
 
+const heaviest = (loads: Iterable<readonly [string, number]>): string =>
+  [...loads].sort(([, a], [, b]) => b - a)[0]?.[0] ?? "";
+
+/** Adds up the rows, because a loop of commands makes many light connections. */
+function typicalCall({ calls }: Branch): Pick<UsageLine, "method" | "prefix"> {
+  const sumOf = (loads: Map<string, number>): number => [...loads.values()].reduce((sum, load) => sum + load, 0);
+  const method = heaviest(Array.from(calls, ([name, loads]) => [name, sumOf(loads)] as const));
+  return { method, prefix: heaviest(calls.get(method) ?? []) };
+}
+
 function totalOf(branches: readonly Branch[]): Amounts {
   const total = noAmounts();
   for (const { amounts } of branches) addAmounts(total, amounts);
   return total;
 }
 
-/** Returns the `limit` largest branches, each below its parent. No branch is larger than its parent. */
-function ranked(top: readonly Branch[], order: Order, limit: number): (readonly [Branch, UsageLine])[] {
+/** Returns the `limit` largest branches, each below its parent. No branch is larger than its parent. `lastPath` follows them. */
+function ranked(
+  top: readonly Branch[],
+  order: Order,
+  limit: number,
+  lastPath?: string,
+): (readonly [Branch, UsageLine])[] {
   const totalLoad = loadOf(totalOf(top)) || 1;
   const compare = ({ amounts: a }: Branch, { amounts: b }: Branch): number =>
     ORDERS[order](b) - ORDERS[order](a) || loadOf(b) - loadOf(a);
   const linesOf = (branches: readonly Branch[], depth: number): (readonly [Branch, UsageLine])[] =>
     branches.toSorted(compare).flatMap((branch) => {
-      const { amounts, typical, children } = branch;
+      const { amounts, children } = branch;
       const share = loadOf(amounts) / totalLoad;
-      const line = { depth, share, ...amounts, method: typical.method, prefix: typical.prefix };
+      const line = { depth, share, ...amounts, ...typicalCall(branch) };
       return [[branch, line] as const, ...linesOf(children, depth + 1)];
     });
-  const lines = linesOf(top, 0);
+  const last = top.filter(({ path }) => path === lastPath);
+  const lines = linesOf(
+    top.filter(({ path }) => path !== lastPath),
+    0,
+  );
   const largest = new Set(lines.toSorted(([a], [b]) => compare(a, b)).slice(0, limit));
-  return lines.filter((line) => largest.has(line));
+  return [...lines.filter((line) => largest.has(line)), ...linesOf(last, 0)];
 }

@@ -81,8 +81,7 @@ function Tables({ clients, prefixes }: { clients: readonly ClientLine[]; prefixe
       </section>
       <p class="muted">
         Time adds up the durations of calls. Delay is the part in which writes have waited for their turn. Load combines
-        time, bytes and requests. A busy member estimates the numbers of prefixes from a sample. The connections of this
-        console are listed too.
+        time, bytes and requests. A busy member estimates the numbers of prefixes from a sample.
       </p>
     </>
   );
