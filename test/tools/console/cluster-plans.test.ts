@@ -70,7 +70,7 @@ describe("plans", () => {
     [{ kind: "replace", member: "2", added }, corrupt, "Rebuild or heal it instead"],
     [{ kind: "lead", member: "2" }, corrupt, "m2 has the alarm CORRUPT"],
     [{ kind: "remove", member: "1" }, { ...clusterOf({}, {}), alarms: corrupt.alarms }, "First rebuild or heal m2"],
-    [{ kind: "backup", member: "2" }, corrupt, "Choose another member"],
+    [{ kind: "backup", member: "2", isOwnState: true }, corrupt, "Choose another member"],
     [{ kind: "defragment" }, oneDown, "would lose quorum"],
     [{ kind: "compact", revision: 10 }, three, "already begins at revision 10"],
     [{ kind: "promote", member: "2" }, clusterOf({}, REPLICA), "quorate set-voters"],
@@ -203,7 +203,10 @@ test.each([
   [undefined, ["The age of this replica's data is unknown."]],
 ])("the backup of a replica with a lag of %s ms warns with %j", (lagMs, warnings) => {
   const state = clusterOf({ ...DOWN, isLeader: false }, { ...REPLICA, lagMs });
-  expect(planOf({ kind: "backup", member: "2" }, state).warnings).toEqual(warnings);
+  expect(planOf({ kind: "backup", member: "2", isOwnState: true }, state).warnings).toEqual([
+    expect.stringContaining("may lack the latest writes"),
+    ...warnings,
+  ]);
 });
 
 test("a leader out of reach is no lost majority, and only voters count for a majority", () => {

@@ -76,11 +76,14 @@ describeConsole("the page Cluster", (stage) => {
     expect(await voters()).toEqual(cluster.members.map(({ name }) => name).sort());
   }
 
-  async function backUp(page: Page): Promise<{ revision: number; totalKey: number }> {
+  async function backUp(page: Page, isOwnState = false): Promise<{ revision: number; totalKey: number }> {
     const dialog = await begin(page, "Back up…");
+    await dialog.getByLabel("Accept an outdated state").setChecked(isOwnState);
     const [file] = await Promise.all([page.waitForEvent("download"), button(dialog, "Download the backup").click()]);
     expect(await finish(dialog)).toEqual([expect.stringContaining("its checksum is right")]);
-    expect(file.suggestedFilename()).toMatch(/^demo-\d{8}T\d{6}Z\.db$/);
+    expect(file.suggestedFilename().replace(/\d{8}T\d{6}Z/, "TIME")).toBe(
+      isOwnState ? "demo-TIME-unconfirmed.db" : "demo-TIME.db",
+    );
     const [path, { directory }] = [await file.path(), await stage.cluster()];
     await promisify(execFile)(quorate, ["restore", path, `--data-dir=${join(directory, file.suggestedFilename())}`]);
     return JSON.parse((await promisify(execFile)(quorate, ["status", path, "--write-out=json"])).stdout);
@@ -293,6 +296,6 @@ describeConsole("the page Cluster", (stage) => {
     await shows(dialog, "1 of 3 voters answer, and 2 are needed");
     await click(dialog, "Cancel");
     await axe(page);
-    expect((await backUp(page)).revision).toBeGreaterThan(3);
+    expect((await backUp(page, true)).revision).toBeGreaterThan(3);
   });
 });

@@ -76,6 +76,20 @@ export class Members {
       if (needsLogin(error) || error.reason === "authFailed") throw new Refusal(NEEDS_ROOT);
     }
   }
+
+  /** Refuses unless a member without a leader serves the user. A login with a password needs a leader. */
+  async checkAccessWithoutLeader(member: MemberState, signal: AbortSignal): Promise<void> {
+    const { connection, endpoint } = await this.connect(member, signal);
+    const request = { key: "\0", serializable: true, countOnly: true };
+    try {
+      await connection.callAt(endpoint, rpcs.KVRange, request, { signal, timeoutMs: ANSWER_MS });
+    } catch (error) {
+      if (!isRequestError(error)) throw error;
+      throw new Refusal(
+        `${nameOf(member)} has no leader, so no login with a password works. Restore the quorum, or start quorate console with the client certificate of root and without --user. (${error.message})`,
+      );
+    }
+  }
 }
 
 function stateOf({ members }: Survey): ClusterState {

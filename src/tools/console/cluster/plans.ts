@@ -24,7 +24,9 @@ export const change = v.variant("kind", [
   v.strictObject({ kind: v.literal("compact"), revision: integer() }),
   v.strictObject({ kind: v.picklist(["defragment", "disarm"]) }),
 ]);
-export const anyOperation = v.variant("kind", [change, v.strictObject({ kind: v.literal("backup"), member: hexId })]);
+/** `isOwnState`: the user accepts the data of the member, although it may lack the latest writes. */
+export const backupFields = { member: hexId, isOwnState: v.optional(v.boolean(), false) };
+export const anyOperation = v.variant("kind", [change, v.strictObject({ kind: v.literal("backup"), ...backupFields })]);
 export type Change = v.InferOutput<typeof change>;
 export type Operation = v.InferOutput<typeof anyOperation>;
 
@@ -37,12 +39,12 @@ export interface Plan {
 
 /** Throws a Refusal if the operation is impossible or would cost the majority. */
 export function planOf(operation: Operation, state: ClusterState): Plan {
-  if (operation.kind === "backup") return backup(state, memberOf(state, operation.member));
+  if (operation.kind === "backup") return backup(state, memberOf(state, operation.member), operation.isOwnState);
   if (operation.kind === "defragment") return defragment(state);
   if (!state.members.some(({ isLeader }) => isLeader)) {
     const voters = votersOf(state.members);
     throw new Refusal(
-      `This needs a leader, and none answers. ${voters.filter(({ isReachable }) => isReachable).length} of ${voters.length} voters answer, and ${neededText(voters)}. Start the others; the Health page has the steps. A backup works without a leader.`,
+      `This needs a leader, and none answers. ${voters.filter(({ isReachable }) => isReachable).length} of ${voters.length} voters answer, and ${neededText(voters)}. Start the others; the Health page has the steps.`,
     );
   }
   switch (operation.kind) {
@@ -393,13 +395,18 @@ function disarm(state: ClusterState): Plan {
   };
 }
 
-function backup(state: ClusterState, member: MemberState): Plan {
+export const unconfirmedText = (member: MemberState): string =>
+  `${nameOf(member)} cannot confirm that it has the latest writes. Choose another member, or restore the quorum. To rescue the data that it has, choose "Accept an outdated state".`;
+
+function backup(state: ClusterState, member: MemberState, isOwnState: boolean): Plan {
   const name = nameOf(member);
   if (!member.isReachable) throw new Refusal(`${name} does not answer. Choose another member.`);
   if (isCorrupt(state, member)) throw new Refusal(`${name} has the alarm CORRUPT. Choose another member.`);
+  if (!isOwnState && !member.isWorking) throw new Refusal(unconfirmedText(member));
   const size = member.size === undefined ? "" : ` Its store has ${sizeText(member.size)}.`;
   return {
     steps: [
+      ...present(!isOwnState && `Confirm with the quorum that ${name} has the latest writes.`),
       `Copy all data of ${name}, which continues to serve.${size}`,
       "Verify its checksum. The download completes only if the checksum is right.",
     ],
@@ -407,11 +414,14 @@ function backup(state: ClusterState, member: MemberState): Plan {
       "Your browser saves it as a new file.",
       "Keep the file safe: it has all values, and the hashes of all passwords.",
     ],
-    warnings: present(
-      !member.isWorking && `${name} has no leader, so it may lack the latest writes.`,
-      member.isWorking && behindText(member) && `${behindText(member)}, which the backup will lack.`,
-      // The count of entries is 0 if only replicas answer.
-      member.role === "replica" && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
-    ),
+    warnings: isOwnState ? ownStateWarnings(member) : [],
   };
 }
+
+const ownStateWarnings = (member: MemberState): string[] =>
+  present(
+    'The backup may lack the latest writes, so its name ends with "unconfirmed".',
+    behindText(member) && `${behindText(member)}.`,
+    // The count of entries is 0 if only replicas answer.
+    member.role === "replica" && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
+  );

@@ -1,10 +1,24 @@
 import * as v from "valibot";
+import { isDenied } from "../../../client/request-error.ts";
+import { confirmCurrent } from "../../cli/backup/member-state.ts";
 import { verifiedSnapshot } from "../../cli/backup/verified-snapshot.ts";
-import { download, hexId, Refusal, route, stream } from "../route.ts";
+import { isRequestError } from "../../cli/failure.ts";
+import { download, Refusal, route, stream } from "../route.ts";
 import { failureOf } from "./failures.ts";
 import { Members } from "./members.ts";
 import { Execution, type Progress } from "./operations.ts";
-import { anyOperation, change, confirm, factsOf, memberOf, type Plan, planOf } from "./plans.ts";
+import {
+  anyOperation,
+  backupFields,
+  change,
+  confirm,
+  defragmentOrderOf,
+  factsOf,
+  memberOf,
+  type Plan,
+  planOf,
+  unconfirmedText,
+} from "./plans.ts";
 
 /** Those of the preview that the user has seen. */
 const facts = v.pipe(v.array(v.string()), v.maxLength(1_000));
@@ -26,6 +40,13 @@ export const clusterRoutes = {
     const state = await members.state(signal);
     try {
       await members.checkRoot(state, signal);
+      const target =
+        operation.kind === "backup"
+          ? memberOf(state, operation.member)
+          : operation.kind === "defragment"
+            ? defragmentOrderOf(state)[0]
+            : undefined;
+      if (target?.isReachable && !target.isWorking) await members.checkAccessWithoutLeader(target, signal);
       return { ...planOf(operation, state), facts: factsOf(state) };
     } catch (error) {
       if (error instanceof Refusal) return { refusal: error.message };
@@ -55,11 +76,19 @@ export const clusterRoutes = {
     },
   ),
 
-  backup: download({ member: hexId, facts }, async (cluster, { member, facts }, signal) => {
+  backup: download({ ...backupFields, facts }, async (cluster, { facts, ...request }, signal) => {
     const members = cluster.kept(Members);
     const state = await members.state(signal);
-    confirm({ kind: "backup", member }, facts, state);
-    const { connection } = await members.connect(memberOf(state, member), signal);
+    confirm({ kind: "backup", ...request }, facts, state);
+    const member = memberOf(state, request.member);
+    const { connection } = await members.connect(member, signal);
+    // A partitioned member may still believe in its leader.
+    if (!request.isOwnState) {
+      await confirmCurrent(connection).catch((error: unknown) => {
+        if (!isRequestError(error) || isDenied(error)) throw error;
+        throw new Refusal(`${unconfirmedText(member)} (${error.message})`);
+      });
+    }
     const parts = verifiedSnapshot(connection, signal);
     // A refusal comes before the browser begins a file.
     const first = await parts.next();
@@ -68,6 +97,6 @@ export const clusterRoutes = {
       for await (const { blob } of parts) yield blob;
     }
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
-    return { name: `${cluster.name}-${time}.db`, body: body() };
+    return { name: `${cluster.name}-${time}${request.isOwnState ? "-unconfirmed" : ""}.db`, body: body() };
   }),
 };

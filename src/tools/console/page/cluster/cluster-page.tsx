@@ -53,8 +53,7 @@ function Overview({ state, choose }: { readonly state: ClusterState; readonly ch
     <>
       {obstacle !== undefined && (
         <p class="note">
-          {obstacle} The page <a href={href("health")}>Health</a> says what to do. You can still back up a member that
-          answers.
+          {obstacle} The page <a href={href("health")}>Health</a> says what to do.
         </p>
       )}
       {alarms.length > 0 && (

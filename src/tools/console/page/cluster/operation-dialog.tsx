@@ -112,7 +112,12 @@ async function carryOut({ operation, facts }: Confirmed, signal: AbortSignal, sh
   const ifStopped = "There is no backup. If a download has begun, the browser marks it as failed.";
   const copied = (bytes: number): void => show({ kind: "step", text: `Copied ${sizeText(bytes)}`, ifStopped });
   copied(0);
-  const bytes = await save("cluster.backup", { member: operation.member, facts }, signal, copied);
+  const bytes = await save(
+    "cluster.backup",
+    { member: operation.member, isOwnState: operation.isOwnState, facts },
+    signal,
+    copied,
+  );
   const text = `The backup has ${sizeText(bytes)}, and its checksum is right. It is among the downloads of your browser.`;
   show({ kind: "done", text });
 }

@@ -106,11 +106,16 @@ function BackupForm({ state, onClose }: Props) {
   const rank = ({ isLeader, isReachable, applied = 0 }: MemberState): number =>
     isLeader ? Number.MAX_SAFE_INTEGER : isReachable ? applied : -1;
   const [member, setMember] = useState(sources.toSorted((a, b) => rank(b) - rank(a))[0]?.id ?? "");
-  const operation = member === "" ? undefined : ({ kind: "backup", member } as const);
+  const [isOwnState, setOwnState] = useState(false);
+  const operation = member === "" ? undefined : ({ kind: "backup", member, isOwnState } as const);
   const options = sources.map((source) => [source.id, labelOf(source)] as const);
   return (
     <OperationDialog title="Back up" action="Download the backup" {...{ operation, onClose }}>
       <Select label="From the member" options={options} value={member} onChoice={setMember} />
+      <label>
+        <input type="checkbox" checked={isOwnState} onChange={() => setOwnState(!isOwnState)} /> Accept an outdated
+        state, to rescue the data of a member without a quorum
+      </label>
     </OperationDialog>
   );
 }
