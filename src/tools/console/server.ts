@@ -116,9 +116,17 @@ function sendPage(response: ServerResponse, host: string, token: string, cluster
 <link rel="icon" href="data:image/svg+xml,${encodeURIComponent(ICON)}">
 <link rel="stylesheet" nonce="${nonce}" href="/page.css?token=${token}">
 <script defer nonce="${nonce}" src="/page.js?token=${token}"></script>
-<body data-clusters="${names}"><noscript>The console needs JavaScript.</noscript></body>
+<body data-clusters="${names}" data-time-zone="${timeZone()}"><noscript>The console needs JavaScript.</noscript></body>
 </html>
 `);
+}
+
+/** A browser knows zones only by name. If TZ names none, the command changes to UTC, so that its texts agree with the page. */
+function timeZone(): string {
+  const name: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  if (name !== undefined && name !== "Etc/Unknown") return name;
+  process.env.TZ = "UTC";
+  return "UTC";
 }
 
 const ICON =

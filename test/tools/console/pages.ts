@@ -8,6 +8,8 @@ type Within = Page | Locator;
 
 export const eventually = <T>(read: () => T) => expect.poll(read, PATIENT);
 export const button = (within: Within, name: string | RegExp) => within.getByRole("button", { name, exact: true });
+export const region = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
+export const goTo = (page: Page, place: string) => page.evaluate(`location.hash = ${JSON.stringify(`#/${place}`)}`);
 export const click = (within: Within, name: string | RegExp) => button(within, name).click();
 export const shows = (within: Within, text: string | RegExp) => within.getByText(text).first().waitFor();
 export const textsIn = (within: Within, selector: string) => within.locator(selector).allTextContents();

@@ -7,13 +7,11 @@ import { bytes } from "../../../src/client/value-codec.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { axe, describeConsole, picture } from "./harness.ts";
 import { LossyRelay } from "./lossy-relay.ts";
-import { button, click, eventually, press, shows, texts, textsIn } from "./pages.ts";
+import { button, click, eventually, goTo, press, region, shows, texts, textsIn } from "./pages.ts";
 import { addUsers } from "./servers.ts";
 import { CONFIG_MAP } from "./value-samples.ts";
 
-const region = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
 const editor = (page: Page) => page.getByRole("textbox", { name: "New value" });
-const goTo = (page: Page, place: string) => page.evaluate(`location.hash = ${JSON.stringify(`#/${place}`)}`);
 
 async function showKey(page: Page, key: string): Promise<Locator> {
   await goTo(page, `keys?key=${encodeURIComponent(key)}`);
@@ -291,14 +289,18 @@ describeConsole("one key", (stage) => {
     for (const group of "abc") await putAll(`/c/${group}`, numbers);
     const { revision } = await client.put("/c/first", "x");
     await client.delete({ prefix: "/c/" });
-    const page = await stage.open("keys?prefix=/c/", { at });
+    const page = await stage.open("health", { at });
+    await goTo(page, "keys?prefix=/c/");
     const dialog = page.getByRole("dialog");
     await click(page, `Undo revision ${revision + 1}`);
     await button(dialog, "Undo for 385 keys").waitFor();
     // The undo stops while it reads the keys of its second transaction.
     await Promise.all([relay.lose("request", "/c/b50"), click(dialog, "Undo for 385 keys")]);
     await shows(dialog, "128 of 385 keys");
-    await click(dialog, "Cancel");
+    // The back button cancels the work, and stays to show how far it has come.
+    await page.goBack();
+    await shows(dialog, "Canceled.");
+    await eventually(() => page.url()).toContain("prefix=/c/");
     await click(dialog, "Close");
     relay.cut();
     await shows(region(page, "Recent changes"), "The undo has stopped after at least 128 keys");

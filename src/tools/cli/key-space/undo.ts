@@ -5,7 +5,7 @@ import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { Pages } from "../../../client/pages.ts";
-import { hasSameValue, type KeyTwice, paired, sideBySide, withValues } from "../keys/revisions.ts";
+import { hasSameValue, type KeyTwice, paired, readPair, sideBySide, withValues } from "../keys/revisions.ts";
 import { commitUnchanged, type Write } from "./commit.ts";
 import { hasLeaseEnded } from "./lease-time.ts";
 import type { Merge } from "./merge.ts";
@@ -38,14 +38,17 @@ export interface Undo {
   readonly overwrites?: boolean;
 }
 
+/** `changed`: the key has changed again after the undone revisions, so the undo skips it. */
+export type PreviewKind = StepKind | "changed";
+
 export interface Preview {
   readonly isDone: boolean;
   readonly revisions: readonly [number, number];
   /** How many keys were compared. */
   readonly compared: number;
-  readonly counts: Readonly<Record<StepKind, number>>;
+  readonly counts: Readonly<Record<PreviewKind, number>>;
   /** The first steps. */
-  readonly steps: readonly { readonly key: string; readonly kind: StepKind }[];
+  readonly steps: readonly { readonly key: string; readonly kind: PreviewKind }[];
 }
 
 export interface UndoProgress {
@@ -155,13 +158,17 @@ export async function* stepsOf(
 }
 
 export async function* previewUndo(connection: Connection, undo: Undo, signal: AbortSignal): AsyncGenerator<Preview> {
-  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0, held: 0 };
-  const listed: { key: string; kind: StepKind }[] = [];
+  const counts = { restore: 0, revert: 0, remove: 0, leaseGone: 0, held: 0, changed: 0 };
+  const listed: { key: string; kind: PreviewKind }[] = [];
   const preview = { isDone: false, revisions: undo.revisions, compared: 0, counts };
   const isDue = throttle();
+  const checked = async ({ key, kind, seen }: Step): Promise<Preview["steps"][number]> => {
+    const { pair } = await readPair(connection, { key, keysOnly: true }, signal);
+    return { key, kind: (pair?.modRevision ?? 0) === seen ? kind : "changed" };
+  };
   for await (const { compared, steps } of stepsOf(connection, undo, signal)) {
     preview.compared = compared;
-    for (const { key, kind } of steps) {
+    for (const { key, kind } of await Promise.all(steps.map(checked))) {
       counts[kind]++;
       if (listed.length < LISTED) listed.push({ key, kind });
     }

@@ -1,13 +1,15 @@
 /** What surrounds every page. */
 import type { FunctionComponent } from "preact";
-import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { useEffect, useErrorBoundary, useMemo, useRef } from "preact/hooks";
 import type { HealthReport } from "../health.ts";
 import { Announcements } from "./announce.tsx";
+import { clockText, isForeignZone, timeZone } from "./clock.ts";
 import { Button } from "./controls.tsx";
 import { ErrorNote } from "./feedback.tsx";
 import { Reports } from "./health/health-page.tsx";
 import { useStream } from "./hooks.ts";
 import { isLinkLost } from "./link.ts";
+import { emptyKeptLog, KeptLog } from "./live/change-log.ts";
 import { pages } from "./pages.ts";
 import { clusters, href, usePlace } from "./router.ts";
 import { useShared } from "./shared-value.ts";
@@ -20,6 +22,7 @@ export function Frame() {
   const { value: restoredAt = 0 } = useStream("health.restoredAt", clusters.includes(cluster) ? {} : undefined);
   const report = reports.error === undefined ? reports.value : undefined;
   const trouble = report?.severity === "warning" || report?.severity === "critical" ? report.severity : undefined;
+  const keptLog = useMemo(emptyKeptLog, [restoredAt]);
   const heading = useRef<HTMLHeadingElement>(null);
   const isFirst = useRef(true);
   useEffect(() => {
@@ -43,6 +46,7 @@ export function Frame() {
             </a>
           ))}
         </nav>
+        {isForeignZone && <span class="muted">Times in {timeZone}</span>}
         <ClusterChoice />
       </header>
       <main>
@@ -58,8 +62,8 @@ export function Frame() {
         <div class="live-region" aria-live="polite">
           {restoredAt > 0 && (
             <p class="note notice">
-              At {new Date(restoredAt).toLocaleTimeString("en-GB")}, the cluster had other data, as after a restore from
-              a backup. The console shows only the data since then.
+              At {clockText(restoredAt)}, the cluster had other data, as after a restore from a backup. The console
+              shows only the data since then.
             </p>
           )}
           {page !== "health" && report !== undefined && <Outage report={report} />}
@@ -69,7 +73,9 @@ export function Frame() {
             This console has no such page or cluster. <a href={href("health", {}, clusters[0])}>Go to the start.</a>
           </p>
         ) : (
-          <Contained key={`${page} ${restoredAt}`} Page={shown.Page} />
+          <KeptLog.Provider value={keptLog}>
+            <Contained key={`${page} ${restoredAt}`} Page={shown.Page} />
+          </KeptLog.Provider>
         )}
         <Announcements />
       </main>

@@ -21,11 +21,25 @@ function placeNow(): Place {
 }
 
 export const place = new SharedValue(placeNow());
-addEventListener("hashchange", () => {
+
+function followAddress(): void {
   const next = placeNow();
   // Another cluster gets a new document, so that no draft and no running job can reach it.
   if (next.cluster === place.value.cluster) place.set(next);
   else location.reload();
+}
+
+// A dialog acts on the place at which it was opened, so the place never changes below it. The back button first does what Escape
+// does. A dialog with running work then stays open to say how far the work has come, and the address returns to its place.
+addEventListener("hashchange", () => {
+  const dialog = document.querySelector("dialog");
+  if (dialog === null) return followAddress();
+  dialog.dispatchEvent(new Event("cancel"));
+  // The dialog is removed by the next rendering.
+  setTimeout(() => {
+    if (dialog.isConnected) history.pushState(null, "", href(place.value.page, place.value.params));
+    else followAddress();
+  });
 });
 
 export const usePlace = (): Place => useShared(place);

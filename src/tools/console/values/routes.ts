@@ -6,6 +6,7 @@ import { keyBytes, type WireRange } from "../../../client/key-range.ts";
 import { pause } from "../../../platform/abortable.ts";
 import { isRequestError } from "../../cli/failure.ts";
 import { commit } from "../../cli/key-space/commit.ts";
+import { follow } from "../../cli/key-space/follow.ts";
 import { leaseTime } from "../../cli/key-space/lease-time.ts";
 import { doubtAbout } from "../../cli/key-space/past.ts";
 import { latestRevision, readableRanges } from "../../cli/key-space/readable.ts";
@@ -119,21 +120,29 @@ export const valueRoutes = {
     },
   ),
 
-  /** Makes the key as it was at the revision `to`. */
-  restore: route({ key, to: integer(1), seen: integer() }, async ({ connection }, { key, to, seen }, signal) => {
-    const { pair: before } = await readPair(connection, { key, revision: to }, signal);
-    const { pair: after } = await readPair(connection, { key }, signal);
-    if ((after?.modRevision ?? 0) !== seen) return { kind: "conflict" as const };
-    const step = await stepOf(connection, { key, before, after }, signal);
-    if (step === undefined) return { kind: "same" as const };
-    // A value without a lease had no owner, and the dialog says that the key loses its lease.
-    if (step.kind === "held" && before?.lease !== 0n) {
-      throw new Refusal(
-        "Nothing was written, because the key now belongs to another lease than that value did. To replace the value of its new owner, edit the key.",
-      );
-    }
-    return { ...(await commit(connection, [step], signal)), isLeaseGone: step.kind === "leaseGone" };
-  }),
+  /** Makes the key as it was at the revision `to`. `withoutLease`: the user has seen that the lease of that value has ended. */
+  restore: route(
+    { key, to: integer(1), seen: integer(), withoutLease: v.boolean() },
+    async ({ connection }, { key, to, seen, withoutLease }, signal) => {
+      const { pair: before } = await readPair(connection, { key, revision: to }, signal);
+      const { pair: after } = await readPair(connection, { key }, signal);
+      if ((after?.modRevision ?? 0) !== seen) return { kind: "conflict" as const };
+      const step = await stepOf(connection, { key, before, after }, signal);
+      if (step === undefined) return { kind: "same" as const };
+      // A value without a lease had no owner, and the dialog says that the key loses its lease.
+      if (step.kind === "held" && before?.lease !== 0n) {
+        throw new Refusal(
+          "Nothing was written, because the key now belongs to another lease than that value did. To replace the value of its new owner, edit the key.",
+        );
+      }
+      if (step.kind === "leaseGone" && !withoutLease) {
+        throw new Refusal(
+          "Nothing was written, because the lease of this value has ended meanwhile. Restore the key again only if it may stay forever.",
+        );
+      }
+      return { ...(await commit(connection, [step], signal)), isLeaseGone: step.kind === "leaseGone" };
+    },
+  ),
 
   history: route({ key, ...lookup }, ({ connection }, request, signal) =>
     keyHistory(connection, request.key, request, signal),
@@ -158,6 +167,15 @@ export const valueRoutes = {
     async (cluster, request, signal) =>
       deletedKeys(cluster.connection, await rangeOf(cluster, request.prefix, signal), request, signal),
   ),
+
+  /** Yields once, when a key of the prefix has changed after the revision. */
+  nextChange: stream({ prefix: bytes, after: integer() }, async function* (cluster, { prefix, after }, signal) {
+    const range = await rangeOf(cluster, prefix, signal);
+    for await (const { kind } of follow(cluster.connection, range, { revision: after, changes: 0 }, signal)) {
+      if (kind === "change" || kind === "compacted") break;
+    }
+    yield true;
+  }),
 
   hasArchive: route({}, async ({ openPast }) => openPast !== undefined),
 

@@ -2,7 +2,7 @@ import type { History } from "../../cluster/rates.ts";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
 import { UserText } from "../user-text.tsx";
-import { clockText, Plot } from "./plot.tsx";
+import { Plot, secondText } from "./plot.tsx";
 
 const EVERY_MS = 2_000;
 const MOST_NOTES = 5;
@@ -18,7 +18,7 @@ export function LastHour() {
         <h2 id="last-hour">Throughput and latency</h2>
         {loaded.value && (
           <p class="muted">
-            Since {clockText(loaded.value.since)}. The console measures while it runs, and keeps one hour.
+            Since {secondText(loaded.value.since)}. The console measures while it runs, and keeps one hour.
           </p>
         )}
       </div>
@@ -51,7 +51,7 @@ function Plots({ times, reads, writes, members, notes }: History) {
       <div class="muted detail">
         {notes.slice(-MOST_NOTES).map(({ at, text }) => (
           <p key={`${at} ${text}`}>
-            {clockText(at)}: <UserText prose text={text} />
+            {secondText(at)}: <UserText prose text={text} />
           </p>
         ))}
         {!hasRequests && (

@@ -1,6 +1,7 @@
 import "uplot/dist/uPlot.min.css";
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
+import { clockText } from "../clock.ts";
 import { UserText } from "../user-text.tsx";
 
 const HEIGHT = 170;
@@ -23,8 +24,7 @@ interface Props {
   readonly format: (value: number) => string;
 }
 
-export const clockText = (seconds: number, withSeconds = true): string =>
-  new Date(seconds * 1_000).toLocaleTimeString("en-GB", { timeStyle: withSeconds ? "medium" : "short" });
+export const secondText = (seconds: number, withSeconds = true): string => clockText(seconds * 1_000, withSeconds);
 
 /** The table below the plot is its legend, and says the same to screen readers. */
 export function Plot({ title, times, lines, format }: Props) {
@@ -52,7 +52,7 @@ export function Plot({ title, times, lines, format }: Props) {
           ...axis,
           size: 24,
           space: 80,
-          values: (_plot, ticks, _axis, _space, step) => ticks.map((tick) => clockText(tick, step < 60)),
+          values: (_plot, ticks, _axis, _space, step) => ticks.map((tick) => secondText(tick, step < 60)),
         },
         { ...axis, size: 60, values: (_plot, ticks) => ticks.map(format) },
       ],
@@ -92,7 +92,7 @@ export function Plot({ title, times, lines, format }: Props) {
         <thead>
           <tr>
             <td />
-            <th scope="col">{pointed === null ? "Now" : clockText(times[shown] ?? 0)}</th>
+            <th scope="col">{pointed === null ? "Now" : secondText(times[shown] ?? 0)}</th>
             <th scope="col">Median</th>
             <th scope="col">Highest</th>
           </tr>

@@ -3,6 +3,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { type MemberHealth, type Problem, type Severity, shownLifecycle } from "../../../doctor/diagnosis.ts";
 import type { HealthChange, HealthReport } from "../../health.ts";
+import { clockText, dayAndClockText } from "../clock.ts";
 import { Command } from "../copy.tsx";
 import { ErrorNote, Progress } from "../feedback.tsx";
 import type { Loaded } from "../hooks.ts";
@@ -17,8 +18,6 @@ const SIGNS: Readonly<Record<Severity, string>> = { ok: "✓", notice: "i", warn
 /** Problems that the page Cluster can mend. */
 const MENDABLE =
   /^(member-(down|not-started)|replica-down|learner-ready|even-voters|alarm-nospace|(quota|memory)-nearly-full|never-compacted|unused-space)$|backup/;
-
-const timeText = (at: number): string => new Date(at).toLocaleTimeString(undefined, { hourCycle: "h23" });
 
 /** The texts of a diagnosis have no hidden characters. */
 export function HealthPage() {
@@ -45,7 +44,7 @@ function Report({ report, isCurrent }: { readonly report: HealthReport; readonly
         <div>
           <h2 aria-live="polite">{summary}</h2>
           <p class="muted">
-            {isCurrent ? "Checked" : "Not current. Last checked"} at {timeText(at)}
+            {isCurrent ? "Checked" : "Not current. Last checked"} at {clockText(at)}
           </p>
         </div>
       </div>
@@ -136,10 +135,7 @@ function Changes({ changes }: { readonly changes: readonly HealthChange[] }) {
       <ol>
         {changes.map(({ at, severity, summary }) => (
           <li key={at} class={`health-change ${severity}`}>
-            <time class="muted">
-              {new Date(at).toDateString() === new Date().toDateString() ? timeText(at) : new Date(at).toLocaleString()}
-            </time>{" "}
-            {summary}
+            <time class="muted">{dayAndClockText(at)}</time> {summary}
           </li>
         ))}
       </ol>

@@ -1,14 +1,12 @@
-/** Creating a key, deleting a prefix, and the export. */
+/** Creating a key, and the export. */
 import { useState } from "preact/hooks";
-import { keysText } from "../../../cli/terminal/count-text.ts";
 import { sizeText } from "../../../cli/terminal/size-text.ts";
 import { bytesOf, piecesOf, textOf } from "../../../cli/terminal/text.ts";
 import { announce } from "../announce.tsx";
 import { call, save } from "../api.ts";
 import { TextField, VERBATIM } from "../controls.tsx";
 import { Confirm } from "../dialog.tsx";
-import { Await } from "../feedback.tsx";
-import { useCall, type Work } from "../hooks.ts";
+import type { Work } from "../hooks.ts";
 import { navigate } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 
@@ -40,32 +38,6 @@ export function CreateKey({ prefix, onClose }: Props) {
         Value
         <textarea class="mono" rows={6} {...VERBATIM} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
       </label>
-    </Confirm>
-  );
-}
-
-export function DeletePrefix({ prefix, onClose }: Props) {
-  const counted = useCall("keys.count", { prefix });
-  const announced = counted.value ?? 0;
-  const run: Work = async (signal) => {
-    try {
-      announce(`Deleted ${keysText(await call("keys.deletePrefix", { prefix, announced }, signal))}.`);
-    } catch (error) {
-      counted.reload();
-      throw error;
-    }
-  };
-  const action = announced === 0 ? "Delete" : `Delete ${keysText(announced)}`;
-  return (
-    <Confirm title="Delete a prefix" action={action} danger disabled={announced === 0} run={run} onClose={onClose}>
-      <Await loaded={counted}>
-        {(count) => (
-          <p role="status">
-            <UserText bytes={prefix} /> has <strong>{keysText(count)}</strong>.{" "}
-            {count > 0 && "Deleted keys can be restored here until the history is compacted."}
-          </p>
-        )}
-      </Await>
     </Confirm>
   );
 }

@@ -7,9 +7,10 @@ import { href, setParams, usePlace } from "../router.ts";
 import { UserText } from "../user-text.tsx";
 import { KeyView } from "../values/key-view.tsx";
 import { PrefixUndo, UnsavedNotes } from "../values/prefix-undo.tsx";
+import { DeletePrefix } from "./delete-dialog.tsx";
 import { ImportKeys } from "./import-dialog.tsx";
 import { KeyTree, SearchResults } from "./key-browser.tsx";
-import { CreateKey, DeletePrefix, ExportKeys } from "./key-dialogs.tsx";
+import { CreateKey, ExportKeys } from "./key-dialogs.tsx";
 import { PairTable } from "./pair-table.tsx";
 import { useSeparator } from "./separator.ts";
 
@@ -33,9 +34,9 @@ export function KeysPage() {
     setClosedDialogs(closedDialogs + 1);
   };
 
-  const [past, setPast] = useState<"counting" | "offered" | "shown">();
+  const [past, setPast] = useState<"counting" | "offered" | "asked" | "followed">();
   const onOverview = ({ state, knownKeys }: Overview): void => {
-    const next = knownKeys > FEW_KEYS ? "offered" : state === "complete" ? "shown" : "counting";
+    const next = knownKeys > FEW_KEYS ? "offered" : state === "complete" ? "followed" : "counting";
     setPast((last = "counting") => (last === "counting" ? next : last));
   };
   // If the names cannot be read, the table would only repeat the error of the tree.
@@ -47,7 +48,7 @@ export function KeysPage() {
     if (list.current?.offsetParent === null) detail.current?.focus();
   }, [key]);
   const showPast = (): void => {
-    setPast("shown");
+    setPast("asked");
     detail.current?.focus();
   };
 
@@ -94,7 +95,9 @@ export function KeysPage() {
             </div>
             <UnsavedNotes />
             {hasOverview && <PairTable key={closedDialogs} prefix={prefix} />}
-            {past === "shown" && <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} />}
+            {(past === "asked" || past === "followed") && (
+              <PrefixUndo key={`${closedDialogs} ${prefix}`} prefix={prefix} mayFollow={past === "followed"} />
+            )}
             {(past === "offered" || past === "counting") && (
               <p>
                 <Button label="Show deleted keys and recent changes" onClick={showPast} />
@@ -110,7 +113,7 @@ export function KeysPage() {
           </>
         )}
       </section>
-      {OpenDialog && <OpenDialog key={prefix} prefix={prefix} onClose={close} />}
+      {OpenDialog && <OpenDialog prefix={prefix} onClose={close} />}
     </div>
   );
 }

@@ -1,4 +1,5 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { createContext } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { WatchPosition } from "../../../../client/watch.ts";
 import type { Change, Notice } from "../../live/changes.ts";
 import { type ItemOf, items, type RequestOf } from "../api.ts";
@@ -36,6 +37,17 @@ const logFrom = (start: WatchPosition | undefined): Log => ({
   position: start,
 });
 
+/** The list outlasts its view, so that the user can look at a key and come back. */
+interface Kept {
+  log: Log;
+  mode: Mode;
+  /** The filter of `log`, as JSON. */
+  filter?: string;
+}
+
+export const emptyKeptLog = (): Kept => ({ log: logFrom(undefined), mode: "live" });
+export const KeptLog = createContext(emptyKeptLog());
+
 export const isWarning = ({ kind }: Notice): boolean => kind === "compacted" || kind === "rewound";
 
 function withBatch(log: Log, batch: ItemOf<"live.changes">): Log {
@@ -58,29 +70,30 @@ function withBatch(log: Log, batch: ItemOf<"live.changes">): Log {
 /** The newest changes. A pause ends the stream, and the next one continues at its position, so nothing is buffered. */
 export function useChangeLog(filter: ChangeFilter) {
   // Not state: a batch and the position after it must be stored in the same step in which the stream may be ended.
-  const log = useRef(logFrom(undefined));
+  const kept = useContext(KeptLog);
   const running = useRef<AbortController | undefined>(undefined);
-  const [{ mode, error }, show] = useState<{ mode: Mode; error?: Error }>({ mode: "live" });
+  const [{ mode, error }, show] = useState<{ mode: Mode; error?: Error }>({ mode: kept.mode });
 
-  function run(next: Mode, from: Log = log.current): void {
+  function run(next: Mode, from: Log = kept.log): void {
     running.current?.abort();
     running.current = new AbortController();
-    log.current = from;
+    kept.log = from;
+    kept.mode = next;
     show({ mode: next });
     if (next !== "paused") void read(next, running.current.signal);
   }
 
   async function read(next: Mode, signal: AbortSignal): Promise<void> {
     const isPage = next === "page";
-    const limit = isPage ? Math.max(1, MOST_ROWS - log.current.total) : MOST_ROWS;
-    const request = { ...filter, after: log.current.position, limit, isPage };
+    const limit = isPage ? Math.max(1, MOST_ROWS - kept.log.total) : MOST_ROWS;
+    const request = { ...filter, after: kept.log.position, limit, isPage };
     try {
       for await (const batch of items("live.changes", request, signal)) {
         if (signal.aborted) return;
-        log.current = withBatch(log.current, batch);
+        kept.log = withBatch(kept.log, batch);
         show({ mode: next });
       }
-      if (!signal.aborted) show({ mode: "paused" });
+      if (!signal.aborted) run("paused");
     } catch (thrown) {
       if (signal.aborted) return;
       show({ mode: next, error: thrown as Error });
@@ -88,24 +101,31 @@ export function useChangeLog(filter: ChangeFilter) {
     }
   }
 
-  useEffect(() => {
-    const { start, position } = log.current;
+  function refilter(): void {
+    const { start, position } = kept.log;
     const earliest = (position?.revision ?? 0) - REFILTERED;
     const from = start !== undefined && start.revision < earliest ? { revision: earliest, changes: 0 } : start;
     // A position within a revision counts the changes of one range.
     run(mode === "live" ? "live" : "page", logFrom(from && { revision: from.revision, changes: 0 }));
-    return () => running.current?.abort();
-  }, [JSON.stringify(filter)]);
+  }
 
-  const { position, total, last } = log.current;
+  const filterJson = JSON.stringify(filter);
+  useEffect(() => {
+    if (kept.filter === filterJson) run(mode);
+    else refilter();
+    kept.filter = filterJson;
+    return () => running.current?.abort();
+  }, [filterJson]);
+
+  const { position, total, last } = kept.log;
   return {
-    ...log.current,
+    ...kept.log,
     mode,
     error,
     pause: () => run("paused"),
     resume: () =>
-      run("live", { ...log.current, resumed: { position, total }, last: last && { ...last, member: undefined } }),
-    clear: () => run(mode === "live" ? "live" : "paused", { ...logFrom(log.current.position), last }),
+      run("live", { ...kept.log, resumed: { position, total }, last: last && { ...last, member: undefined } }),
+    clear: () => run(mode === "live" ? "live" : "paused", { ...logFrom(kept.log.position), last }),
     pageFrom: (from: WatchPosition | undefined) => run("page", { ...logFrom(from), last }),
     retry: () => run(mode),
   };

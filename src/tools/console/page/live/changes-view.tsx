@@ -3,6 +3,7 @@ import { bytesOf } from "../../../cli/terminal/text.ts";
 import { counted } from "../../../doctor/wording.ts";
 import type { Change, ChangeKind, Notice } from "../../live/changes.ts";
 import { announce } from "../announce.tsx";
+import { clockText } from "../clock.ts";
 import { Button, Select } from "../controls.tsx";
 import { ErrorNote } from "../feedback.tsx";
 import { ExcerptText, KeyLink, RangeText } from "../key-text.tsx";
@@ -18,13 +19,11 @@ const TONES: Readonly<Record<ChangeKind, string>> = { create: "ok", put: "notice
 
 const KINDS = ["", ...Object.keys(TONES)].map((kind) => [kind, kind || "all"] as const);
 
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
-
 const COLUMNS: readonly Column<Change>[] = [
   { title: "Revision", numeric: true, cell: ({ revision }) => revision },
   {
     title: "Seen",
-    cell: ({ time }) => <span class="muted">{time === undefined ? "earlier" : clock.format(time)}</span>,
+    cell: ({ time }) => <span class="muted">{time === undefined ? "earlier" : clockText(time)}</span>,
   },
   { title: "Change", cell: ({ kind }) => <span class={`badge ${TONES[kind]}`}>{kind}</span> },
   { title: "Key", cell: ({ key }) => <KeyLink {...key} /> },
@@ -73,7 +72,7 @@ export function ChangesView() {
       <div class="stack notices live-region" role="log" aria-label="Events of the cluster">
         {log.notices.map((notice) => (
           <p key={`${notice.kind} ${notice.time}`} class={isWarning(notice) ? "note warning" : "note notice"}>
-            <span class="muted">{clock.format(notice.time)}</span> <NoticeText notice={notice} />
+            <span class="muted">{clockText(notice.time)}</span> <NoticeText notice={notice} />
           </p>
         ))}
       </div>

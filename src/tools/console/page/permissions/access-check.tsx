@@ -19,13 +19,19 @@ export const LEVELS = ["read", "write", "read, write"];
 const ACTIONS = Object.entries({ read: "read", write: "write" });
 const SCOPES = Object.entries({ key: "the key", prefix: "the prefix" });
 
+interface Props {
+  readonly overview: Overview;
+  /** The question is asked again when this changes. */
+  readonly round: number;
+}
+
 /** The question is in the address, so that an answer can be passed on as a link. */
-export function AccessCheck({ overview: { users, self, seesAll, leftOut } }: { readonly overview: Overview }) {
+export function AccessCheck({ overview: { users, self, seesAll, leftOut }, round }: Props) {
   const { params } = usePlace();
   const { user, key = "" } = params;
   const [action, isPrefix] = [params.action === "write" ? "write" : "read", params.scope === "prefix"] as const;
   const asked = user === undefined ? undefined : { user, action, key: bytesOf(key), isPrefix };
-  const loaded = useCall("permissions.may", asked);
+  const [checks, setChecks] = useState(0);
   const names = [...new Set([...users.map(({ name }) => name), ...(user === undefined ? [] : [user])])];
   const hasList = leftOut === 0 && names.length > 0;
   const first = user ?? (seesAll ? undefined : self) ?? (hasList ? names[0] : undefined) ?? "";
@@ -35,7 +41,7 @@ export function AccessCheck({ overview: { users, self, seesAll, leftOut } }: { r
   const submit = (event: Event): void => {
     event.preventDefault();
     navigate("permissions", { ...params, ...fields });
-    loaded.reload();
+    setChecks(checks + 1);
   };
   const options = names.map((name) => [name, visible(bytesOf(name), 40)] as const);
   return (
@@ -61,10 +67,16 @@ export function AccessCheck({ overview: { users, self, seesAll, leftOut } }: { r
         </button>
       </form>
       <div class="answer live-region" role="status" aria-label="Answer">
-        {asked && <Await loaded={loaded}>{(answer) => <AnswerNote asked={asked} answer={answer} />}</Await>}
+        {asked && <OneAnswer key={`${round} ${checks}`} asked={asked} />}
       </div>
     </section>
   );
+}
+
+/** Each check has its own, so that an earlier "Yes" does not stay while a check runs, or after it has failed. */
+function OneAnswer({ asked }: { readonly asked: Asked }) {
+  const loaded = useCall("permissions.may", asked);
+  return <Await loaded={loaded}>{(answer) => <AnswerNote asked={asked} answer={answer} />}</Await>;
 }
 
 function AnswerNote({ asked, answer: { areUsersOn, verdict } }: { readonly asked: Asked; readonly answer: Answer }) {

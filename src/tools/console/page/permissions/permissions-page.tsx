@@ -1,4 +1,5 @@
 import "./permissions.css";
+import { useState } from "preact/hooks";
 import type { Permission } from "../../../../../proto/generated/authpb.ts";
 import { numberText } from "../../../cli/terminal/count-text.ts";
 import { bytesOf } from "../../../cli/terminal/text.ts";
@@ -26,13 +27,18 @@ const MOST_RANGES = 20;
 
 export function PermissionsPage() {
   const loaded = useCall("permissions.overview", {});
+  const [round, setRound] = useState(0);
+  const readAgain = (): void => {
+    setRound(round + 1);
+    loaded.reload();
+  };
   return (
     <Await loaded={loaded}>
       {(overview) => (
         <div class="stack permissions">
           <Limits overview={overview} />
-          <AccessCheck overview={overview} />
-          <Grants overview={overview} reload={loaded.reload} />
+          <AccessCheck overview={overview} round={round} />
+          <Grants overview={overview} reload={readAgain} />
         </div>
       )}
     </Await>

@@ -19,7 +19,7 @@ import { FormatChoice } from "./format-choice.tsx";
 import { type Form, formOf } from "./forms.ts";
 import { KeyHistory } from "./key-history.tsx";
 import { PastEnd, usePast } from "./past.tsx";
-import { restore, settle } from "./restore.tsx";
+import { restore, settle, useLeaseGone } from "./restore.tsx";
 import { isDecoded, useShown } from "./shown.ts";
 
 /** Shows and edits one key, which need not exist. `name` is its bytes. */
@@ -199,8 +199,7 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
   const old = useCall("values.at", isDeleted ? { key: name, revision: last.readAt } : undefined);
   const version = old.value?.version;
   const shown = useShown(version?.value ?? "", version?.format ?? "text");
-  const lease = useCall("values.lease", version?.lease ? { id: version.lease } : undefined).value;
-  const isLeaseGone = lease !== undefined && lease.time === undefined;
+  const isLeaseGone = useLeaseGone(version);
   const job = useJob();
   const create = (): void => edit(name, { value: "", seen: 0, asOf: state.revision }, "text");
   return (
@@ -221,7 +220,11 @@ function Missing({ name, state }: { readonly name: string; readonly state: KeySt
           onClick={create}
         />
         {isDeleted && (
-          <Button label="Restore" class="primary" onClick={() => job.run(() => restore(name, last.readAt, 0))} />
+          <Button
+            label="Restore"
+            class="primary"
+            onClick={() => job.run(() => restore(name, { to: last.readAt, seen: 0, withoutLease: isLeaseGone }))}
+          />
         )}
       </div>
       {/* Below the buttons, which must not move when the search ends. */}

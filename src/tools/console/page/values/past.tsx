@@ -1,12 +1,15 @@
 /** Lists that reach into the history page by page. */
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { Past } from "../../values/history.ts";
 import { call, type RequestOf, type ResponseOf } from "../api.ts";
 import { Button } from "../controls.tsx";
-import { JobStatus } from "../feedback.tsx";
-import { type Job, type Loaded, useCall, useJob } from "../hooks.ts";
+import { ErrorNote, JobStatus } from "../feedback.tsx";
+import { type Job, type Loaded, useCall, useJob, useStream } from "../hooks.ts";
 
 type Name = "values.history" | "values.changes" | "values.deleted";
+
+/** The pause before a list is read again. A busy prefix would otherwise be read all the time. */
+const FOLLOW_MS = 2_000;
 
 export interface Pages<Page> {
   /** Newest first. A reload keeps only the first page. */
@@ -30,6 +33,35 @@ export function usePast<N extends Name>(name: N, request: RequestOf<N>): Pages<R
       ]);
     });
   return { loaded: { ...first, value: pages }, job, loadMore };
+}
+
+interface FollowerProps {
+  readonly prefix: string;
+  readonly pages: Pages<Past<unknown>>;
+  /** False if reading the list is so costly that the user has to ask for it. */
+  readonly mayFollow: boolean;
+}
+
+/** Reads a list again when a key of its prefix has changed, or else offers that. */
+export function Follower({ prefix, pages: { loaded, job }, mayFollow }: FollowerProps) {
+  const first = loaded.value?.[0];
+  const change = useStream("values.nextChange", first && { prefix, after: first.now });
+  const isBehind = change.value === true;
+  // A reload would take the older pages away from a user who reads them.
+  const isFollowing = mayFollow && loaded.value?.length === 1 && !job.isRunning;
+  useEffect(() => {
+    if (!isBehind || !isFollowing) return undefined;
+    const timer = setTimeout(loaded.reload, FOLLOW_MS);
+    return () => clearTimeout(timer);
+  }, [isBehind, isFollowing, loaded.error]);
+  if (change.error !== undefined) return <ErrorNote error={change.error} retry={change.reload} />;
+  if (!isBehind || isFollowing) return null;
+  return (
+    <p class="note notice">
+      Keys have changed since this list was read.{" "}
+      <Button label="Show newer changes" class="link" onClick={loaded.reload} />
+    </p>
+  );
 }
 
 /** Says how far the list goes, and offers to go further. */

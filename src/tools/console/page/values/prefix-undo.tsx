@@ -13,7 +13,7 @@ import { place, usePlace } from "../router.ts";
 import { useShared } from "../shared-value.ts";
 import { drafts } from "./drafts.ts";
 import { TONES } from "./key-history.tsx";
-import { PastEnd, usePast } from "./past.tsx";
+import { Follower, PastEnd, usePast } from "./past.tsx";
 import { restore } from "./restore.tsx";
 import { UndoDialog, type UndoTarget } from "./undo-dialog.tsx";
 
@@ -30,14 +30,21 @@ export function UnsavedNotes() {
   );
 }
 
-/** The deleted keys and the recent changes under a prefix, and their undo. The prefix is bytes, and empty for all keys. */
-export function PrefixUndo({ prefix }: { readonly prefix: string }) {
+interface Props {
+  /** Bytes. Empty for all keys. */
+  readonly prefix: string;
+  /** Whether the lists are read again by themselves after a change. */
+  readonly mayFollow: boolean;
+}
+
+/** The deleted keys and the recent changes under a prefix, and their undo. */
+export function PrefixUndo({ prefix, mayFollow }: Props) {
   const loaded = useCall("values.mayReadHistory", { prefix });
   return (
     <Await loaded={loaded}>
       {(mayRead) =>
         mayRead ? (
-          <PrefixHistory prefix={prefix} />
+          <PrefixHistory {...{ prefix, mayFollow }} />
         ) : (
           <p class="muted value-section">
             To see deleted keys and recent changes, select a folder in which you may read all keys.
@@ -48,28 +55,25 @@ export function PrefixUndo({ prefix }: { readonly prefix: string }) {
   );
 }
 
-function PrefixHistory({ prefix }: { readonly prefix: string }) {
+function PrefixHistory({ prefix, mayFollow }: Props) {
   const [undoing, setUndoing] = useState<UndoTarget>();
   const [result, setResult] = useState<UndoProgress>();
   const [round, setRound] = useState(0);
   const changes = usePast("values.changes", { prefix, from: 0, isThorough: false });
-  const refresh = (): void => {
+  const onEnd = (progress: UndoProgress): void => {
+    setResult(progress);
     setRound((last) => last + 1);
     changes.loaded.reload();
   };
-  const onEnd = (progress: UndoProgress): void => {
-    setResult(progress);
-    refresh();
-  };
   return (
     <>
-      <Deleted {...{ prefix, round }} onRestored={changes.loaded.reload} onUndo={setUndoing} />
+      <Deleted {...{ prefix, mayFollow, round }} onRestored={changes.loaded.reload} onUndo={setUndoing} />
       <section class="stack value-section" aria-label="Recent changes">
         <div class="row">
           <h3 class="value-hint">Recent changes</h3>
           {changes.loaded.value && <span class="muted">up to revision {changes.loaded.value[0]?.now}</span>}
-          <Button label="Refresh" class="small" onClick={refresh} />
         </div>
+        <Follower {...{ prefix, mayFollow }} pages={changes} />
         <div role="status" class="live-region">
           {result && <Result {...result} />}
         </div>
@@ -162,34 +166,43 @@ function Result({ isDone, written, transactions, skipped, skippedKeys, wasInterr
   );
 }
 
-interface DeletedProps {
-  readonly prefix: string;
+interface DeletedProps extends Props {
   /** The list is read again when this changes. */
   readonly round: number;
   readonly onRestored: () => void;
   readonly onUndo: (revision: number) => void;
 }
 
-function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
+function Deleted({ prefix, mayFollow, round, onRestored, onUndo }: DeletedProps) {
   // A user who misses a key tries the search of the page first.
   const { search = "" } = usePlace().params;
   const [typed, setTyped] = useState(search);
   const [part, setPart] = useState(search);
   useEffect(() => setTyped(search), [search]);
   useDebounce(typed, () => setPart(typed.trim()));
-  const pages = usePast("values.deleted", { prefix, part, from: 0, isThorough: part !== "" && part !== search });
+  const isThorough = part !== "" && part !== search;
+  const pages = usePast("values.deleted", { prefix, part, from: 0, isThorough });
+  // A restored key keeps its row, so that no other button moves under the pointer.
   const [restored, setRestored] = useState<readonly DeletedKey[]>([]);
+  useEffect(() => setRestored([]), [part]);
   useEffect(() => {
     if (round > 0) pages.loaded.reload();
   }, [round]);
   const job = useJob();
   // An older page may have an earlier deletion of the same key.
-  const all = pages.loaded.value?.flatMap(({ items }) => items) ?? [];
+  const all = [...restored, ...(pages.loaded.value?.flatMap(({ items }) => items) ?? [])].sort(
+    (a, b) => b.revision - a.revision || Number(a.key > b.key) - Number(a.key < b.key),
+  );
   const keys = all.filter(({ key }, at) => all.findIndex((other) => other.key === key) === at);
   const bringBack = (item: DeletedKey) =>
     job.run(async () => {
       if (restored.includes(item)) return;
-      await restore(item.key, item.revision - 1, 0);
+      try {
+        await restore(item.key, { to: item.revision - 1, seen: 0, withoutLease: item.isLeaseGone });
+      } catch (error) {
+        pages.loaded.reload();
+        throw error;
+      }
       setRestored((last) => [...last, item]);
       onRestored();
     });
@@ -206,6 +219,7 @@ function Deleted({ prefix, round, onRestored, onUndo }: DeletedProps) {
           onText={setTyped}
         />
       </div>
+      <Follower {...{ prefix, pages }} mayFollow={mayFollow && !isThorough} />
       <JobStatus job={job} />
       <Await loaded={pages.loaded}>
         {(loaded) => (

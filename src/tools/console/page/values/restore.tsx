@@ -1,6 +1,6 @@
 import type { KeyState } from "../../values/routes.ts";
 import { announce } from "../announce.tsx";
-import { call, type ResponseOf } from "../api.ts";
+import { call, type RequestOf, type ResponseOf } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall } from "../hooks.ts";
@@ -23,8 +23,18 @@ export function settle(key: string, what: Deed, outcome: ResponseOf<"values.rest
 }
 
 /** Gives a key the value that it had at a revision. `seen` is the revision of its present value, or 0. */
-export async function restore(key: string, to: number, seen: number, what: Deed = "Restored"): Promise<void> {
-  settle(key, what, await call("values.restore", { key, to, seen }));
+export async function restore(
+  key: string,
+  request: Omit<RequestOf<"values.restore">, "key">,
+  what: Deed = "Restored",
+): Promise<void> {
+  settle(key, what, await call("values.restore", { key, ...request }));
+}
+
+/** Whether the lease of a version is known to have ended. */
+export function useLeaseGone(version: KeyState["version"]): boolean {
+  const { value } = useCall("values.lease", version?.lease ? { id: version.lease } : undefined, { everyMs: 1_000 });
+  return value !== undefined && value.time === undefined;
 }
 
 interface Props {
@@ -40,7 +50,9 @@ export function RestoreDialog({ name, title, to, state: { version: current }, on
   const target = useCall("values.at", { key: name, revision: to });
   const removes = target.value !== undefined && target.value.version === undefined;
   const formatOf = (old: KeyState["version"]) => (old ?? current)?.format ?? "text";
-  const run = () => restore(name, to, current?.modRevision ?? 0, removes ? "Deleted" : "Restored");
+  const withoutLease = useLeaseGone(target.value?.version);
+  const run = () =>
+    restore(name, { to, seen: current?.modRevision ?? 0, withoutLease }, removes ? "Deleted" : "Restored");
   return (
     <Confirm
       action={removes ? "Delete" : "Restore"}
@@ -61,7 +73,9 @@ export function RestoreDialog({ name, title, to, state: { version: current }, on
                 (version.lease
                   ? current?.lease
                     ? "But another lease holds the key now, so the restore will be refused."
-                    : "It also gets its old lease, if that still exists."
+                    : withoutLease
+                      ? "Its old lease has ended, so the key will never expire."
+                      : "It also gets its old lease."
                   : "It had no lease then, so it no longer expires.")}{" "}
               This is a new change, which you can undo as well.
             </p>

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Preview, StepKind, UndoProgress } from "../../../cli/key-space/undo.ts";
+import type { Preview, PreviewKind, UndoProgress } from "../../../cli/key-space/undo.ts";
 import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
 import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
@@ -8,12 +8,13 @@ import { useStream, type Work } from "../hooks.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 
-const STEPS: Readonly<Record<StepKind, readonly [text: string, tone: string]>> = {
+const STEPS: Readonly<Record<PreviewKind, readonly [text: string, tone: string]>> = {
   restore: ["to restore", "ok"],
   revert: ["to roll back", "notice"],
   remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
   held: ["held by another lease", "warning"],
+  changed: ["changed since", "warning"],
 };
 
 export type UndoTarget = Props["target"];
@@ -38,14 +39,14 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
     archived,
   });
   const preview = value?.isDone ? value : undefined;
-  const { restore = 0, revert = 0, remove = 0, leaseGone = 0, held = 0 } = preview?.counts ?? {};
+  const { restore = 0, revert = 0, remove = 0, leaseGone = 0, held = 0, changed = 0 } = preview?.counts ?? {};
   const total = restore + revert + remove + (withoutLease ? leaseGone : 0);
   const run: Work = async (signal, report) => {
     const [to, last] = (preview as Preview).revisions;
     let progress: UndoProgress | undefined;
     try {
       for await (progress of items("values.undo", { prefix, to, last, archived, withoutLease }, signal)) {
-        const done = progress.written + progress.skipped;
+        const done = progress.written;
         report({ label: `${numberText(done)} of ${keysText(total)}`, done, total });
       }
     } finally {
@@ -94,10 +95,10 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
           {keysText(leaseGone)} whose lease has ended. Such keys never expire, so a lock among them stays held.
         </label>
       )}
-      {total > 0 && (
+      {total + changed > 0 && (
         <p class="muted">
-          Keys that have changed after revision {preview?.revisions[1]} are left as they are. Many or large keys need
-          several transactions, and other clients see each of them.
+          Keys that have changed after revision {preview?.revisions[1]} are left as they are.{" "}
+          {total > 0 && "Many or large keys need several transactions, and other clients see each of them."}
         </p>
       )}
     </Confirm>
@@ -105,7 +106,7 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
 }
 
 function Steps({ preview: { counts, steps } }: { readonly preview: Preview }) {
-  const kinds = (Object.keys(STEPS) as StepKind[]).filter((kind) => counts[kind] > 0);
+  const kinds = (Object.keys(STEPS) as PreviewKind[]).filter((kind) => counts[kind] > 0);
   const total = kinds.reduce((sum, kind) => sum + counts[kind], 0);
   const show = ({ key, kind }: Preview["steps"][number]) => (
     <>
