@@ -24,7 +24,7 @@ export function sendDatabase(
   return servePaced(call, options, async (_request, pace) => {
     const rebuilt = call.context.metadata(REBUILD_METADATA);
     if (rebuilt !== undefined && rebuilt !== "unknown") refuseOtherTimeline(server, rebuilt);
-    await tryToCatchUp(server, options, pace.signal, call.context.deadline);
+    const isCurrent = await tryToCatchUp(server, options, pace.signal, call.context.deadline);
     if (pace.signal.aborted) return;
     const file = await server.openDatabase(pace.signal, rebuilt !== undefined);
     try {
@@ -38,7 +38,7 @@ export function sendDatabase(
         call.responses.send({ header: undefined, remainingBytes, blob, version });
         pace.sent(blob.length);
       }
-      if (observer !== undefined && rebuilt === undefined) observer.backedUpAt = env.wallClock();
+      if (observer !== undefined && rebuilt === undefined && isCurrent) observer.backedUpAt = env.wallClock();
     } finally {
       await file.close();
     }
@@ -47,20 +47,24 @@ export function sendDatabase(
 
 /**
  * Waits a limited time until this member has applied all acknowledged writes. A member that cannot do so sends the state that it
- * has, because that may be the last copy. At least half of the client's time remains for the transfer.
+ * has, because that may be the last copy. At least half of the client's time remains for the transfer. Returns whether the
+ * member has caught up.
  */
 async function tryToCatchUp(
   server: Server,
   { env, electionMs, isStarting }: ServiceOptions,
   signal: AbortSignal,
   deadline = Number.POSITIVE_INFINITY,
-): Promise<void> {
-  if (isStarting?.() === true || server.status().leader === 0n || server.service.notServingReason !== undefined) return;
+): Promise<boolean> {
+  if (isStarting?.() === true || server.status().leader === 0n || server.service.notServingReason !== undefined)
+    return false;
   const waitMs = Math.min(BARRIER_ELECTIONS * electionMs, (deadline - env.now()) / 2);
   try {
     await server.readBarrier(limitsOf(signal, env.now() + waitMs));
+    return true;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
+    return false;
   }
 }
 

@@ -15,10 +15,14 @@ export interface Flag {
   readonly help: string;
   /** Like a global flag, this flag of a command can also be set in the environment. */
   readonly hasVariable?: true;
+  /** An empty value is refused, because a script's empty variable must not choose the default. */
+  readonly needsValue?: true;
 }
 
 export const flag = (name: string, help: string, kind: Flag["kind"] = "bool", fallback?: string): Flag =>
   fallback === undefined ? { name, help, kind } : { name, help, kind, fallback };
+
+export const valueFlag = (name: string, help: string): Flag => ({ name, help, kind: "text", needsValue: true });
 
 const DEFAULTS: Readonly<Record<Flag["kind"], string>> = {
   bool: "false",
@@ -222,7 +226,7 @@ export function readEnvironment(flags: Flags, inherited: readonly Flag[]): void 
 
 /** Throws UsageError if the flag cannot have this value. */
 function checkValue(flag: Flag, value: string): void {
-  const why = wrongValue(flag, value);
+  const why = flag.needsValue && value.trim() === "" ? "give a value, or leave the flag out" : wrongValue(flag, value);
   if (why === undefined) return;
   const shown = flag.short === undefined ? `--${flag.name}` : `-${flag.short}, --${flag.name}`;
   throw new UsageError(`invalid argument ${quotedText(value)} for "${shown}" flag: ${why}`);

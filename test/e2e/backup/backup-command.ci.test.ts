@@ -134,7 +134,11 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
       stderr: expect.stringMatching(/nothing was saved.*--consistency=s/s),
     });
     expect(await readFile(path, "utf8")).toBe("yesterday");
+    const backedUpAt = async () =>
+      sumOf(await metricsOf(cluster.member(0)), "quorate_snapshot_saved_timestamp_seconds");
+    const before = await backedUpAt();
     expect(await save("--consistency=s")).toMatchObject({ code: 0 });
+    expect(await backedUpAt(), "an old state must not silence the alert for old backups").toBe(before);
     expect(await run(quorate, ["status", path])).toMatchObject({ code: 0 });
   });
 });

@@ -31,7 +31,7 @@ test("a key of a lease never gets the value of another owner", async () => {
     e: [dead, 0n],
   } as const);
   for (const [key, [lease]] of leases) await client.put(key, "old", { lease });
-  const words = ["recover", await snapshotOf(cluster), at(cluster), "--prefix=", "-w", "json"];
+  const words = ["recover", await snapshotOf(cluster), at(cluster), "--all", "-w", "json"];
   await client.unary(rpcs.LeaseLeaseRevoke, { ID: dead });
   for (const [key, [, lease]] of leases) await client.put(key, "new", { lease });
   const state = async () =>
@@ -39,6 +39,11 @@ test("a key of a lease never gets the value of another owner", async () => {
       (pair) => `${Buffer.from(pair?.value ?? [])} ${pair?.lease}`,
     );
 
+  for (const ofEmptyVariable of [["--prefix="], ["--prefix=a", "--to-revision="], ["--prefix=a", "--to-time= "]]) {
+    const refused = await run(quorate, [...words.slice(0, 3), ...ofEmptyVariable, "--yes"]);
+    expect(refused).toMatchObject({ stdout: "", stderr: expect.stringMatching(/not empty|give a value/) });
+    expect(refused.code).not.toBe(0);
+  }
   const { stdout, stderr } = await succeed(quorate, ...words, "--yes");
   expect(stdout).toBe(
     '{"revision":6,"toBringBack":0,"toSetBack":1,"leaseEnded":1,"held":3,"written":1,"skipped":0,"skippedKeys":[]}\n',

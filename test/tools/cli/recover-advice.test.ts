@@ -19,7 +19,11 @@ test.each([
   [["-ä '$(echo a)' `echo b` \"*\" !;"], "-ä '$(echo a)' `echo b` \"*\" !;"],
 ])("a shell gets the prefix of %j as one word", (deleted, prefix) => {
   const words = execFileSync("sh", ["-c", `printf '%s\\n' ${commandOf("", { deleted })}`], { encoding: "utf8" });
-  expect(words.split("\n").slice(3, -1)).toEqual([`--prefix=${prefix}`, "--to-revision=7", "--only-deleted"]);
+  expect(words.split("\n").slice(3, -1)).toEqual([
+    prefix === "" ? "--all" : `--prefix=${prefix}`,
+    "--to-revision=7",
+    "--only-deleted",
+  ]);
 });
 
 test("the command is for the latest deletion of the keys in question", () => {
@@ -36,5 +40,5 @@ test("a search for one key gives the command for its whole deletion, and says ho
   const adviceFor = (...deleted: string[]) =>
     recoverAdvice([{ ...LINE, deleted }], { key: "/config/db", isPrefix: false } as AuditQuery).join("\n");
   expect(adviceFor("/config/db", "/config/theme", "/config/zone")).toMatch(/--prefix=\/config\/ .*deleted 3 keys/s);
-  expect(adviceFor("/config/db", "other")).toMatch(/--prefix='' .*every later deletion/s);
+  expect(adviceFor("/config/db", "other")).toMatch(/--all .*every later deletion/s);
 });

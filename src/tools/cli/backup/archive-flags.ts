@@ -1,4 +1,4 @@
-import { type Flag, flag } from "../flags.ts";
+import { type Flag, flag, valueFlag } from "../flags.ts";
 
 export const identityFlag = flag(
   "archive-identity-file",
@@ -7,14 +7,14 @@ export const identityFlag = flag(
 );
 
 export const timelineFlag: Flag = {
-  ...flag("timeline", "the id of one timeline in the archive", "text"),
+  ...valueFlag("timeline", "the id of one timeline in the archive"),
   alias: "history",
 };
 
 /** They choose what to read of an archive. */
 export const pointInTimeFlags: readonly Flag[] = [
-  flag("to-revision", "the state at this revision", "text"),
-  flag("to-time", 'the state at this time: 2026-01-31T12:00:00Z, or "10m ago"', "text"),
+  valueFlag("to-revision", "the state at this revision"),
+  valueFlag("to-time", 'the state at this time: 2026-01-31T12:00:00Z, or "10m ago"'),
   timelineFlag,
   identityFlag,
 ];

@@ -1,13 +1,13 @@
 /** The commands for backups that need no cluster. Their code is in local.js. */
 import { type ClientDeps, type Command, type Form, withStores } from "../command.ts";
-import { type Flag, flag, isHelpFlag } from "../flags.ts";
+import { type Flag, flag, isHelpFlag, valueFlag } from "../flags.ts";
 import { status } from "../repair/declarations.ts";
 import { jsonFlags, lockTimeoutFlag } from "../shared-flags.ts";
 import { pointInTimeFlags, timelineFlag } from "./archive-flags.ts";
 import { makeFlags, newMemberFlags } from "./restore/make-flags.ts";
 
 const sharedFlags: readonly Flag[] = [
-  flag("root-password-file", "for a data directory: enable authentication, with this password for root", "text"),
+  valueFlag("root-password-file", "for a data directory: enable authentication, with this password for root"),
   flag("yes", "do not ask before data is given up that the report names"),
   flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
   flag("discard-own-data", "replace the data in --data-dir, which moves to DATA-DIR/before-restore-N"),

@@ -13,13 +13,15 @@ export function recoverAdvice(lines: readonly StoredLine[], question: AuditQuery
     const count = deleted.length + (moreDeleted?.count ?? 0);
     const prefix = prefixWord(keys.map(keyOfText).reduce(commonPrefix));
     const endsLease = operation.startsWith("Lease");
-    const flags = `--prefix=${prefix} --to-revision=${revision - 1} --only-deleted${endsLease ? " --without-lease" : ""}`;
+    const range = prefix === "''" ? "--all" : `--prefix=${prefix}`;
+    const flags = `${range} --to-revision=${revision - 1} --only-deleted${endsLease ? " --without-lease" : ""}`;
     const advice = [
       `To undo the deletion of revision ${revision}, and later deletions with the same prefix:`,
       `  quorate recover ARCHIVE-URL ${flags}`,
     ];
     if (count > 1) advice.push(`That revision has deleted ${count} keys. A longer prefix brings back fewer.`);
-    if (prefix === "''") advice.push("The prefix is empty, so the command undoes every later deletion in the cluster.");
+    if (range === "--all")
+      advice.push("The keys share no prefix, so the command undoes every later deletion in the cluster.");
     if (endsLease) advice.push("The lease has ended, so these keys would never expire. Do not recover a lock.");
     return advice;
   }

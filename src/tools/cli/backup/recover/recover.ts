@@ -36,7 +36,8 @@ export const recover: Command = {
     "The state is built in the directory for temporary files (TMPDIR).",
   ],
   flags: [
-    flag("prefix", 'the keys that begin with this; "" is all', "text"),
+    flag("prefix", "the keys that begin with this", "text"),
+    flag("all", "all keys, instead of --prefix"),
     ...pointInTimeFlags,
     flag("only-deleted", "only bring back keys that are missing now; later edits stay"),
     flag("overwrite", "let the changes of a superseded member win their conflicts"),
@@ -51,7 +52,8 @@ export const recover: Command = {
     const [source, ...more] = args;
     if (!source || more.length > 0)
       throw badArguments("recover expects one argument: an archive's URL or a snapshot file");
-    if (!flags.isGiven("prefix")) throw badArguments('recover needs --prefix; --prefix="" is all keys');
+    if (flags.bool("all") ? flags.isGiven("prefix") : flags.text("prefix") === "")
+      throw badArguments("recover needs either a --prefix that is not empty, or --all for all keys");
     await deps.loadStores();
     const range = wireRange({ prefix: flags.text("prefix") });
     const connection = await session.connection;
