@@ -32,7 +32,7 @@ describe("the JSON gateway", () => {
   afterAll(() => cluster?.destroy());
 
   test("answers every route like that of a real etcd", async () => {
-    const [own, etcd] = [await startForTest(1), await startForTest(1, [], newerEtcdBinary)];
+    const [own, etcd] = [await startForTest(1, ["--cors=*"]), await startForTest(1, [], newerEtcdBinary)];
     const [ours, theirs] = [own, etcd].map((each) => new GatewaySession(each.member(0).endpoint));
     for (const request of gatewayRequests) {
       expect.soft([request, await ours?.send(request)]).toEqual([request, await theirs?.send(request)]);
