@@ -23,7 +23,7 @@ export default defineConfig({
   test: {
     projects: [
       { test: { ...common, name: "alone", include: ["test/**/*.test.ts"], exclude: [...SHARING, LONG] } },
-      // Some of these install packages or build earlier releases.
+      // Some of these install packages or build the last release.
       { test: { ...common, name: "long", include: [LONG], testTimeout: 600_000, hookTimeout: 600_000 } },
       { test: { ...common, name: "shared", include: SHARING, isolate: false } },
     ],

@@ -1,12 +1,12 @@
 /**
- * Records in test/fixtures/released/command-lines.json the commands and flags of all releases, and their exit codes after
+ * Adds to test/fixtures/released/command-lines.json the commands and flags of the last release, and their exit codes after
  * a mistake. Run it after each release. No command reaches a cluster: each call asks for help, or has a mistake.
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { LAST_RELEASE, RELEASES, releasedCommand } from "../../test/support/released-version.ts";
+import { LAST_RELEASE, releasedCommand } from "../../test/support/released-version.ts";
 import { writeGenerated } from "./generated-file.ts";
 
 interface ReleasedCommand {
@@ -46,8 +46,13 @@ function takesValue(program: string, path: readonly string[], flag: string): boo
   return !error.includes("first-unknown");
 }
 
-const commands = new Map<string, ReleasedCommand>();
-const memberFlags = new Set<string>();
+const LIST = "test/fixtures/released/command-lines.json";
+const earlier: { commands: Record<string, Omit<ReleasedCommand, "flags"> & { flags: string }>; memberFlags: string } =
+  JSON.parse(readFileSync(new URL(`../../${LIST}`, import.meta.url), "utf8"));
+const commands = new Map<string, ReleasedCommand>(
+  Object.entries(earlier.commands).map(([name, row]) => [name, { ...row, flags: row.flags.match(/\S+/g) ?? [] }]),
+);
+const memberFlags = new Set(earlier.memberFlags.split(" "));
 /** The flags that all commands for clusters share are examined only once. */
 const sharedFlags = new Map<string, boolean>();
 
@@ -86,15 +91,11 @@ function namesUnder(name: string): string[] {
 }
 
 try {
-  // Early releases do not list all their commands, so each release is also asked for those of the later ones.
-  for (const release of RELEASES.toReversed()) {
-    const program = releasedCommand(release);
-    const memberHelp = run(program, "--name=x", "--help").stdout;
-    for (const flag of memberHelp.match(/(?<=^ {2})--[a-z\d-]+/gm) ?? []) memberFlags.add(flag);
-    const listed = namesIn(run(program, "help").stdout + memberHelp);
-    for (const name of new Set([...commands.keys(), ...listed])) recordCommand(program, name);
-    console.log(`${release}: ${commands.size} commands so far`);
-  }
+  const program = releasedCommand(LAST_RELEASE);
+  const memberHelp = run(program, "--name=x", "--help").stdout;
+  for (const flag of memberHelp.match(/(?<=^ {2})--[a-z\d-]+/gm) ?? []) memberFlags.add(flag);
+  const listed = namesIn(run(program, "help").stdout + memberHelp);
+  for (const name of new Set([...commands.keys(), ...listed])) recordCommand(program, name);
   const rows = [...commands].map(([name, { flags, ...codes }]) => [name, { flags: flags.join(" "), ...codes }]);
   const recorded = {
     commands: Object.fromEntries(rows),
@@ -102,7 +103,7 @@ try {
     etcdutl: namesUnder("etcdutl").join(),
     memberFlags: [...memberFlags].sort().join(" "),
   };
-  writeGenerated("test/fixtures/released/command-lines.json", `${JSON.stringify(recorded, undefined, 2)}\n`);
+  writeGenerated(LIST, `${JSON.stringify(recorded, undefined, 2)}\n`);
 } finally {
   rmSync(directory, { recursive: true });
 }

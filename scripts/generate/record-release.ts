@@ -1,79 +1,65 @@
 /**
  * Records in test/fixtures/released the files that a release writes. Usage:
  *
- *   tsx scripts/generate/record-release.ts COMMIT
+ *   tsx scripts/generate/record-release.ts COMMIT [RECORDING...]
  *
- * COMMIT is one of RELEASES in test/support/released-version.ts. The script prints the row for
- * test/e2e/upgrade/released-files.ci.test.ts. Ids differ in each run, so record a release only once.
+ * COMMIT is one of RELEASES in test/support/released-version.ts. Without names, the script makes the recordings that each
+ * new release needs. Ids differ in each run, so make a recording only once.
  */
 import { execFileSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { rpcs } from "../../proto/generated/services.ts";
-import type { ApiClient } from "../../test/support/client.ts";
-import { type Cluster, createCluster, root } from "../../test/support/cluster.ts";
-import { metricsOf } from "../../test/support/metrics.ts";
-import { RELEASES, releasedCommand } from "../../test/support/released-version.ts";
-import { until } from "../../test/support/until.ts";
+import { type Recording, tarballOf } from "../../test/support/released-data.ts";
+import { RELEASES, type Release } from "../../test/support/released-version.ts";
+import { recordDrill, recordHeartbeat } from "./recordings/archive.ts";
+import { recordBcrypt } from "./recordings/bcrypt.ts";
+import { recordCluster } from "./recordings/cluster.ts";
+import { recordDumps } from "./recordings/dumps.ts";
+import { recordFailover } from "./recordings/failover.ts";
+import { recordLargeLease, recordLargeTransaction } from "./recordings/fatal-entries.ts";
+import { recordFormat4 } from "./recordings/format-4.ts";
+import { recordInstallations } from "./recordings/installations.ts";
+import { recordKeyFiles } from "./recordings/key-files.ts";
+import { recordStops } from "./recordings/stops.ts";
+import { recordVolumes } from "./recordings/volumes.ts";
 
-const LEASE = 7n;
-const COMPACTED = 56;
+/** Each function fills an empty directory. */
+const RECORDERS: Record<Recording, (release: Release, directory: string) => Promise<void>> = {
+  cluster: recordCluster,
+  stops: recordStops,
+  "key-files": recordKeyFiles,
+  drill: recordDrill,
+  heartbeat: recordHeartbeat,
+  dumps: recordDumps,
+  "format-4": recordFormat4,
+  bcrypt: recordBcrypt,
+  volumes: recordVolumes,
+  installations: recordInstallations,
+  "large-lease": recordLargeLease,
+  "large-transaction": recordLargeTransaction,
+  failover: recordFailover,
+};
+const OF_EACH_RELEASE: readonly Recording[] = ["cluster", "stops", "key-files", "drill", "heartbeat", "dumps"];
 
-/** Leaves 44 keys at revision 77. The values fill a segment that is large enough for an index file. */
-async function write(client: ApiClient): Promise<void> {
-  const value = randomBytes(1_500).toString("base64").repeat(16);
-  await client.unary(rpcs.AuthRoleAdd, { name: "ops" });
-  const perm = { permType: 2, key: "/app/", rangeEnd: "/app0" };
-  await client.unary(rpcs.AuthRoleGrantPermission, { name: "ops", perm });
-  await client.unary(rpcs.AuthUserAdd, { name: "ann", password: "ann" });
-  await client.unary(rpcs.AuthUserGrantRole, { user: "ann", role: "ops" });
-  await client.unary(rpcs.LeaseLeaseGrant, { ID: LEASE, TTL: 86_400 });
-  for (let i = 1; i <= 54; i++) await client.put(`/app/${i}`, `${i} ${value}`);
-  await client.put("leased", "x", { lease: LEASE });
-  await client.unary(rpcs.KVCompact, { revision: COMPACTED, physical: true });
-  for (let i = 21; i <= 40; i++) await client.put(`/app/${i}`, `changed ${i}`);
-  await client.unary(rpcs.KVDeleteRange, { key: "/app/1", rangeEnd: "/app/2" });
+const isRecording = (name: string): name is Recording => Object.hasOwn(RECORDERS, name);
+const [commit, ...names] = process.argv.slice(2);
+const release = RELEASES.find((known) => known === commit);
+if (release === undefined || !names.every(isRecording)) {
+  throw new Error(`usage: record-release.ts ${RELEASES.join("|")} [${Object.keys(RECORDERS).join("|")}]...`);
 }
 
-async function record(release: string, program: string, cluster: Cluster): Promise<void> {
-  const { directory } = cluster;
-  const run = (...words: string[]): string => execFileSync(program, words, { encoding: "utf8", cwd: directory });
-  mkdirSync(join(directory, "archive"));
-  await cluster.start();
-  await write(cluster.client());
-  const lag = async () => (await metricsOf(await cluster.leader())).get("quorate_archive_lag_seconds")?.[0]?.value;
-  await until("the archive has all writes", async () => (await lag()) === 0);
-  // A stop flushes the store, and the scrub after the start writes the index file.
-  await cluster.restart([cluster.member(0)], "SIGTERM");
-  await until("an index file", () => readdirSync(join(directory, "r1/member/state")).some((it) => /\.idx$/.test(it)));
-  const { hash } = await cluster.client().hashKv();
-  await Promise.all(cluster.members.map((member) => member.kill("SIGKILL")));
-
-  const [{ history, state }] = JSON.parse(run("inspect", "--json", "r1")).members;
-  const tarball = join(root, "test", "fixtures", "released", `${release}.tgz`);
-  execFileSync("tar", ["-czf", tarball, "-C", directory, "archive", "audit1.log", "audit2.log", "audit3.log", "r1"]);
-  console.log({ release, hash, history: history.id, appliedIndex: state.appliedIndex, lease: LEASE });
-  console.log(readdirSync(join(directory, "archive", ".archive")).find((name) => name.startsWith("id-")));
-}
-
-const release = RELEASES.find((commit) => commit === process.argv[2]);
-if (release === undefined) throw new Error(`usage: record-release.ts ${RELEASES.join("|")}`);
-const program = releasedCommand(release);
-const cluster = await createCluster(
-  3,
-  (place, all, directory) => [
-    `--name=r${all.indexOf(place) + 1}`,
-    `--data-dir=${directory}/r${all.indexOf(place) + 1}`,
-    `--initial-cluster=${all.map(({ peer }, i) => `r${i + 1}=http://127.0.0.1:${peer}`)}`,
-    `--audit-log=${directory}/audit${all.indexOf(place) + 1}.log`,
-    `--archive=file://${directory}/archive`,
-    "--wal-segment-bytes=1000000",
-  ],
-  program,
-);
-try {
-  await record(release, program, cluster);
-} finally {
-  await cluster.destroy();
+for (const recording of names.length > 0 ? names : OF_EACH_RELEASE) {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-recording-"));
+  try {
+    await RECORDERS[recording](release, directory);
+    const tarball = tarballOf(release, recording);
+    // The tests would otherwise unpack the zeros of each preallocated log file.
+    execFileSync("find", [directory, "-type", "f", "-size", "+1M", "-exec", "fallocate", "--dig-holes", "{}", ";"]);
+    const packing = ["--auto-compress", "--sparse", "--sort=name"];
+    execFileSync("tar", ["-cf", tarball, ...packing, "-C", directory, ...readdirSync(directory)]);
+    console.log(`wrote ${tarball}`);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 }

@@ -6,12 +6,10 @@ import { block, testThatBlocksRan } from "../manual/blocks.ts";
 import { expectAcknowledged } from "../support/agreement.ts";
 import type { Cluster, MemberProcess } from "../support/cluster.ts";
 import { Load } from "../support/load.ts";
-import { builtRelease } from "../support/released-version.ts";
+import { builtRelease, LAST_RELEASE } from "../support/released-version.ts";
 import { Machine, type Place, placeOfSample, placesOf, prepared, release, version } from "./machine.ts";
 import { OWN_UNIT, PACKAGED_UNIT, Systemd } from "./systemd.ts";
 
-/** The last release that could only be installed as a clone. */
-const CLONED = "c73ed26";
 const PROGRAM = "/usr/lib/quorate/quorate";
 const ENABLED = "/etc/systemd/system/multi-user.target.wants/quorate.service";
 const file = `quorate_${version}_${process.arch === "x64" ? "amd64" : process.arch}.deb`;
@@ -172,10 +170,10 @@ test("no acknowledged write is lost from a clone to the package, to a newer pack
   await expectAcknowledged(running, load);
 }, 400_000);
 
-/** Installs the older version as its manual says. */
+/** Installs the last release as a clone, which was the only way to install 0.1. */
 async function installClone(): Promise<void> {
   const clone = machine.path("/opt/quorate");
-  const built = builtRelease(CLONED);
+  const built = builtRelease(LAST_RELEASE);
   const packages = join(built, "node_modules");
   cpSync(built, clone, { recursive: true, verbatimSymlinks: true, filter: (path) => path !== packages });
   mkdirSync(join(clone, "node_modules"));

@@ -20,7 +20,7 @@ const root = join(import.meta.dirname, "..", "..");
 const BUILDS = join(root, ".tools", "released");
 
 /** Writes the sources of a release to a directory. */
-export function extractReleased(directory: string, release: Release): void {
+function extractReleased(directory: string, release: Release): void {
   const archive = spawnSync("git", ["archive", release], { cwd: root, maxBuffer: 1 << 30 });
   if (archive.status !== 0) {
     throw new Error(
@@ -39,6 +39,11 @@ export function releasedCommand(release: Release): string {
 
 /** Returns the directory of a release, which is built at its first use. All tests share it, so none may change it. */
 export function builtRelease(release: Release): string {
+  if (release !== LAST_RELEASE && process.env["VITEST"] !== undefined) {
+    throw new Error(
+      `tests run only the last release: record the data of ${release} with scripts/generate/record-release.ts`,
+    );
+  }
   const directory = join(BUILDS, release);
   if (existsSync(directory)) return directory;
   mkdirSync(BUILDS, { recursive: true });

@@ -1,16 +1,17 @@
 /** Entries that end members: planted ones, and those that have ended an earlier release. */
 import { randomBytes } from "node:crypto";
-import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { type Cluster, createCluster, MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
+import { createCluster, MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
 import { etcdBinary, run } from "../../support/etcdctl.ts";
-import { releasedCommand } from "../../support/released-version.ts";
-import { enableAuth, PATIENCE, putOp, txnOp } from "../../support/requests.ts";
+import { createForTest } from "../../support/fixtures.ts";
+import { extractRecording, readJson } from "../../support/released-data.ts";
+import { PATIENCE } from "../../support/requests.ts";
 import { continueBeforeFatalEntry, dyingBy } from "./fatal-entry.ts";
+import { copyLargeValues, LARGE_VALUE_BYTES } from "./large-values.ts";
 
 const FLAGS = ["--bcrypt-cost=4", "--memory-limit=256MiB"];
-const times = <T>(length: number, create: (at: number) => T): T[] => Array.from({ length }, (_, at) => create(at));
 
 test.each(["heap", "kill"] as const)("a member with a separate log continues after deaths by %s", async (death) => {
   const cluster = await createCluster(
@@ -48,21 +49,9 @@ test("three members with --join continue, and so does their archive", async () =
 });
 
 test("a put to a large lease, which ends b888c1cc at each start, is applied", async () => {
-  const cluster = await startCluster(1, ["--bcrypt-cost=4"], releasedCommand("b888c1cc"));
-  onTestFinished(() => cluster.destroy());
-  const [old, client] = [cluster.member(0), cluster.client()];
-  const { ID: lease } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 3_600 });
-  for (let round = 0; round < 60; round++) {
-    const success = times(50, (group) => txnOp(times(50, (at) => putOp(`${round}/${group}/${at}`, { lease }))));
-    await client.unary(rpcs.KVTxn, { success }, PATIENCE);
-  }
-  await enableAuth(client);
-  await client.login("root", "secret");
-  await expect(client.put("one", "more", { lease })).rejects.toThrow();
-  await old.exited();
-  expect(await old.failToStart()).toContain("Maximum call stack size exceeded");
-
-  await cluster.start([cluster.replace(old, old.variant([], quorate))]);
+  const cluster = await createForTest(1, ["--bcrypt-cost=4"]);
+  extractRecording("b888c1cc", "large-lease", cluster.directory);
+  await cluster.start();
   await cluster.client().login("root", "secret");
   expect(await cluster.client().text("one")).toBe("more");
 });
@@ -83,31 +72,10 @@ const bounded = async (...words: string[]): Promise<string> => {
   return stdout;
 };
 
-/**
- * Moves 128 large values to a lease. The returned function stops the member, and puts back its store from before that
- * transaction. A kill for lack of memory leaves the same files.
- */
-async function copyLargeValues(cluster: Cluster, storeName: string): Promise<() => Promise<void>> {
-  const [member, client, value] = [cluster.member(0), cluster.client(), randomBytes(1_400_000)];
-  const [store, copy] = [`${member.dataDir}/member/${storeName}`, `${cluster.directory}/copy`];
-  for (let at = 0; at < 128; at++) await client.unary(rpcs.KVPut, { key: `k${at}`, value }, PATIENCE);
-  const { ID: lease } = await client.unary(rpcs.LeaseLeaseGrant, { TTL: 3_600 });
-  await member.kill("SIGTERM");
-  cpSync(store, copy, { recursive: true });
-  await cluster.start();
-  const success = times(128, (at) => putOp(`k${at}`, { ignoreValue: true, lease }));
-  await client.unary(rpcs.KVTxn, { success }, PATIENCE);
-  return async () => {
-    await member.kill("SIGTERM");
-    rmSync(store, { recursive: true });
-    renameSync(copy, store);
-  };
-}
-
 test("a transaction of etcd that copies 180 MB is imported in bounded memory", async () => {
   const cluster = await startCluster(1, [], etcdBinary);
   onTestFinished(() => cluster.destroy());
-  const stopWithOldStore = await copyLargeValues(cluster, "snap/db");
+  const stopWithOldStore = await copyLargeValues(cluster, "snap/db", randomBytes(LARGE_VALUE_BYTES));
   await stopWithOldStore();
   expect(await bounded("import", cluster.member(0).dataDir, `--data-dir=${cluster.directory}/new`)).toContain(
     "revision 130",
@@ -115,42 +83,28 @@ test("a transaction of etcd that copies 180 MB is imported in bounded memory", a
 });
 
 test("a transaction of b888c1cc that copies 180 MB is applied within 256 MiB, and by commands in bounded memory", async () => {
-  const cluster = await startCluster(
-    1,
-    (_, __, folder) => [`--archive=file://${mkdirSync(`${folder}/archive`, { recursive: true })}`],
-    releasedCommand("b888c1cc"),
-  );
-  onTestFinished(() => cluster.destroy());
-  const { directory } = cluster;
-  const [old, client] = [cluster.member(0), cluster.client()];
-  const stopWithOldStore = await copyLargeValues(cluster, "state");
-  const { hash } = await client.unary(rpcs.MaintenanceHashKV, {}, PATIENCE);
-  await client.unary(rpcs.LeaseLeaseGrant, { TTL: 3_600 }, PATIENCE);
-  const { raftIndex } = await client.status();
+  const cluster = await createForTest(1, FLAGS);
+  const [directory, member] = [extractRecording("b888c1cc", "large-transaction", cluster.directory), cluster.member(0)];
+  const { hash, raftIndex } = readJson<{ hash: number; raftIndex: number }>(directory, "reported.json");
   const archive = `file://${directory}/archive`;
-  await expect
-    .poll(async () => (await run(quorate, ["archive", "list", archive])).stdout, { interval: 3_000, timeout: 300_000 })
-    .toMatch(/\b130\b/);
-  await stopWithOldStore();
 
-  expect(await bounded("hashkv", old.dataDir)).toContain(String(hash));
-  expect(await bounded("inspect", old.dataDir)).toContain("revision 129");
+  expect(await bounded("hashkv", member.dataDir)).toContain(String(hash));
+  expect(await bounded("inspect", member.dataDir)).toContain("revision 129");
   expect(
     await bounded(
       "restore",
-      old.dataDir,
+      member.dataDir,
       `--before-entry=${raftIndex}`,
       "--bump-revision=0",
       `--data-dir=${directory}/new`,
     ),
   ).toContain("revision 130, 128 keys, 1 lease;");
-  cpSync(old.dataDir, `${directory}/etcd`, { recursive: true });
+  cpSync(member.dataDir, `${directory}/etcd`, { recursive: true });
   expect(await bounded("adopt", "--back", `${directory}/etcd`)).toContain("revision 130");
   expect(await bounded("restore", archive, "--bump-revision=0", `--data-dir=${directory}/replayed`)).toContain(
     "revision 130",
   );
 
-  const member = cluster.replace(old, old.variant([...FLAGS, "--archive="], quorate));
   await cluster.start();
   expect((await cluster.client().unary(rpcs.MaintenanceHashKV, {}, PATIENCE)).hash).toBe(hash);
   expect(peakMiB(readFileSync(`/proc/${member.pid}/status`, "utf8"))).toBeLessThan(256);

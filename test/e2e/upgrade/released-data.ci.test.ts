@@ -1,45 +1,31 @@
+import { renameSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
-import { rpcs } from "../../../proto/generated/services.ts";
-import type { ApiClient } from "../../support/client.ts";
-import { quorate } from "../../support/cluster.ts";
-import { startForTest } from "../../support/fixtures.ts";
-import { RELEASES, releasedCommand } from "../../support/released-version.ts";
-
-const ID = 7n;
-const COMPACTED = 20;
-
-async function write(client: ApiClient): Promise<void> {
-  await client.unary(rpcs.LeaseLeaseGrant, { ID, TTL: 86_400 });
-  for (let i = 0; i < 40; i++) await client.put(`key/${i % 15}`, `value ${i} `.repeat(10 * i));
-  await client.unary(rpcs.KVCompact, { revision: COMPACTED, physical: true });
-  await client.unary(rpcs.KVDeleteRange, { key: "key/3" });
-  await client.put("leased", "x", { lease: ID });
-}
-
-async function contentOf(client: ApiClient) {
-  const all = { key: "\0", rangeEnd: "\0" };
-  const { header, kvs } = await client.range(all);
-  const { kvs: oldest } = await client.range({ ...all, revision: COMPACTED });
-  const { hash, compactRevision } = await client.hashKv();
-  const { grantedTTL, keys } = await client.unary(rpcs.LeaseLeaseTimeToLive, { ID, keys: true });
-  return { header: { ...header, raftTerm: 0 }, kvs, oldest, hash, compactRevision, grantedTTL, keys };
-}
+import { createForTest } from "../../support/fixtures.ts";
+import { metricsOf } from "../../support/metrics.ts";
+import { extractRecording, readJson } from "../../support/released-data.ts";
+import { RELEASES } from "../../support/released-version.ts";
+import { COMPACTED, contentOf } from "./member-content.ts";
 
 test.each(RELEASES.flatMap((release) => (["SIGTERM", "SIGKILL"] as const).map((signal) => [release, signal] as const)))(
-  "the data that release %s leaves after %s opens with the same content, and accepts writes",
+  "the data that release %s leaves after %s opens with the same content, has a timeline id, and accepts writes",
   { timeout: 400_000 },
   async (release, signal) => {
-    const cluster = await startForTest(1, [], [releasedCommand(release)]);
-    let member = cluster.member(0);
-    await write(cluster.client(member));
-    for (const key of ["after the upgrade", "after a restart"]) {
-      const content = await contentOf(cluster.client(member));
-      expect(content).toMatchObject({ compactRevision: COMPACTED, keys: ["leased"] });
-      await member.kill(signal);
-      member = cluster.replace(member, member.variant([], quorate));
-      await cluster.start([member]);
-      expect(await contentOf(cluster.client(member))).toEqual(content);
-      await cluster.client(member).put(key, "x");
-    }
+    const cluster = await createForTest(1);
+    const [member, client] = [cluster.member(0), cluster.client()];
+    const directory = extractRecording(release, "stops", cluster.directory);
+    renameSync(join(directory, signal), member.dataDir);
+    await cluster.start();
+    const recorded = readJson(directory, `${signal}.json`);
+    expect(recorded).toMatchObject({ compactRevision: COMPACTED, keys: ["leased"] });
+    expect(await contentOf(client)).toEqual(recorded);
+    const timeline = async () => (await metricsOf(member)).get("quorate_history_keys")?.[0]?.labels["history"];
+    await expect.poll(timeline, { timeout: 60_000 }).toMatch(/^[0-9a-f]{16}$/);
+
+    await client.put("after the upgrade", "x");
+    const content = await contentOf(client);
+    await cluster.restart([member], signal);
+    expect(await contentOf(client)).toEqual(content);
+    await client.put("after a restart", "x");
   },
 );

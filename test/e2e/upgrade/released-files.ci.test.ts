@@ -1,26 +1,22 @@
 /** The kinds of files that releases have written since 0.3.0. See test/fixtures/released. */
-import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { readHeartbeat } from "../../../src/server/archive/heartbeat.ts";
 import { ThreadedArchive } from "../../../src/server/archive/thread/threaded-archive.ts";
 import { parseArchiveUrl } from "../../../src/server/config/archive.ts";
-import type { Backend } from "../../../storage/backend.ts";
-import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
 import { hashKv, restoreMvcc } from "../../../storage/mvcc-walk.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { digestOf } from "../../../storage/wal/wal-digest.ts";
 import { lookAtWal } from "../../../storage/wal/wal-look.ts";
 import { archived } from "../../server/archive/disaster.ts";
-import { noise } from "../../storage/store-fixtures.ts";
-import { quorate, root } from "../../support/cluster.ts";
+import { quorate } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { createForTest, directoryForTest } from "../../support/fixtures.ts";
-import { createRandom } from "../../support/random.ts";
-import { builtRelease, type Release, releasedCommand } from "../../support/released-version.ts";
+import { extractRecording, loadDisk, readJson } from "../../support/released-data.ts";
+import { LAST_RELEASE, RELEASES, type Release, releasedCommand } from "../../support/released-version.ts";
 import { succeed } from "../backup/data-moves.ts";
 
 const SLOW = { timeout: 400_000 };
@@ -30,13 +26,12 @@ const FIXTURES = [
   { release: "132d54b1", hash: 3_449_737_042, history: "2449a1c494c5c75a", appliedIndex: 93, lease: 0x9a6a7aba66b1dn },
   { release: "f93a2427", hash: 3_738_754_379, history: "c67c615f0f16c700", appliedIndex: 93, lease: 0xe078ec2e6a2a3n },
   { release: "34bf4af3", hash: 1_776_862_221, history: "9526d29bafec4523", appliedIndex: 91, lease: 7n },
+  { release: "87fa686a", hash: 4_128_913_888, history: "ce8136eb274e3a2b", appliedIndex: 90, lease: 7n },
 ] as const;
 const REVISIONS = { hashRevision: 77, compactRevision: 56 };
 
-function extracted(release: Release, directory = directoryForTest()): string {
-  execFileSync("tar", ["-xzf", join(root, "test", "fixtures", "released", `${release}.tgz`), "-C", directory]);
-  return directory;
-}
+const extracted = (release: Release, directory = directoryForTest()): string =>
+  extractRecording(release, "cluster", directory);
 const printed = async (...words: string[]): Promise<string> => (await succeed(quorate, ...words)).stdout;
 
 test.for(FIXTURES)(
@@ -77,21 +72,13 @@ test.for(FIXTURES)("the archive of $release restores the same keys and history",
 });
 
 test.for(FIXTURES)("a large store starts from the key files of $release", SLOW, async ({ release }) => {
-  const released = await import(join(builtRelease(release), "storage", "store", "memory-store.ts"));
-  const options = { disk: new MemoryDisk(), directory: "/state", largeBytes: 0 };
-  const written: Backend = await released.openMemoryStore(options);
-  const { mvcc } = await restoreMvcc(written);
-  mvcc.beginChange();
-  for (let i = 0; i < 20; i++) mvcc.put(`key ${i}`, noise(createRandom(i), 20_000), 0n);
-  mvcc.endChange();
-  const hash = await hashKv(written, mvcc, 2, mvcc.compactRevision);
-  await written.flush();
-  await written.close();
-
+  const directory = extractRecording(release, "key-files", directoryForTest());
+  const disk = await loadDisk(join(directory, "disk"));
   const read = new Set<string>();
-  options.disk.before = ({ kind, path }) => void (kind === "read" && read.add(path.slice(-4)));
-  const store = await openMemoryStore(options);
-  expect(await hashKv(store, (await restoreMvcc(store)).mvcc, 2, mvcc.compactRevision)).toBe(hash);
+  disk.before = ({ kind, path }) => void (kind === "read" && read.add(path.slice(-4)));
+  const store = await openMemoryStore({ disk, directory: "/state", largeBytes: 0 });
+  const { mvcc } = await restoreMvcc(store);
+  expect(await hashKv(store, mvcc, 2, mvcc.compactRevision)).toBe(readJson(directory, "hash.json"));
   expect([read.has(".key"), read.has(".seg")]).toEqual([true, false]);
   await store.close();
 });
@@ -126,8 +113,9 @@ test.for([
   { release: "132d54b1", id: "id-ae123280b1694100" },
   { release: "f93a2427", id: "id-59e98ec690e692b2" },
   { release: "34bf4af3", id: "id-81c6de8d676002d9" },
+  { release: "87fa686a", id: "id-43cdc62918c875e6" },
 ] as const)(
-  "an archive of $release keeps its id and register when it is continued, and that release reads it",
+  "an archive of $release keeps its id and register when it is continued, and the last release reads it",
   SLOW,
   async ({ release, id }) => {
     const cluster = await createForTest(1, (_place, _all, directory) => [
@@ -146,48 +134,31 @@ test.for([
     expect(register()).toEqual(expect.arrayContaining(before));
     expect(register().filter((name) => name.startsWith("id-"))).toEqual([id]);
     expect(cluster.member(0).log).not.toContain("could not read the notes");
-    for (const program of [quorate, releasedCommand(release)]) {
+    for (const program of [quorate, releasedCommand(LAST_RELEASE)]) {
       expect((await succeed(program, "archive", "verify", `file://${directory}/archive`)).stdout).toContain("Keys: 45");
     }
   },
 );
 
-test(
-  "a drill of 34bf4af3 stays away from the archive, and a dump of that release brings its keys back",
-  SLOW,
-  async () => {
-    const released = releasedCommand("34bf4af3");
-    const cluster = await createForTest(
-      1,
-      (_place, _all, directory) => [`--archive=file://${directory}/archive`],
-      released,
-    );
-    const [directory, former] = [extracted("34bf4af3", cluster.directory), cluster.member(0)];
-    const objects = () => readdirSync(`${directory}/archive`, { recursive: true }).sort();
-    const before = objects();
-    await succeed(released, "restore", `file://${directory}/archive`, "--drill", `--data-dir=${former.dataDir}`);
-    await cluster.start();
-    const endpoints = `--endpoints=${former.endpoint}`;
-    const { stdout: dump } = await succeed(released, "dump", "/app/", endpoints);
-    await cluster.client().unary(rpcs.KVDeleteRange, { key: "/app/", rangeEnd: "/app0" });
-    await former.kill("SIGTERM");
+const SINCE_0_6 = RELEASES.slice(RELEASES.indexOf("34bf4af3"));
 
-    const member = cluster.replace(former, former.variant([], quorate));
-    await cluster.start();
-    expect(member.log).toContain("this member has the data of a drill");
-    writeFileSync(`${directory}/dump.json`, dump);
-    expect(await printed("apply", "/app/", `${directory}/dump.json`, "--yes", endpoints)).toContain("Changed 43 keys");
-    expect(await cluster.client().text("/app/21")).toBe("changed 21");
-    await member.kill("SIGTERM");
-    expect(objects()).toEqual(before);
-  },
-);
+test.for(SINCE_0_6)("a drill of %s stays away from the archive", SLOW, async (release) => {
+  const cluster = await createForTest(1, (_place, _all, directory) => [`--archive=file://${directory}/archive`]);
+  const [directory, member] = [extracted(release, cluster.directory), cluster.member(0)];
+  renameSync(join(extractRecording(release, "drill", directory), "drill"), member.dataDir);
+  const objects = () => readdirSync(`${directory}/archive`, { recursive: true }).sort();
+  const before = objects();
+  await cluster.start();
+  expect(member.log).toContain("this member has the data of a drill");
+  expect(await cluster.client().text("/app/21")).toBe("changed 21");
+  await cluster.client().put("during the drill", "x");
+  await member.kill("SIGTERM");
+  expect(objects()).toEqual(before);
+});
 
-test("the archive's heartbeat of 34bf4af3 says how long a cluster may be quiet", SLOW, async () => {
-  const released = await import(join(builtRelease("34bf4af3"), "src", "archive", "pulse.ts"));
-  const place = parseArchiveUrl(`file://${directoryForTest()}`);
+test.for(SINCE_0_6)("the archive's heartbeat of %s says how long a cluster may be quiet", SLOW, async (release) => {
+  const place = parseArchiveUrl(`file://${extractRecording(release, "heartbeat", directoryForTest())}`);
   const archive = new ThreadedArchive({ place, recipients: [], identities: [] });
   onTestFinished(() => archive.close());
-  await released.writePulse(archive, { random: () => 1 }, 13_000);
   expect(await readHeartbeat(archive)).toMatchObject({ quietMs: 13_000 });
 });

@@ -135,7 +135,7 @@ export async function startOn(machine: Machine, config: Config, version = CURREN
 const copyOf = (machine: Machine): Machine => machine.crash((unsynced) => unsynced);
 
 /** Returns the distinct disks that `work` leaves after a crash at any operation, or when the disk is full from there on. */
-async function faultsOf(origin: Machine, work: (machine: Machine) => Promise<unknown>): Promise<Machine[]> {
+export async function faultsOf(origin: Machine, work: (machine: Machine) => Promise<unknown>): Promise<Machine[]> {
   const found = new Map<string, Machine>();
   const add = (left: Machine) =>
     found.set(
@@ -165,12 +165,18 @@ async function faultsOf(origin: Machine, work: (machine: Machine) => Promise<unk
   return [...found.values()];
 }
 
-/** Each version but the last meets faults while it continues on what the version before it has left. */
+export async function machineBefore({ former }: Installation, config: Config): Promise<Machine> {
+  return former === "none" ? new Machine() : await formerMember(config);
+}
+
+/** Each version but the last meets faults while it continues on what the version before it has left. The first begins on `origins`. */
 export async function checkFaults(
-  { run, outcomes, former }: Installation,
+  installation: Installation,
   config: Config,
   versions: readonly Version[],
+  origins?: readonly Machine[],
 ): Promise<void> {
+  const { run, outcomes, former } = installation;
   const seen = new Set<string>();
   const check = async (machine: Machine, [version = CURRENT, ...later]: readonly Version[]): Promise<void> => {
     const outcome = await startOn(copyOf(machine), config, version);
@@ -185,6 +191,6 @@ export async function checkFaults(
     expect(paths.filter((path) => /^\/a\/member\/state[.-]/.test(path))).toEqual([]);
     expect(paths.some((path) => path.endsWith("/former"))).toBe(former === "kept");
   };
-  await check(former === "none" ? new Machine() : await formerMember(config), versions);
+  for (const origin of origins ?? [await machineBefore(installation, config)]) await check(origin, versions);
   expect(seen).toEqual(new Set(outcomes));
 }

@@ -436,7 +436,7 @@ describe("the source", () => {
     expect(existsSync(target)).toBe(false);
   });
 
-  test.each(["e6f0186", "f93a2427", "34bf4af3"])("may be from the release %s", async (release) => {
+  test.each(["e6f0186", "f93a2427", "34bf4af3", "87fa686a"])("may be from the release %s", async (release) => {
     execFileSync("tar", ["-xzf", join(project, "test/fixtures/released", `${release}.tgz`), "-C", root, "r1"]);
     const { code, err } = await restore(join(root, "r1"), target, "--yes");
     expect([code, err]).toEqual([

@@ -1,31 +1,27 @@
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type Bcrypt, nativeBcrypt, plainBcrypt } from "../../../../src/server/member/auth/bcrypt.ts";
-import { builtRelease } from "../../../support/released-version.ts";
+import { temporaryPaths } from "../../../storage/store-fixtures.ts";
+import { extractRecording, readJson } from "../../../support/released-data.ts";
+import { builtRelease, LAST_RELEASE } from "../../../support/released-version.ts";
+import { COST, LONGEST, PASSWORDS, type RecordedHashes } from "./bcrypt-passwords.ts";
 
-/** The package with which the first release with users has hashed their passwords. */
-const released: {
-  genSaltSync(cost: number, minorVersion: string): string;
-  hashSync(password: string, costOrSalt: number | string): string;
-  compareSync(password: string, hash: string): boolean;
-} = createRequire(join(builtRelease("c73ed26"), "package.json"))("bcrypt");
-
-const COST = 4;
-const LONGEST = "abcdefgh".repeat(9);
-const PASSWORDS = ["", "\0", "a", "a\0b", "a\0c", "😀", "é".repeat(36), LONGEST.slice(0, 71), LONGEST];
+const recorded = readJson<RecordedHashes>(extractRecording("c73ed26", "bcrypt", temporaryPaths()()), "hashes.json");
+const lastRelease: Bcrypt = (
+  await import(join(builtRelease(LAST_RELEASE), "src/server/member/auth/bcrypt.ts"))
+).nativeBcrypt();
 
 describe.each([
   ["the native module", nativeBcrypt() as Bcrypt],
   ["plain JavaScript", plainBcrypt()],
 ])("bcrypt with %s", (_, bcrypt) => {
-  test("reads the hashes of released versions, and writes hashes that they read", () => {
-    for (const password of PASSWORDS) {
-      const [theirs, ours] = [released.hashSync(password, COST), bcrypt.hash(password, COST)];
+  test("reads the hashes of the first release with users, and writes hashes that the last release reads", () => {
+    expect(recorded.hashes.map(({ password }) => password)).toEqual(PASSWORDS);
+    for (const { password, hash, matching } of recorded.hashes) {
+      const ours = bcrypt.hash(password, COST);
       expect(ours).toMatch(/^\$2b\$04\$.{53}$/);
-      const expected = PASSWORDS.filter((tried) => released.compareSync(tried, theirs));
-      expect(PASSWORDS.filter((tried) => bcrypt.matches(tried, theirs))).toEqual(expected);
-      expect(PASSWORDS.filter((tried) => released.compareSync(tried, ours))).toEqual(expected);
+      expect(PASSWORDS.filter((tried) => bcrypt.matches(tried, hash))).toEqual(matching);
+      expect(PASSWORDS.filter((tried) => lastRelease.matches(tried, ours))).toEqual(matching);
     }
   });
 
@@ -35,7 +31,7 @@ describe.each([
   });
 
   test.each([72, 73, 255, 256, 300])("uses the first 72 of %i bytes with a hash of etcd's version, 2a", (length) => {
-    const hash = released.hashSync(LONGEST, released.genSaltSync(COST, "a"));
+    const hash = recorded.ofVersion2a;
     expect(bcrypt.matches(LONGEST.padEnd(length, "x"), hash)).toBe(true);
     expect(bcrypt.matches(LONGEST.slice(0, 71).padEnd(length, "x"), hash)).toBe(false);
   });
