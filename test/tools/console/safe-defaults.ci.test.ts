@@ -149,12 +149,19 @@ describeConsole("safe defaults", (stage) => {
   });
 
   stage.testOnce("a member that has not noticed the loss of quorum gives no backup", async () => {
-    const cluster = await startCluster(2, ["--election-timeout=50000"]);
+    // m1 wins the first election soon. m2 then takes over, and leads long after it has lost m1.
+    const cluster = await startCluster(2, ({ name }) => (name === "m2" ? ["--election-timeout=50000"] : []));
     onTestFinished(() => cluster.destroy());
-    const leader = await cluster.leader();
+    const own = connect({ endpoints: cluster.endpoints, timeoutMs: PATIENT.timeout });
+    onTestFinished(() => own.close());
+    const patient = (await own.cluster.members()).find(({ name }) => name === "m2");
+    await eventually(async () => {
+      await own.cluster.moveLeader(patient?.id ?? 0n);
+      return (await cluster.leader()).name;
+    }).toBe("m2");
     const page = await stage.open("cluster", { at: await stage.console(["--command-timeout=2s"], cluster.endpoints) });
     await shows(page, "2 of 2 voters work");
-    await cluster.members.find((member) => member !== leader)?.kill();
+    await cluster.member(0).kill();
     await shows(page, "1 of 2 voters work");
     await click(page, "Back up…");
     await click(page, "Download the backup");
