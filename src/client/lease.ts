@@ -32,25 +32,42 @@ const TTL_SECONDS = 30;
 const RENEWALS = 3;
 const RETRY_MS = 1_000;
 
+/** For a holder that must stop its work before the lease can expire. */
+export interface Renewal {
+  /** The number of renewals in the time to live. */
+  readonly perTtl: number;
+  /** Called after the grant and after each renewal. `leftMs` returns the time for which the lease is certain to exist. */
+  readonly onConfirmed?: (leftMs: () => number, ttlMs: number) => void;
+}
+
 /** A lease that renews itself. Keys that are written with its `id` exist as long as the lease. */
 export class Lease implements AsyncDisposable {
   readonly id: bigint;
   readonly ttlSeconds: number;
   readonly #connection: Connection;
   readonly #ended: AbortController;
+  readonly #renewal: Renewal;
   /** When the last successful renewal was sent. The cluster received it later, so the lease expires later there. */
   #renewed: Moment;
   #expiry: NodeJS.Timeout | undefined;
   /** Why the renewals fail, if a member has refused the login or the permission. */
   #denial: RequestError | undefined;
 
-  private constructor(connection: Connection, id: bigint, ttlSeconds: number, granted: Moment, ended: AbortController) {
+  private constructor(
+    connection: Connection,
+    id: bigint,
+    ttlSeconds: number,
+    granted: Moment,
+    ended: AbortController,
+    renewal: Renewal,
+  ) {
     this.#connection = connection;
     this.id = id;
     this.ttlSeconds = ttlSeconds;
     this.#renewed = granted;
     this.#ended = ended;
-    this.#watchExpiry();
+    this.#renewal = renewal;
+    this.#confirmed();
     const removeListener = onAbort(connection.closed, () => this.#end("the client was closed"));
     onAbort(ended.signal, () => {
       clearTimeout(this.#expiry);
@@ -59,7 +76,11 @@ export class Lease implements AsyncDisposable {
     void inBackground(() => this.#renew());
   }
 
-  static async grant(connection: Connection, { ttlSeconds = TTL_SECONDS, ...options }: LeaseOptions): Promise<Lease> {
+  static async grant(
+    connection: Connection,
+    { ttlSeconds = TTL_SECONDS, ...options }: LeaseOptions,
+    renewal: Renewal = { perTtl: RENEWALS },
+  ): Promise<Lease> {
     const id = randomBytes(8).readBigInt64BE() & 0x7fff_ffff_ffff_ffffn;
     let granted = now();
     const ended = new AbortController();
@@ -83,7 +104,7 @@ export class Lease implements AsyncDisposable {
     };
     try {
       const grantedTtl = await requestLease(connection, id, Math.ceil(ttlSeconds), { ...options, onStart });
-      lease = new Lease(connection, id, grantedTtl, granted, ended);
+      lease = new Lease(connection, id, grantedTtl, granted, ended, renewal);
       return lease;
     } catch (error) {
       ended.abort();
@@ -124,7 +145,12 @@ export class Lease implements AsyncDisposable {
   }
 
   get #intervalMs(): number {
-    return (this.ttlSeconds * 1_000) / RENEWALS;
+    return (this.ttlSeconds * 1_000) / this.#renewal.perTtl;
+  }
+
+  #confirmed(): void {
+    this.#watchExpiry();
+    this.#renewal.onConfirmed?.(() => this.#leftMs(), this.ttlSeconds * 1_000);
   }
 
   #leftMs(): number {
@@ -179,21 +205,21 @@ export class Lease implements AsyncDisposable {
   async #renewAt({ call }: OpenStream<{ readonly ID: bigint }, { readonly TTL: number }>): Promise<void> {
     const { signal } = this.#ended;
     const removeListener = onAbort(signal, () => call.cancel());
-    const intervalMs = this.#intervalMs;
+    const timeoutMs = (this.ttlSeconds * 1_000) / RENEWALS;
     try {
       const responses = call[Symbol.asyncIterator]();
       for (;;) {
         const sent = now();
         call.write({ ID: this.id });
-        const timeout = setTimeout(() => call.cancel(), Math.min(intervalMs, LONGEST_TIMER_MS));
+        const timeout = setTimeout(() => call.cancel(), Math.min(timeoutMs, LONGEST_TIMER_MS));
         const { done, value } = await responses.next().finally(() => clearTimeout(timeout));
         if (done === true) throw new RequestError("Unavailable", "the member ended the renewals");
         if (value.TTL <= 0) return this.#end("the lease has expired");
         if (signal.aborted) return;
         this.#renewed = sent;
         this.#denial = undefined;
-        this.#watchExpiry();
-        await pause(intervalMs, signal);
+        this.#confirmed();
+        await pause(this.#intervalMs, signal);
       }
     } finally {
       removeListener();

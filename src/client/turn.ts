@@ -75,7 +75,7 @@ export class Turn implements AsyncDisposable {
     checkOneLifetime(ttlSeconds, given !== undefined);
     const queue = new WaitQueue(context, name);
     const ownOptions = { signal, ...(ttlSeconds !== undefined && { ttlSeconds }) };
-    const lease = given ?? (await Lease.grant(context.connection, ownOptions));
+    const lease = given ?? (await Lease.grant(context.connection, ownOptions, context.renewal));
     const leave = (key?: string): Promise<void> => {
       if (given === undefined) return lease.revoke();
       return key === undefined ? Promise.resolve() : queue.leave(key, lease);
