@@ -33,13 +33,14 @@ export function tlsSettingsOf(
 
 function settingsOf(options: TlsOptions): TlsSettings {
   const { ca, cert, key, insecureSkipVerify } = options;
+  if (ca?.length === 0) throw new TypeError("tls.ca is empty. To trust the CAs of the system, leave it out");
   const pem = (value: string | Uint8Array): string | Buffer => (typeof value === "string" ? value : Buffer.from(value));
   const own = {
     ...(cert !== undefined && { cert: pem(cert) }),
     ...(key !== undefined && { key: pem(key) }),
   };
   return {
-    secureContext: new TlsContext(own, ca === undefined || ca === "" ? undefined : Buffer.from(ca)),
+    secureContext: new TlsContext(own, ca === undefined ? undefined : Buffer.from(ca)),
     verifiesServer: insecureSkipVerify !== true,
   };
 }

@@ -180,6 +180,10 @@ describe("certificates", () => {
     await expect(tlsSettingsOf(() => result).currentTls?.()).rejects.toThrow(problem);
   });
 
+  test.for(["", Buffer.alloc(0)])("an empty `ca` does not stand for the CAs of the system: %j", (ca) => {
+    expect(() => tlsSettingsOf({ ca })).toThrow("tls.ca is empty");
+  });
+
   test("a client and a command show their new certificates on the next connection", async () => {
     const warned = warnings();
     const { authority: first, client, paths, files } = createSecured();

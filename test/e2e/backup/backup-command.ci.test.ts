@@ -27,7 +27,7 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
   const backUp = (endpoints: readonly string[], ...flags: string[]) =>
     run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=5s", ...flags]);
 
-  test.runIf(program === "etcd")("saves, but deletes nothing, because the timeline is unknown", async () => {
+  test.skipIf(program === "quorate")("saves, but deletes nothing, because the timeline is unknown", async () => {
     const id = (await cluster.client().status()).header?.clusterId.toString(16);
     const old = `backup-20200101T000000Z-${id}-rev1.db`;
     await writeFile(join(directory, old), "");
