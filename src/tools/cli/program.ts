@@ -25,6 +25,8 @@ const MISLEADING_NAMES: ReadonlyMap<string, string> = new Map([["health", "Did y
 
 /** Returns undefined if the command line starts a member. `name` is the name under which this program was called. */
 export function subcommandOf(name: string, words: readonly string[]): Subcommand | undefined {
+  const watchedJob = words[0] === "lock" && process.env["QUORATE_WATCHDOG"];
+  if (watchedJob) return async () => (await import("./leases/job/watchdog.ts")).watchJob(watchedJob);
   if (name === "etcdctl" || name === "etcdutl") return (deps) => run(name, words, deps);
   const [first = "", ...rest] = words;
   if (first === "help" && rest[0] === "flags") return printMemberFlags;

@@ -8,40 +8,45 @@ import {
 import { Event, EventEventType, KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
-import { KeyPrefix } from "../../../client/key-prefix.ts";
 import { wireKey, wireRange } from "../../../client/key-range.ts";
-import { Turn } from "../../../client/turn.ts";
-import { bytes } from "../../../client/value-codec.ts";
+import type { Turn } from "../../../client/turn.ts";
 import type { Command } from "../command.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit } from "../failure.ts";
 import { flag } from "../flags.ts";
 import { rangeViews } from "../keys/key-views.ts";
 import { WatchStream } from "../keys/watch-stream.ts";
-import { startProgram } from "../terminal/child-program.ts";
 import { clamped } from "../terminal/go-text.ts";
 import type { Printer } from "../terminal/printer.ts";
+import { Holding } from "./holding.ts";
+import { runJob } from "./job/run-job.ts";
 
 /** The time to live of a session in Go's client. */
 const ELECTION_TTL_SECONDS = 60;
-const allKeys = (connection: Connection) => ({ connection, prefix: KeyPrefix.none, codec: bytes });
 
 export const lock: Command = {
   args: "NAME [PROGRAM ARGS]",
   about: "hold a lock while a program runs, or until an interrupt",
-  notes: ["PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. Put -- before it if it has flags."],
+  notes: [
+    "PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. Put -- before it if it has flags.",
+    "If the lock cannot be renewed, PROGRAM and its children are ended before",
+    "another client can get the lock, and the command fails.",
+  ],
   flags: [flag("ttl", "seconds after which others get the lock if this command fails", "number", "10")],
   examples: ["deploy -- ./deploy.sh --all"],
   run: onCluster(async (call) => {
     const { args, flags, session, deps } = call;
     const [name, ...program] = args;
     if (name === undefined) throw badArguments("lock takes a lock name argument and an optional command to execute");
+    if (call.program === "quorate") refuseEmptyWords(call);
     const connection = await session.connection;
     const signal = deps.interruption(true);
     const ttlSeconds = clamped(flags.number("ttl"));
-    await using turn = await Turn.wait(allKeys(connection), name, new Uint8Array(), { signal, ttlSeconds });
-    if (program.length > 0) return await runWith(turn, program);
-    await hold(call, connection, turn, signal, "session expired");
+    await Holding.during(connection, { name, value: new Uint8Array(), ttlSeconds, signal }, (holding, turn) =>
+      program.length > 0
+        ? runJob({ words: program, holding, turn, interrupted: signal }, call)
+        : hold(call, holding, turn, signal, "session expired"),
+    );
   }),
 };
 
@@ -59,37 +64,38 @@ export const elect: Command = {
     const isListening = flags.bool("listen");
     if (proposal === undefined && !isListening) throw badArguments("no proposal argument but -l not set");
     if (proposal !== undefined && isListening) throw badArguments("proposal given but -l is set");
+    if (name === "" && call.program === "quorate") throw badArguments("the name of the election is empty");
     const connection = await session.connection;
     const signal = deps.interruption(true);
     if (proposal === undefined) return await observe(connection, name, call.printer, signal);
-    const options = { signal, ttlSeconds: ELECTION_TTL_SECONDS };
-    await using turn = await Turn.wait(allKeys(connection), name, Buffer.from(proposal), options);
-    await hold(call, connection, turn, signal, "elect: session expired");
+    const request = { name, value: Buffer.from(proposal), ttlSeconds: ELECTION_TTL_SECONDS, signal };
+    await Holding.during(connection, request, (holding, turn) =>
+      hold(call, holding, turn, signal, "elect: session expired"),
+    );
   }),
 };
 
+/** An empty variable would make the program the name of the lock, or hold the lock without end. */
+function refuseEmptyWords({ args: [name, ...program], beforeDashes }: Call): void {
+  if (name === "" || (beforeDashes === 0 && !name?.startsWith("-"))) throw badArguments("the lock has no name");
+  if (beforeDashes === 1 && program.length === 0) throw badArguments("no program follows after --");
+}
+
 /** Prints the key of the turn, and keeps the turn until the user interrupts the command. */
 async function hold(
-  { printer }: Call,
-  connection: Connection,
+  { printer, session }: Call,
+  { signal: lost }: Holding,
   turn: Turn,
   interrupted: AbortSignal,
   expired: string,
 ): Promise<void> {
-  const response = await connection.call(rpcs.KVRange, { key: wireKey(turn.key) }, { isRepeatable: true });
+  const options = { isRepeatable: true, signal: lost };
+  const response = await (await session.connection).call(rpcs.KVRange, { key: wireKey(turn.key) }, options);
   if (response.kvs.length === 0) throw new CommandFailure(Exit.failed, "lock lost on init");
   printer.response(rpcs.KVRange, response, rangeViews(printer, response));
-  const ended = AbortSignal.any([interrupted, turn.signal]);
+  const ended = AbortSignal.any([interrupted, lost]);
   if (!ended.aborted) await once(ended, "abort");
   if (!interrupted.aborted) throw new CommandFailure(Exit.failed, expired);
-}
-
-/** Runs a program while the lock is held. The exit code is that of the program. */
-async function runWith({ key, token }: Turn, program: readonly string[]): Promise<void> {
-  const child = startProgram(program, { ETCD_LOCK_KEY: key, ETCD_LOCK_REV: String(token), ...process.env });
-  const [code, signal] = (await once(child, "exit")) as [number | null, string | null];
-  if (code === 0) return;
-  throw new CommandFailure(code ?? Exit.failed, code === null ? `signal: ${signal}` : `exit status ${code}`);
 }
 
 /** Prints the present leader, and then each new one and each new value, until the user interrupts the command. */

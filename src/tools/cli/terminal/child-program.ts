@@ -5,9 +5,13 @@ import { inheritedDescriptors } from "../../../platform/process/inherited-descri
 const inherited = inheritedDescriptors();
 
 /** Starts the program of `lock` or `watch`. As under etcdctl, it keeps the user's descriptors, and the effect of nohup. */
-export function startProgram([name = "", ...words]: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
+export function startProgram(
+  [name = "", ...words]: readonly string[],
+  env: NodeJS.ProcessEnv,
+  { passesInput = false } = {},
+): ChildProcess {
   const stdio = Array.from({ length: Math.max(2, ...inherited) + 1 }, (_, fd) =>
-    fd === 1 || fd === 2 || inherited.includes(fd) ? fd : ("ignore" as const),
+    (fd === 0 && passesInput) || fd === 1 || fd === 2 || inherited.includes(fd) ? fd : ("ignore" as const),
   );
   // The only listener is one that ignores the signal. Node cannot pass that on, but a shell can.
   if (process.listenerCount("SIGHUP") === 0) return spawn(name, words, { stdio, env });

@@ -16,6 +16,11 @@ export class Input {
     return this.#open();
   }
 
+  /** Whether a line was read, so that a buffer may hold more of the input. */
+  get isReadByLine(): boolean {
+    return this.#lines !== undefined;
+  }
+
   async all(): Promise<Buffer> {
     const chunks: Buffer[] = [];
     for await (const chunk of this.#stream) chunks.push(Buffer.from(chunk));
