@@ -95,6 +95,27 @@ test("in maintenance, the pods have the volumes and variables of the members, bu
   });
 });
 
+test.each([
+  ["quorate", true, "Retain", true],
+  ["sleep", false, "Retain", true],
+  ["quorate", false, "Retain", false],
+  ["sleep", true, "Retain", false],
+  ["quorate", true, "Delete", false],
+])(
+  "pods that run %s, maintenance=%s, claims with the policy %s: all pods are replaced at once is %s",
+  async (command, maintenance, whenDeleted, isReplaced) => {
+    const spec = {
+      template: { spec: { containers: [{ command: [command], env: [] }] } },
+      volumeClaimTemplates: [{ metadata: { name: "data" } }],
+      persistentVolumeClaimRetentionPolicy: { whenDeleted },
+    };
+    await using api = await startKubernetesApi({ variables: [], spec });
+    const connected = ["--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${api.kubeconfig}`];
+    const { code, stdout, stderr } = await template(...connected, "--is-upgrade", `--set=maintenance=${maintenance}`);
+    expect([code, stdout.includes("helm.sh/hook: pre-upgrade")], stderr).toEqual([0, isReplaced]);
+  },
+);
+
 test("only members may reach the peer port", async () => {
   const { NetworkPolicy, StatefulSet } = await render("--set=networkPolicy.clientsFrom[0].podSelector.matchLabels.a=b");
   expect(NetworkPolicy.spec.podSelector).toEqual(StatefulSet.spec.selector);
@@ -245,6 +266,7 @@ test.each([
   ["terminationGracePeriodSeconds=30", "terminationGracePeriodSeconds"],
   ["image.repository=", "image.repository is missing"],
   ["archive.url=s3://b,archive.readOnly=true,archive.restore=false", "archive.readOnly needs"],
+  ["maintenance=true,persistence.enabled=false", "maintenance needs persistence.enabled"],
   ["replicaCount=0", "replicaCount"],
   ["replicas=3", "replicas"],
   ["persistence.size=8GB", "size"],

@@ -11,6 +11,9 @@
 {{- if and .Values.joinToken.existingSecret (include "quorate.tlsSecret" .) }}
   {{- fail "remove joinToken.existingSecret: with TLS, members join with their certificate" }}
 {{- end }}
+{{- if and .Values.maintenance (not .Values.persistence.enabled) }}
+  {{- fail "maintenance needs persistence.enabled: it replaces all pods, whose data would be lost with them. To bring keys back from a backup, use `quorate recover`" }}
+{{- end }}
 {{- with .Values.archive }}
   {{- if and (or .existingSecret .recipients .identitySecret .readOnly) (not .url) }}
     {{- fail "archive.url is missing" }}

@@ -1,12 +1,13 @@
 {{- /*
-Lets an upgrade correct a release whose pods cannot start, for example because of a wrong secret or image. Kubernetes would replace
-only the last pod and wait until it is ready, which needs the other pods. So this hook has the name of the StatefulSet:
+Replaces all pods at once if an upgrade begins or ends the maintenance, or corrects a release whose pods cannot start, for example
+because of a wrong secret or image. Kubernetes would replace only the last pod and wait until it is ready, which needs the other
+pods. So this hook has the name of the StatefulSet:
 
 1. Helm deletes the StatefulSet to make room for the hook. That deletes the pods, but not their claims.
 2. Helm creates the hook, which has no pods, and deletes it again.
 3. The upgrade creates the StatefulSet, which starts all pods with the new values.
 
-The hook exists only if none of the pods has ever been ready, because a member that has served may hold the last copy of the data.
+Pods count as stuck only if none of them has ever been ready, because a member that has served may hold the last copy of the data.
 */ -}}
 {{- $name := include "quorate.name" . }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
@@ -15,9 +16,8 @@ The hook exists only if none of the pods has ever been ready, because a member t
   (eq $claim ($.Values.persistence.enabled | ternary $.Values.persistence.name ""))
   (eq .spec.serviceName (include "quorate.headless" $))
   (eq (dig "persistentVolumeClaimRetentionPolicy" "whenDeleted" "Retain" .spec) "Retain") }}
-{{- if and $keepsData .spec.replicas .status.replicas (not .status.readyReplicas) }}
-{{- $isStuck := true }}
-{{- range $i := until (max .spec.replicas .status.replicas | int) }}
+{{- $isStuck := and .spec.replicas .status.replicas (not .status.readyReplicas) }}
+{{- range $i := until (empty $isStuck | ternary 0 (max .spec.replicas .status.replicas) | int) }}
   {{- $since := dict }}
   {{- range lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $i) | dig "status" "conditions" list }}
     {{- $_ := set $since .type .lastTransitionTime }}
@@ -25,7 +25,8 @@ The hook exists only if none of the pods has ever been ready, because a member t
   {{- /* The kubelet sets both conditions when it accepts the pod. */}}
   {{- if gt (get $since "Ready") (get $since "Initialized") }}{{ $isStuck = false }}{{ end }}
 {{- end }}
-{{- if $isStuck }}
+{{- $wasInMaintenance := (first .spec.template.spec.containers).command | default list | has "sleep" }}
+{{- if and $keepsData (or $isStuck (ne $wasInMaintenance ($.Values.maintenance | default false))) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -35,6 +36,5 @@ metadata:
 spec:
   replicas: 0
   {{- pick .spec "serviceName" "selector" "template" "volumeClaimTemplates" | toYaml | nindent 2 }}
-{{- end }}
 {{- end }}
 {{- end }}
