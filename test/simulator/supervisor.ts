@@ -1,5 +1,5 @@
 import { ConfigError } from "../../src/server/config/flag-values.ts";
-import { isDamage } from "../../src/server/datadir/heal/damaged-data.ts";
+import { isDamage } from "../../src/server/datadir/files/damaged-data.ts";
 import type { MemberData } from "../../src/server/datadir/start/member-data.ts";
 import { WalDamagedError } from "../../storage/wal/wal.ts";
 import type { Faults } from "./faults/faults.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fetchLostRows } from "../../src/server/datadir/heal/lost-rows.ts";
+import { fetchLostRows } from "../../src/server/recovery/heal/lost-rows.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";

@@ -10,13 +10,13 @@ import { type Overview, openTimelines } from "../archive/overview.ts";
 import { hasOwnPeerUrls, isSuccessor } from "../archive/successor.ts";
 import type { Config } from "../config/config.ts";
 import { hasMark, supersededMark } from "../datadir/files/markers.ts";
-import { appraise } from "../datadir/restore/appraise.ts";
 import { askMembers, type JoinDeps } from "../datadir/start/join.ts";
 import { parseDescent } from "../datadir/timeline/descent.ts";
 import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
 import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
 import { isTimelineId, SOURCE_PATH } from "../peer/timeline-claim.ts";
+import { appraise } from "./restore/appraise.ts";
 import { isSource, type ListedMember, type Source, type SourceTimeline } from "./source.ts";
 
 /** Peers may name any number of URLs. */

@@ -2,7 +2,7 @@
 import { readFile, truncate, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { contentOf, restore } from "../../server/datadir/restore/restored.ts";
+import { contentOf, restore } from "../../server/recovery/restore/restored.ts";
 import type { MemberProcess } from "../../support/cluster.ts";
 import { directoryForTest, startForTest } from "../../support/fixtures.ts";
 import { filesIn, tableOf, walOf } from "./damage.ts";

@@ -2,11 +2,11 @@
 import { expect } from "vitest";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
 import type { Config } from "../../../src/server/config/config.ts";
+import { setRemovedAside } from "../../../src/server/datadir/files/damaged-data.ts";
 import { nameState, removeStaged, restartAfter } from "../../../src/server/datadir/files/install.ts";
-import { setRemovedAside } from "../../../src/server/datadir/heal/damaged-data.ts";
-import { Repair } from "../../../src/server/datadir/heal/repair.ts";
-import { makeMember } from "../../../src/server/datadir/restore/new-member.ts";
 import { release } from "../../../src/server/datadir/start/member-data.ts";
+import { Repair } from "../../../src/server/recovery/heal/repair.ts";
+import { makeMember } from "../../../src/server/recovery/restore/new-member.ts";
 import { closing } from "../../../storage/disk/files.ts";
 import { CONSISTENT_INDEX, encodeUint64, TERM } from "../../../storage/schema.ts";
 import { createWal } from "../../../storage/wal/wal-log.ts";

@@ -13,10 +13,10 @@ import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts"
 import { RESIGNED, STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
-import { COPIES, WANTED } from "../../../src/server/member/lifecycle/heal/copies.ts";
 import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
 import { TIMELINE } from "../../../src/server/member/lifecycle/timeline/report.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
+import { COPIES, WANTED } from "../../../src/server/member/repair/copies.ts";
 import { ECHO, LINKS, SERVICE } from "../../../src/server/member/service/service-questions.ts";
 import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
 import { CAPACITY } from "../../../src/server/member/upkeep/disk-quota.ts";

@@ -6,7 +6,7 @@ import { only } from "./plans.ts";
 export const healingMutants: readonly Mutant[] = [
   {
     name: "healed-without-a-new-entry",
-    file: "src/server/member/lifecycle/heal/donor.ts",
+    file: "src/server/member/repair/donor.ts",
     from: `await replicator.propose({ clusterMemberAttrSet: announcementOf(replicator) });`,
     to: `void announcementOf;`,
     why: "The state of a donor that is behind lacks entries that the healed member has acknowledged.",
@@ -33,7 +33,7 @@ export const healingMutants: readonly Mutant[] = [
   },
   {
     name: "damaged-members-give-nothing",
-    file: "src/server/member/lifecycle/heal/healing.ts",
+    file: "src/server/member/lifecycle/healing.ts",
     from: `repair.isDisputed ? undefined :`,
     to: `repair.isDisputed || repair.hasLostRows ? undefined :`,
     why: "Members that are all damaged wait for each other, although each revision has an intact copy.",

@@ -122,7 +122,7 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-forced-cluster-repeats-revisions",
-    file: "src/server/datadir/force/forced-raise.ts",
+    file: "src/server/datadir/timeline/forced-raise.ts",
     from: `machine.mvcc.skipTo(revision);`,
     to: `machine.mvcc.skipTo(former + 1);`,
     why: "New writes get the revisions of writes that only the lost members had, so fencing tokens repeat and watches miss events.",

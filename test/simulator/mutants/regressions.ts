@@ -10,7 +10,7 @@ const SCRIPTS = "raft/scripts";
 export const regressions: readonly Regression[] = [
   {
     name: "a-staging-copy-takes-the-replicas",
-    file: "src/server/datadir/force/force-new-cluster.ts",
+    file: "src/server/recovery/force/force-new-cluster.ts",
     from: `|| !isInPlace ||`,
     to: `|| isInPlace === undefined ||`,
     scenario: ["simulator/schedules/sites", "does not stop production"],

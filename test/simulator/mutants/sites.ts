@@ -41,7 +41,7 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
   },
   {
     name: "a-following-replica-deletes-its-data",
-    file: "src/server/datadir/heal/damaged-data.ts",
+    file: "src/server/datadir/files/damaged-data.ts",
     from: `of [newLog, incoming])`,
     to: `of [newLog, incoming, ...former.directories])`,
     why: "A replica that has missed the failover discards writes that the new cluster lacks.",

@@ -23,7 +23,7 @@ import {
   releaseAll,
   stateFiles,
 } from "../files/state-files.ts";
-import { readRaiseMark } from "../force/forced-raise.ts";
+import { readRaiseMark } from "../timeline/forced-raise.ts";
 import { forgetTimeline, openTimeline, readOwnTimeline, type TimelineDeps } from "../timeline/own-timeline.ts";
 import { formerDataRefusal } from "./former-data.ts";
 import type { FirstStart } from "./initial-members.ts";

@@ -17,9 +17,9 @@ import type { Logger } from "../../../platform/logging/log.ts";
 import { microtask } from "../../../platform/microtask.ts";
 import type { Config } from "../../config/config.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
+import { isDamage } from "../files/damaged-data.ts";
 import { MARKS } from "../files/markers.ts";
 import { memberDirOf } from "../files/state-files.ts";
-import { isDamage } from "../heal/damaged-data.ts";
 import { reportDeaths } from "./entry-report.ts";
 import type { MemberData } from "./member-data.ts";
 

@@ -11,7 +11,7 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { TIMELINE_HEADER } from "../../peer/timeline-claim.ts";
 import { PeerCallError, type PeerResponse } from "../../peer/transport.ts";
 import { oldEtcdAmong, oldEtcdRefusal, type PeerVersions, parseVersions } from "../etcd/old-etcd.ts";
-import { HEAL_ADVICE, LostDataError } from "../heal/damaged-data.ts";
+import { HEAL_ADVICE, LostDataError } from "../files/damaged-data.ts";
 import type { FirstStart } from "./initial-members.ts";
 
 export interface ResolveDeps {

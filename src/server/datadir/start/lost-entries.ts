@@ -13,8 +13,8 @@ import type { LogPoint, WalOptions } from "../../../../storage/wal/wal.ts";
 import { lookAtWal, mismatchOf } from "../../../../storage/wal/wal-look.ts";
 import type { EntryFilter } from "../../../../storage/wal/wal-replay.ts";
 import { decodeCommand } from "../../state/entry.ts";
+import { HEAL_ADVICE, LostDataError } from "../files/damaged-data.ts";
 import type { DataDirs } from "../files/state-files.ts";
-import { HEAL_ADVICE, LostDataError } from "../heal/damaged-data.ts";
 import type { MemberData } from "./member-data.ts";
 
 /** The last entry and the revision that the table of a store lists, and the highest revision in its segments. */

@@ -7,7 +7,7 @@ import type { NospaceNote } from "../files/markers.ts";
 import type { TimelineRecord } from "../timeline/timeline-file.ts";
 import type { MembershipFrom } from "./members-ahead.ts";
 
-/** The content of the marker `raising` (../force/forced-raise.ts). */
+/** The content of the marker `raising` (../timeline/forced-raise.ts). */
 export interface RaiseMark {
   /** The timeline and the first term of the forced cluster. */
   readonly historyId: string;

@@ -8,9 +8,9 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { findEtcdData, mayBeDamagedPlaceholder } from "../etcd/etcd-data.ts";
 import { etcdDataRefusal } from "../etcd/etcd-refusal.ts";
 import { hasPlaceholder } from "../etcd/placeholder.ts";
+import { HEAL_ADVICE, LostDataError, MismatchError } from "../files/damaged-data.ts";
 import { hasMark, MARKS } from "../files/markers.ts";
 import { type DataDirs, hasLog, hasStore, memberDirOf, stateFiles } from "../files/state-files.ts";
-import { HEAL_ADVICE, LostDataError, MismatchError } from "../heal/damaged-data.ts";
 
 export type Obstacle =
   /** The store or the log has failed a check. */

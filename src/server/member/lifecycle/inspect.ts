@@ -6,13 +6,13 @@ import type { WalMetadata } from "../../../../storage/wal/wal.ts";
 import type { Config } from "../../config/config.ts";
 import { confStateOf } from "../../datadir/etcd/adopted-cluster.ts";
 import { findEtcdData } from "../../datadir/etcd/etcd-data.ts";
+import { isDamage } from "../../datadir/files/damaged-data.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
-import { tornEntry } from "../../datadir/force/force-new-cluster.ts";
-import { pendingRaise } from "../../datadir/force/forced-raise.ts";
-import { isDamage } from "../../datadir/heal/damaged-data.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
+import { tornEntry } from "../../datadir/start/torn-force.ts";
+import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { ArchiveFinding } from "./joining/messages.ts";
 

@@ -15,8 +15,8 @@ import {
 import { addRecord, endOfTimeline, readRegister, withId } from "../../../server/archive/lineage.ts";
 import type { Point } from "../../../server/archive/objects.ts";
 import { replay } from "../../../server/archive/replay.ts";
-import { replayedText } from "../../../server/archive/restore.ts";
 import { chooseTimeline } from "../../../server/archive/which-timeline-to-restore.ts";
+import { replayedText } from "../../../server/recovery/restore/restore-archive.ts";
 import type { RunWithStores } from "../command.ts";
 import { configOf } from "../data/member-config.ts";
 import { checkedUsage, onlyArgument, UsageError } from "../failure.ts";

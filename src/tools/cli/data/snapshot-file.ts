@@ -11,7 +11,7 @@ import type { DiskFile } from "../../../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../../../storage/disk/disk-usage.ts";
 import { PLACEHOLDER_BYTES, PLACEHOLDER_TEXT } from "../../../server/datadir/etcd/placeholder.ts";
 import { FILE_HASH_BYTES } from "../../../server/datadir/files/store-file.ts";
-import { RestoreError } from "../../../server/datadir/restore/new-member.ts";
+import { RestoreError } from "../../../server/recovery/restore/new-member.ts";
 import { describeForeignFile, START_BYTES } from "./foreign-file.ts";
 import { processOf, type StoppedDeps } from "./stopped-member.ts";
 

@@ -11,9 +11,9 @@ import { type ReadOnlyWal, readWal } from "../../../../storage/wal/wal-look.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { stateToOpen } from "../../../server/datadir/files/install.ts";
 import type { DataDirs } from "../../../server/datadir/files/state-files.ts";
-import { type MakeDeps, RestoreError } from "../../../server/datadir/restore/new-member.ts";
 import { applyWhole } from "../../../server/datadir/start/apply-whole.ts";
 import { restoreMachine } from "../../../server/datadir/start/restored-machine.ts";
+import { type MakeDeps, RestoreError } from "../../../server/recovery/restore/new-member.ts";
 import { storedPoint } from "../../../server/state/open-machine.ts";
 import { configOf } from "./member-config.ts";
 

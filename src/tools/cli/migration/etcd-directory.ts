@@ -12,7 +12,7 @@ import { lockHolder } from "../../../../storage/disk/node-lock.ts";
 import { findEtcdData } from "../../../server/datadir/etcd/etcd-data.ts";
 import { keepOwnAdvice } from "../../../server/datadir/etcd/etcd-refusal.ts";
 import { hasPlaceholder, PLACEHOLDER_TEXT } from "../../../server/datadir/etcd/placeholder.ts";
-import { RestoreError } from "../../../server/datadir/restore/new-member.ts";
+import { RestoreError } from "../../../server/recovery/restore/new-member.ts";
 
 export interface EtcdDirectory {
   readonly path: string;

@@ -6,8 +6,8 @@ import { createHashKv } from "../../../../storage/mvcc/hash.ts";
 import { startRestore } from "../../../../storage/mvcc-walk.ts";
 import { slices } from "../../../../storage/row-slices.ts";
 import { mainOf, revisionKey, STORAGE_VERSION } from "../../../../storage/schema.ts";
-import { RestoreError } from "../../../server/datadir/restore/new-member.ts";
 import type { KvHash } from "../../../server/member/upkeep/kv-hashes.ts";
+import { RestoreError } from "../../../server/recovery/restore/new-member.ts";
 import type { StoppedDeps } from "../data/stopped-member.ts";
 
 const SLICE_ROWS = 1_000;

@@ -4,7 +4,7 @@ import { openLevelBackend } from "../../../../storage/store/level-backend.ts";
 import { findEtcdData } from "../../../server/datadir/etcd/etcd-data.ts";
 import { quoted } from "../../../server/datadir/etcd/etcd-refusal.ts";
 import { changeAsOwner } from "../../../server/datadir/files/run-by-root.ts";
-import { RestoreError } from "../../../server/datadir/restore/new-member.ts";
+import { RestoreError } from "../../../server/recovery/restore/new-member.ts";
 import { type DataArguments, dataCommand } from "../data/data-command.ts";
 import { refuseRunningMember, type StoppedDeps, stateOf } from "../data/stopped-member.ts";
 import { sizeText } from "../terminal/size-text.ts";

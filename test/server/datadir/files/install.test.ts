@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { setRemovedAside } from "../../../../src/server/datadir/heal/damaged-data.ts";
+import { setRemovedAside } from "../../../../src/server/datadir/files/damaged-data.ts";
 import { CURRENT, checkFaults, formerMember, INSTALLATIONS, repairTo, startOn } from "../installations.ts";
 import { configWith, type Machine } from "../machine.ts";
 

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSyn
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as pb from "../../../../proto/generated/etcdserverpb.ts";
-import { raiseRevision } from "../../../../src/server/datadir/force/forced-raise.ts";
-import { LostDataError } from "../../../../src/server/datadir/heal/damaged-data.ts";
+import { LostDataError } from "../../../../src/server/datadir/files/damaged-data.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
+import { raiseRevision } from "../../../../src/server/datadir/timeline/forced-raise.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
 import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
 import { filesIn } from "../../../storage/store-fixtures.ts";
@@ -13,8 +13,8 @@ import { FakeEnv } from "../../../support/fake-env.ts";
 import { directoryForTest } from "../../../support/fixtures.ts";
 import { silent } from "../../../support/silent-logger.ts";
 import { typed } from "../../../tools/cli/terminal.ts";
-import { ENABLE_AUTH, LivedMember, openData, put, quickDisk } from "../restore/lived-member.ts";
-import { contentOf, restore } from "../restore/restored.ts";
+import { ENABLE_AUTH, LivedMember, openData, put, quickDisk } from "../../recovery/restore/lived-member.ts";
+import { contentOf, restore } from "../../recovery/restore/restored.ts";
 
 let [source, target] = ["", ""];
 beforeEach(() => {

@@ -1,7 +1,7 @@
 /** What a process without usable data concludes from its peers. */
 import { expect, test } from "vitest";
 import { Observer } from "../../../../src/platform/metrics/observer.ts";
-import { Healing } from "../../../../src/server/member/lifecycle/heal/healing.ts";
+import { Healing } from "../../../../src/server/member/lifecycle/healing.ts";
 import { Channel } from "../../../../src/server/member/lifecycle/joining/channel.ts";
 import { JoinEndpoint } from "../../../../src/server/member/lifecycle/joining/endpoint.ts";
 import type { PeerCallbacks } from "../../../../src/server/peer/transport.ts";

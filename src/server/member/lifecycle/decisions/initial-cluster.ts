@@ -2,7 +2,7 @@
 import { hasRun } from "../../../../../storage/stored-json.ts";
 import { checkInitialCluster } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import { LostDataError } from "../../../datadir/heal/damaged-data.ts";
+import { LostDataError } from "../../../datadir/files/damaged-data.ts";
 import { initialStartOf } from "../../../datadir/start/initial-members.ts";
 import { addedMember, refuseBootstrappedCluster, refuseLostDisk } from "../../../datadir/start/join.ts";
 import { objectionOfFormerData } from "../inspect.ts";

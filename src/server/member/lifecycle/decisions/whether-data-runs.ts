@@ -1,7 +1,7 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
 import { type MemberRecord, roleVersion } from "../../../../../storage/stored-json.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { HEAL_ADVICE } from "../../../datadir/heal/damaged-data.ts";
+import { HEAL_ADVICE } from "../../../datadir/files/damaged-data.ts";
 import { asTimeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { Intact } from "../inspect.ts";
 import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";

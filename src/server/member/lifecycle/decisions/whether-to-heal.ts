@@ -1,6 +1,6 @@
 /** Whether a member with damaged data heals, first asks for a place in the cluster, or gives up. */
 
-import { LostDataError } from "../../../datadir/heal/damaged-data.ts";
+import { LostDataError } from "../../../datadir/files/damaged-data.ts";
 import type { Damaged } from "../inspect.ts";
 import { conflictWith, knowsNoPeer, urlsAtAllSites } from "../survey.ts";
 import type { Action, Situation } from "./actions.ts";

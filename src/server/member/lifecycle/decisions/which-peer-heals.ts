@@ -1,6 +1,6 @@
 /**
  * Which peer gives its state to a member that heals or joins. Only a *witness* may: a peer of the same cluster and timeline that lists
- * this member at its address. The witnesses are asked in turn, until one agrees. ../heal/donor.ts says when a peer declines.
+ * this member at its address. The witnesses are asked in turn, until one agrees. ../../repair/donor.ts says when a peer declines.
  */
 import { hasRun } from "../../../../../storage/stored-json.ts";
 import { hexId } from "../../../../api/ids.ts";

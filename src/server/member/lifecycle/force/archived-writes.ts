@@ -16,10 +16,10 @@ import { untilAborted } from "../../../archive/archive.ts";
 import { laterEntries } from "../../../archive/later-entries.ts";
 import { digestAt } from "../../../archive/log-object.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import { refuseWithQuorum } from "../../../datadir/force/force-new-cluster.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { membersAfter } from "../../../datadir/start/members-ahead.ts";
 import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
+import { refuseWithQuorum } from "../../../recovery/force/force-new-cluster.ts";
 import type { LoopDeps } from "../host.ts";
 
 const WITHOUT_ARCHIVED =

@@ -1,8 +1,8 @@
 /** `quorate force-new-cluster`: after the loss of quorum, makes the running member with the latest log continue alone. */
 import type { AskOnce, Loss } from "../../../../platform/loss.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import type { ForceOrder } from "../../../datadir/force/force-new-cluster.ts";
 import { LEAST_RAISE } from "../../../datadir/timeline/raised-revision.ts";
+import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
 import { type Continuation, lossesOf, planRecovery } from "../../../recovery/plan.ts";
 import { CORRUPT_LACK, highestRevisionIn, labelOfListed, type Source, sourceText } from "../../../recovery/source.ts";
 import { sleep } from "../../../replication/timers.ts";

@@ -2,7 +2,7 @@
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
-import { rebuildState } from "../../../datadir/heal/rebuild.ts";
+import { rebuildState } from "../../../recovery/heal/rebuild.ts";
 import type { LoopDeps } from "../host.ts";
 import type { Survey } from "../survey.ts";
 import { askAboutStore, type ChosenSource, type HealOperator } from "./operator.ts";

@@ -1,6 +1,6 @@
 import type { AskOnce } from "../../../../platform/loss.ts";
 import type { Config } from "../../../config/config.ts";
-import type { StateSource } from "../../../datadir/heal/rebuild.ts";
+import type { StateSource } from "../../../recovery/heal/rebuild.ts";
 import type { MemberList } from "../survey.ts";
 
 export const DISCARD_FLAG = "--discard-own-data";

@@ -7,8 +7,8 @@ import { choicesText, NEWEST } from "../../../archive/catalog.ts";
 import { type Life, LifeWatch } from "../../../archive/life.ts";
 import { openTimelines, readOverview } from "../../../archive/overview.ts";
 import { probe } from "../../../archive/probe.ts";
-import { restoreArchive } from "../../../archive/restore.ts";
 import { asOnlyInitialMember } from "../../../datadir/start/initial-members.ts";
+import { restoreArchive } from "../../../recovery/restore/restore-archive.ts";
 import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
 

@@ -4,8 +4,8 @@ import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import { type Check, count, flag, list, optional, shape, text } from "../../../../platform/json-shape.ts";
 import { parseAddress } from "../../../../platform/network/address.ts";
 import { isTimelinePoint } from "../../../archive/lineage.ts";
-import type { ForceOrder } from "../../../datadir/force/force-new-cluster.ts";
 import { asTimeline, type Timeline } from "../../../datadir/timeline/timeline-file.ts";
+import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
 
 /** An entry of the member list. The name is empty until an initial member, or a member of `member add`, has started. */
 export interface MemberRecord {

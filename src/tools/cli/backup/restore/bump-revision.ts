@@ -1,8 +1,8 @@
 /** Turns --bump-revision into the raise of a new cluster's revision. */
 
-import type { Bump } from "../../../../server/datadir/restore/new-member.ts";
 import { raisedByClock, raisedForRestore } from "../../../../server/datadir/timeline/raised-revision.ts";
-import type { SourceDeps } from "../../../../server/recovery/restore-directory.ts";
+import type { Bump } from "../../../../server/recovery/restore/new-member.ts";
+import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
 import type { Arguments } from "./make.ts";
 
 /** For a snapshot or etcd's data, which keep their revision by default. */

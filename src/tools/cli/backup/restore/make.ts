@@ -13,9 +13,9 @@ import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../../../server/datadir/files/run-by-root.ts";
 import { type DataDirs, hasStore } from "../../../../server/datadir/files/state-files.ts";
-import { type Made, refuseNonEmpty, resultOf } from "../../../../server/datadir/restore/new-member.ts";
 import { asInitialMember } from "../../../../server/datadir/start/initial-members.ts";
-import type { SourceDeps } from "../../../../server/recovery/restore-directory.ts";
+import { type Made, refuseNonEmpty, resultOf } from "../../../../server/recovery/restore/new-member.ts";
+import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
 import {
   alone,
   chooseInArchive,
@@ -23,7 +23,7 @@ import {
   type InPlace,
   replacementLoss,
   restoreInPlace,
-} from "../../../../server/recovery/restore-in-place.ts";
+} from "../../../../server/recovery/restore/restore-in-place.ts";
 import type { Invocation, RunWithStores } from "../../command.ts";
 import { configOf } from "../../data/member-config.ts";
 import { refuseRunningMember } from "../../data/stopped-member.ts";

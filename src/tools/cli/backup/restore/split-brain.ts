@@ -3,10 +3,10 @@ import { majority } from "../../../../../raft/quorum.ts";
 import { createNodeEnv } from "../../../../platform/node-env.ts";
 import { TlsFiles } from "../../../../platform/tls/tls-files.ts";
 import type { Config } from "../../../../server/config/config.ts";
-import { RestoreError } from "../../../../server/datadir/restore/new-member.ts";
 import { peerAccess } from "../../../../server/peer-access.ts";
 import { isSameTimeline } from "../../../../server/recovery/plan.ts";
-import type { SourceDeps } from "../../../../server/recovery/restore-directory.ts";
+import { RestoreError } from "../../../../server/recovery/restore/new-member.ts";
+import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
 import { highestRevisionIn } from "../../../../server/recovery/source.ts";
 import { sourceOnDisk, surveyPeers } from "../../../../server/recovery/survey.ts";
 

@@ -2,7 +2,7 @@ import { inspectLevelBackend } from "../../../../../storage/store/level-backend.
 import { hexId } from "../../../../api/ids.ts";
 import { refuseEtcdData } from "../../../../server/datadir/etcd/etcd-refusal.ts";
 import { changeAsOwner } from "../../../../server/datadir/files/run-by-root.ts";
-import { type Rebuilt, rebuildState } from "../../../../server/datadir/heal/rebuild.ts";
+import { type Rebuilt, rebuildState } from "../../../../server/recovery/heal/rebuild.ts";
 import type { RunWithStores } from "../../command.ts";
 import { clientFlagsOf, loginAdvice, openSession } from "../../connection/cluster-access.ts";
 import { whyUntimely } from "../../connection/own-certificate.ts";

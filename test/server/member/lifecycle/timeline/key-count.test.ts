@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createProgress } from "../../../../../src/platform/logging/progress.ts";
 import { inspectMember } from "../../../../../src/server/datadir/inspection.ts";
-import { makeMember } from "../../../../../src/server/datadir/restore/new-member.ts";
+import { makeMember } from "../../../../../src/server/recovery/restore/new-member.ts";
 import { MemoryDisk } from "../../../../../storage/disk/memory-disk.ts";
 import { openMemoryStore } from "../../../../../storage/store/memory-store.ts";
 import { peerUrl } from "../../../../simulator/sim-network.ts";

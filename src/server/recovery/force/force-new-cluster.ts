@@ -1,0 +1,234 @@
+/**
+ * --force-new-cluster: makes this member a cluster of its own after most members were lost for good.
+ *
+ * The whole log is kept and counts as committed. An acknowledged write is on a majority of the members. This member may
+ * belong to that majority without having learned that the write was committed.
+ *
+ * After the log come entries that promote this member if it is a learner, and remove all other members. These are
+ * ordinary membership changes. So the removed members stay removed, this member refuses their messages (peer-inbox.ts),
+ * and members that are added later learn of the removals.
+ *
+ * These entries, the term, the vote and the commit index are one write with one sync, before Raft starts. If a crash
+ * tears this write, the log may end in some of the entries. The member must then be started with the flag again, which
+ * completes the change. Without the flag or --join it refuses to start. Its log would count as newer than any other, so members
+ * could elect it although it lacks entries that they have.
+ *
+ * The term rises by more than the number of terms that can have passed meanwhile. Other members may have had leaders
+ * after the newest term that this member knows, and may return with entries of those terms at the indexes of the new
+ * entries. Raft treats two entries with the same index and term as equal. So the new entries must have a term in which
+ * no other member can have been the leader, and this member has its own vote in that term. The new term also makes its
+ * log newer than all others in later elections.
+ *
+ * The cluster gets a new timeline id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
+ * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
+ * list, they can depose it as soon as it is not the only voter.
+ *
+ * The flag keeps the revision, as in etcd. The command `quorate force-new-cluster` also raises it (forced-raise.ts).
+ *
+ * The command does not remove replicas. They stay in the member list, and fetch the new state when they meet this member
+ * (src/server/member/lifecycle/sites/README.md).
+ */
+
+import { ConfChangeType } from "../../../../proto/generated/raftpb.ts";
+import { concatEntries } from "../../../../raft/entry-list.ts";
+import type { HardState } from "../../../../raft/types.ts";
+import { closing } from "../../../../storage/disk/files.ts";
+import { hashStore } from "../../../../storage/mvcc-walk.ts";
+import { isDiskFull } from "../../../../storage/store/errors.ts";
+import { promotionJson } from "../../../../storage/stored-json.ts";
+import { hexId } from "../../../api/ids.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import { memberDirOf } from "../../datadir/files/state-files.ts";
+import { entriesOf } from "../../datadir/start/initial-members.ts";
+import { askMembers, type JoinDeps } from "../../datadir/start/join.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
+import { membersAfter, membershipsOf, notOutdated } from "../../datadir/start/members-ahead.ts";
+import { TERM_LEAP, tornEntry } from "../../datadir/start/torn-force.ts";
+import { descentText, parseDescent, type TimelinePoint } from "../../datadir/timeline/descent.ts";
+import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "../../datadir/timeline/forced-raise.ts";
+import { drawTimeline, writeOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
+import { MAX_RAISABLE } from "../../datadir/timeline/raised-revision.ts";
+import { MAX_SUPERSEDED, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
+import type { Cluster } from "../../state/machine.ts";
+
+const ASK_MS = 2_000;
+
+/** What `quorate force-new-cluster` asks of the member that it has chosen. */
+export interface ForceOrder {
+  readonly keepsRevision?: boolean | undefined;
+  /** The highest revision of the other survivors and of the archive. */
+  readonly knownRevision?: number | undefined;
+  /** The former voters will join again, so a replica votes only until they have. */
+  readonly keepsRoles?: boolean | undefined;
+  /** The member first completes its log from the archive, up to this entry. */
+  readonly archived?: TimelinePoint | undefined;
+}
+
+type ForceDeps = JoinDeps & RaiseDeps;
+
+/**
+ * Returns the data of the forced cluster. Without `order`, it follows the flag, or completes an interrupted attempt. Throws
+ * ConfigError, before any change, if this member must not become a cluster of its own.
+ */
+export async function forceNewCluster(
+  config: Config,
+  deps: ForceDeps,
+  opened: MemberData,
+  order?: ForceOrder,
+): Promise<MemberData> {
+  const forced = pendingRaise(opened) ? opened : await removeOthers(config, deps, opened, order);
+  const raise = pendingRaise(forced);
+  return raise ? await raiseRevision(config, deps, forced, raise) : forced;
+}
+
+/** Returns undefined if the revision stays. The completion of a torn write does what the first attempt was asked to do. */
+function wantedRaise(config: Config, opened: MemberData, order: ForceOrder | undefined) {
+  if (order === undefined) {
+    const { raiseMark } = opened;
+    return raiseMark && tornEntry(config, opened)?.index === raiseMark.formerEnd + 1 ? raiseMark : undefined;
+  }
+  if (order.keepsRevision) return undefined;
+  const knownRevision = Math.max(order.knownRevision ?? 0, opened.machine.mvcc.currentRevision);
+  if (knownRevision > MAX_RAISABLE) {
+    throw new ConfigError(`revision ${knownRevision} is too high to be raised: run the command with --keep-revision`);
+  }
+  return { formerEnd: opened.wal.lastIndex, knownRevision };
+}
+
+/** Writes the changes to the log. */
+async function removeOthers(
+  config: Config,
+  deps: ForceDeps,
+  opened: MemberData,
+  order?: ForceOrder,
+): Promise<MemberData> {
+  const { memberId, clusterId, machine, restored, wal } = opened;
+  const cluster = membersAfter(machine.cluster, restored.entries, config.maxLearners);
+  const own = cluster.member(memberId);
+  if (own === undefined) {
+    const why = cluster.isRemoved(memberId)
+      ? "it was removed from its cluster"
+      : "its log does not reach its own addition to the cluster yet";
+    throw new ConfigError(
+      `--force-new-cluster: ${hexId(memberId)} in ${config.dataDir} is not a member according to its own log: ${why}. Use ` +
+        "the data of another member; quorate inspect DATA-DIR... shows which has the most recent data",
+    );
+  }
+  const former = opened.timeline.history;
+  const supersedes = supersededIds(config, opened, cluster, order);
+  const others = cluster.members().filter(({ id, role }) => id !== memberId && !(role === "replica" && supersedes));
+  const end = restored.entries.at(-1) ?? restored.before;
+  if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
+    deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
+    return opened;
+  }
+  const raise = wantedRaise(config, opened, order);
+  await refuseWithQuorum(config, deps, opened);
+  // The start of a large store has skipped its values. No other member could repair them after this.
+  await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
+  const startsSegment = raise?.formerEnd === end.index;
+  if (startsSegment) await reserveSegment(config, opened);
+
+  const term = restored.hardState.term + TERM_LEAP;
+  const context = Buffer.from(promotionJson(memberId, own.role === "replica" && order?.keepsRoles));
+  const promotion = own.role !== "voter" ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
+  const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
+  const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
+  const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
+  // The former timeline may not have reached the archive yet.
+  const replaces = parseDescent(former?.descent)?.replaces ?? [];
+  const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
+  const drawn = drawTimeline(deps.env, "forced", descent);
+  const timeline = supersedes ? { ...drawn, supersedes } : drawn;
+  deps.log.warn(
+    {
+      "member-id": hexId(memberId),
+      "cluster-id": hexId(clusterId),
+      "history-id": timeline.id,
+      "removed-members": others.map(({ id }) => hexId(id)),
+      "was-committed": restored.hardState.commit,
+      "last-index": end.index,
+      "last-term": end.term,
+      "new-term": hardState.term,
+    },
+    "forcing a new cluster of this member alone: all of its log counts as committed, and all others are removed for good",
+  );
+  const raiseMark = raise && { ...raise, historyId: timeline.id, term };
+  await writeRaiseMark(deps.disk, config, raiseMark);
+  await writeTimelineFile(deps.disk, memberDirOf(config), { ...opened.timeline, forced: { history: timeline, term } });
+  await wal.append({ hardState, entries, mustSync: true, startsSegment });
+  await writeOwnTimeline(deps.disk, config, { history: timeline });
+  const all = { ...restored, hardState, entries: concatEntries(restored.entries, entries) };
+  return {
+    ...opened,
+    restored: all,
+    ahead: { index: hardState.commit, cluster: membersAfter(machine.cluster, all.entries, config.maxLearners) },
+    timeline: { history: timeline },
+    raiseMark,
+    isSuperseded: false,
+    isBootstrapping: false,
+    forcedBehind: { index: end.index, term: end.term },
+  };
+}
+
+/** Throws ConfigError if the disk is full. A failed append would end the only member that is left. */
+async function reserveSegment({ walDir, walSegmentBytes }: Config, { wal }: MemberData): Promise<void> {
+  try {
+    await wal.reserveSegment();
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    throw new ConfigError(
+      `raising the revision needs a new log file of ${walSegmentBytes} bytes, for which ${walDir} has no room. Free some space. ` +
+        "To continue with revisions and fencing tokens that clients may have seen before, add --keep-revision",
+    );
+  }
+}
+
+/** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a failover. */
+function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: ForceOrder | undefined) {
+  const former = opened.timeline.history;
+  // The first attempt has stored its timeline before the torn entries.
+  if (order === undefined) return tornEntry(config, opened) && former?.supersedes;
+  // At another address, this member may be a copy in a drill, which must not take the replicas of its original.
+  const isInPlace = cluster.member(opened.memberId)?.peerURLs.some((url) => config.advertisePeerUrls.includes(url));
+  const usesReplicas = cluster.members().some(({ role, roleChanges }) => role === "replica" || roleChanges);
+  if (former === undefined || !isInPlace || !(usesReplicas || former.supersedes)) return undefined;
+  return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
+}
+
+function isAlone(memberId: bigint, cluster: Cluster): boolean {
+  const [first, ...others] = cluster.members();
+  return others.length === 0 && first?.id === memberId && first.role === "voter";
+}
+
+/**
+ * Throws ConfigError if a quorum still runs. The flag is only for a quorum that is lost for good, but it may have been
+ * left in a start script. The log may end in membership changes that were not committed, so a quorum of any membership
+ * that may be in force counts.
+ */
+export async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberData): Promise<void> {
+  const { clusterId, memberId, machine, restored } = opened;
+  const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
+  const possible = notOutdated(memberships, restored.hardState.commit);
+  const voters = possible.map(({ cluster }) => cluster.members().filter(({ role }) => role === "voter"));
+  const running = new Set<bigint>();
+  const ask = async (id: bigint, url: string): Promise<void> => {
+    const found = await askMembers(url, ASK_MS, deps);
+    // After a power failure, all members start at once. `quorate force-new-cluster` has already made sure of its peers.
+    if ("error" in found ? found.state === "opening" && config.forceNewCluster : found.clusterId === clusterId)
+      running.add(id);
+  };
+  await Promise.all(
+    voters.flat().flatMap(({ id, peerURLs }) => (id === memberId ? [] : peerURLs.map((url) => ask(id, url)))),
+  );
+  for (const all of voters) {
+    const answering = all.filter(({ id }) => running.has(id));
+    const withThis = answering.length + (all.some(({ id }) => id === memberId) ? 1 : 0);
+    if (answering.length === 0 || withThis <= all.length / 2) continue;
+    throw new ConfigError(
+      `--force-new-cluster: the quorum is not lost: ${answering.map(({ id }) => hexId(id)).join(", ")} of the ` +
+        `${all.length} voting members answer. Start this one without the flag. To give up their data, stop them first`,
+    );
+  }
+}
