@@ -9,14 +9,18 @@ import { runInProcess } from "./tools/cli/terminal/process.ts";
 async function main(words: readonly string[]): Promise<void> {
   setUpProcess();
   const subcommand = subcommandOf(basename(process.argv[1] ?? ""), words);
-  if (subcommand === undefined) await (await loadMember(words)).serve(words);
-  else await runInProcess((terminal) => subcommand(withLoaders(terminal)));
+  if (subcommand !== undefined) return await runInProcess((terminal) => subcommand(withLoaders(terminal)));
+  await prepareMember(words);
+  await (await import("./server/serve.ts")).serve(words);
 }
 
 /** Loading the code of a member, of its stores or of the console takes longer than most commands. */
 const withLoaders = (terminal: Terminal): ClientDeps => ({
   ...terminal,
-  loadMember,
+  loadHeal: async (flags) => {
+    await prepareMember(flags);
+    return (await import("./tools/cli/repair/heal/heal-process.ts")).healOnce;
+  },
   loadStores,
   loadBundled: async (name) => (await import("./tools/console/program.ts")).loadBundled(name),
   openPast: async (request, deps, signal) => {
@@ -29,9 +33,8 @@ const withLoaders = (terminal: Terminal): ClientDeps => ({
   },
 });
 
-async function loadMember(flags: readonly string[]) {
+async function prepareMember(flags: readonly string[]): Promise<void> {
   if (isSea()) await (await import("./executable/prepare.ts")).prepareMember(flags);
-  return await import("./server/serve.ts");
 }
 
 async function loadStores(): Promise<Stores> {

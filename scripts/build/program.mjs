@@ -38,9 +38,13 @@ export async function bundleThreads(folder) {
 }
 
 export async function bundleProgram(folder, { inputs, define }) {
+  const contents = Object.keys(OWN_BUNDLES)
+    .filter((module) => OWN_BUNDLES[module] === "./serve.js")
+    .map((module) => `export * from "./${module}";`)
+    .join("\n");
   const serve = await bundleOf(
-    "src/server/serve",
-    { ...asFunction, plugins: [rarePackages(root)] },
+    undefined,
+    { ...asFunction, stdin: { contents, resolveDir: root }, plugins: [rarePackages(root)] },
     {
       ...define,
       BUNDLED_MODULES: "MODULES_OF_THIS_BUNDLE",
@@ -117,6 +121,7 @@ async function bundleOf(module, options = {}, define = {}) {
 
 const OWN_BUNDLES = {
   "src/server/serve.ts": "./serve.js",
+  "src/tools/cli/repair/heal/heal-process.ts": "./serve.js",
   "src/executable/prepare.ts": "./prepare.js",
   "src/tools/console/program.ts": "./console.js",
 };

@@ -1,31 +1,19 @@
 import { readFileSync } from "node:fs";
 import { codeOf, isError, messageOf } from "../../storage/is-error.ts";
-import { logFilesOf, openLog } from "../platform/logging/log-outputs.ts";
+import { openLog } from "../platform/logging/log-outputs.ts";
 import type { PinoLog } from "../platform/logging/log-pino.ts";
 import { releaseProgramDataSoon } from "../platform/memory/program-data.ts";
-import { createNodeEnv } from "../platform/node-env.ts";
 import { type Ending, endProcess } from "../platform/process/ending.ts";
 import { ServiceManager } from "../platform/process/service-manager.ts";
-import { createMissingCertificate } from "../platform/tls/self-signed.ts";
-import { TlsFiles } from "../platform/tls/tls-files.ts";
-import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { createProcessMetrics } from "./client-port/metrics/process-metrics.ts";
-import { readIdentities } from "./config/archive.ts";
 import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
-import { flagOf } from "./config/flags.ts";
-import type { PeerOptions } from "./config/peer-options.ts";
 import { isRestorable } from "./datadir/files/damaged-data.ts";
-import { changeAsOwner, openAsOwner, whyNotAsRoot } from "./datadir/files/run-by-root.ts";
-import { recover } from "./member/lifecycle/force/force-command.ts";
-import type { HealOperator } from "./member/lifecycle/heal/operator.ts";
+import { whyNotAsRoot } from "./datadir/files/run-by-root.ts";
 import type { Host } from "./member/lifecycle/host.ts";
-import { Channel } from "./member/lifecycle/joining/channel.ts";
 import { restoreAdvice } from "./member/lifecycle/restore-advice.ts";
 import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
-import { setVoters } from "./member/lifecycle/sites/set-voters.ts";
 import { createNodeHost } from "./node-host.ts";
-import { peerAccess } from "./peer-access.ts";
 
 const LOG_FLUSH_MS = 2_000;
 
@@ -58,84 +46,6 @@ export async function serve(words: readonly string[]): Promise<void> {
   );
 }
 
-/** Repairs the data of a stopped member, and ends the process. `words` are the member's flags. Rejects if the operator declines. */
-export async function healOnce(words: readonly string[], operator: HealOperator): Promise<void> {
-  const config = configOf(words, readFileSync);
-  if (config === undefined) return;
-  // The answer "no" is not an error for the log.
-  let declined: unknown;
-  const ask: HealOperator["ask"] = (losses) =>
-    operator.ask(losses).catch((error: unknown) => {
-      declined = error;
-      throw error;
-    });
-  const run: Run = async ({ logger }, exit) => {
-    for (const tls of [config.peerTls, config.clientTls]) {
-      if (tls?.selfSigned === undefined || tls.files.key === undefined) continue;
-      await openAsOwner(config, [tls.files.key.path], () => createMissingCertificate(tls, logger));
-    }
-    // This command serves no requests, so it does not create the file of the audit log.
-    const host = await createNodeHost({ ...config, auditLog: undefined }, logger, createProcessMetrics());
-    host.watchMemory();
-    const runner = new MemberRunner(config, host, { onFatal: () => exit(1), onRemoved: () => exit(1) });
-    const warn = (text: string): void => logger.warn({}, text);
-    // A signal ends the process at once, which is as safe as a crash.
-    await changeAsOwner(config, warn, () => runner.heal({ ...operator, ask })).catch((error: unknown) =>
-      error === declined ? host.close() : advising(config, host)(error),
-    );
-    if (declined !== undefined) return;
-    logger.info({}, "start the member as usual");
-    await exit(0);
-  };
-  const opening = openAsOwner(config, logFilesOf(config.log), () => openLog(config.log));
-  await runWithLog(opening, run, "failed to heal the member");
-  if (declined !== undefined) throw declined;
-}
-
-/** Runs a command that talks to the peer ports. `flags` are those of any member, and `options` are those of the command itself. */
-export async function commandPeers(
-  command: "force-new-cluster" | "set-voters",
-  flags: readonly string[],
-  options: PeerOptions,
-): Promise<void> {
-  const config = configOf(flags, readFileSync);
-  if (config === undefined) return;
-  try {
-    if (config.isDrill)
-      throw new Error(`${config.dataDir} has the data of a drill, which takes writes without this command`);
-    if (config.join === undefined) {
-      const advice =
-        command === "set-voters"
-          ? ""
-          : ". Without that flag, stop the member and run `quorate restore` with its settings";
-      throw new Error(`this command needs the settings of a member with --join${advice}`);
-    }
-    const env = createNodeEnv();
-    const { logger } = await openLog({ ...config.log, outputs: ["stderr"], rotation: undefined });
-    const access = peerAccess(config, env, new TlsFiles(config.peerTls, logger));
-    const isAdvertised =
-      String(config.settings["initial-advertise-peer-urls"]) !== flagOf("initial-advertise-peer-urls").fallback;
-    const common = {
-      env,
-      channel: new Channel({ env, ...access }, () => undefined),
-      urls: [...config.join.founders, ...(isAdvertised ? config.advertisePeerUrls : [])],
-      say: (line: string) => process.stdout.write(`${line}\n`),
-    };
-    if (command === "set-voters") {
-      if (options.voters === undefined) throw new Error("name the voters, as in --voters m1,m2,m3");
-      return await setVoters({ ...common, names: options.voters });
-    }
-    const identityFile = options.skipsArchived ? undefined : config.archive?.identityFile;
-    const identities = readIdentities("archive-identity-file", identityFile);
-    const archive = config.archive && new ThreadedArchive({ place: config.archive.place, recipients: [], identities });
-    await recover({ ...common, ...options, archive, archiveIntervalMs: config.archive?.intervalMs });
-  } catch (error) {
-    // The command line prints the advice of a question that was not answered.
-    if (isError(error) && "advice" in error) throw error;
-    failWith(`Error: ${messageOf(error)}`);
-  }
-}
-
 function failWith(line: string): void {
   process.stderr.write(`${line}\n`);
   process.exitCode = 1;
@@ -152,7 +62,7 @@ class AdvisedError extends Error {
 }
 
 /** Returns a handler that throws the error again, with the way to the readable data if the error is about damage. */
-function advising(config: Config, host: Host): (error: unknown) => Promise<never> {
+export function advising(config: Config, host: Host): (error: unknown) => Promise<never> {
   return async (error) => {
     if (!isRestorable(error)) throw error;
     // A disk that fails again must not hide the first error.
@@ -165,9 +75,9 @@ function advising(config: Config, host: Host): (error: unknown) => Promise<never
   };
 }
 
-type Run = (log: PinoLog, exit: Exit) => Promise<void>;
+export type Run = (log: PinoLog, exit: Exit) => Promise<void>;
 
-async function runWithLog(opening: Promise<PinoLog>, run: Run, failure: string): Promise<void> {
+export async function runWithLog(opening: Promise<PinoLog>, run: Run, failure: string): Promise<void> {
   const log = await opening.catch((error: unknown) => failWith(messageOf(error)));
   if (log === undefined) return;
   try {

@@ -1,6 +1,7 @@
-import type { MemberCode, Stores, Terminal } from "./deps.ts";
+import type { Stores, Terminal } from "./deps.ts";
 import type { Flag, ParsedWords } from "./flags.ts";
 import type { Past, PastRequest } from "./key-space/past.ts";
+import type { HealOnce } from "./repair/heal/operator.ts";
 
 /** The names under which the program has commands. Under any other name, such as `etcd`, it has those of `quorate`. */
 export type Program = "quorate" | "etcdctl" | "etcdutl";
@@ -56,8 +57,8 @@ export interface ClientDeps extends Terminal {
   /** Opens an archive or a snapshot file. `loadStores` must come before any effect or question. */
   readonly openPast: (request: PastRequest, deps: ClientDeps, signal: AbortSignal) => Promise<Past>;
   readonly loadBundled: (name: BundledName) => Promise<Run>;
-  /** `flags` are those of the member. */
-  readonly loadMember: (flags: readonly string[]) => Promise<MemberCode>;
+  /** Prepares the process as for a member with these flags, and returns heal-process.ts. */
+  readonly loadHeal: (flags: readonly string[]) => Promise<HealOnce>;
 }
 
 export interface Invocation<Deps = ClientDeps> extends ParsedWords {

@@ -1,7 +1,5 @@
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
-import type { PeerOptions } from "../../server/config/peer-options.ts";
-import type { HealOperator } from "../../server/member/lifecycle/heal/operator.ts";
 
 /** Where a subcommand prints, and what it knows of its process. */
 export interface Terminal {
@@ -29,13 +27,3 @@ export interface Stores {
 }
 
 export interface SubcommandDeps extends Terminal, Stores {}
-
-/** The functions of serve.ts for the commands that have the flags and the code of a member. */
-export interface MemberCode {
-  readonly healOnce: (flags: readonly string[], operator: HealOperator) => Promise<void>;
-  readonly commandPeers: (
-    command: "force-new-cluster" | "set-voters",
-    flags: readonly string[],
-    options: PeerOptions,
-  ) => Promise<void>;
-}

@@ -14,14 +14,15 @@ import type { AskOnce } from "../../../src/platform/loss.ts";
 import { type Config, parseConfig } from "../../../src/server/config/config.ts";
 import { ConfigError } from "../../../src/server/config/flag-values.ts";
 import { isDamage } from "../../../src/server/datadir/files/damaged-data.ts";
-import { recover } from "../../../src/server/member/lifecycle/force/force-command.ts";
-import type { HealOperator } from "../../../src/server/member/lifecycle/heal/operator.ts";
 import type { Host } from "../../../src/server/member/lifecycle/host.ts";
 import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
 import type { Server } from "../../../src/server/member/server.ts";
 import { nextStep } from "../../../src/server/recovery/next-step.ts";
 import { RestoreError } from "../../../src/server/recovery/restore/new-member.ts";
 import { restoreMember } from "../../../src/server/recovery/restore/restore-member.ts";
+import { recover } from "../../../src/tools/cli/repair/force/force-command.ts";
+import { HealCommand } from "../../../src/tools/cli/repair/heal/heal-command.ts";
+import type { HealOperator } from "../../../src/tools/cli/repair/heal/operator.ts";
 import { writeNewFile } from "../../../storage/disk/files.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import type { Pod } from "../joining/fleet.ts";
@@ -159,8 +160,9 @@ class SimulatedMachine implements Machine {
     const config = site.configOf(this.name);
     if (command === "force-new-cluster") return await this.#forceNewCluster(config, flags, say, ask);
     let hasSucceeded = false;
-    this.#launch(config, async (runner, host) => {
-      if (command === "heal") await runner.heal({ discardsOwnData: false, say, ask, addLearner: site.addLearner });
+    this.#launch(config, async (_, host) => {
+      const operator = { discardsOwnData: false, say, ask, addLearner: site.addLearner };
+      if (command === "heal") await new HealCommand(config, host, operator).run();
       else await restore(config, host, say, ask);
       hasSucceeded = true;
     });

@@ -1,12 +1,15 @@
+import { must } from "../../../raft/assert.ts";
 import { hexId } from "../../../src/api/ids.ts";
 import { CurrentState } from "../../../src/platform/member-state.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Config } from "../../../src/server/config/config.ts";
-import type { HealOperator } from "../../../src/server/member/lifecycle/heal/operator.ts";
 import type { Host } from "../../../src/server/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/server/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/server/member/server.ts";
 import type { PeerIdentity } from "../../../src/server/peer/transport.ts";
+import type { Source } from "../../../src/server/recovery/source.ts";
+import { HealCommand } from "../../../src/tools/cli/repair/heal/heal-command.ts";
+import type { HealOperator } from "../../../src/tools/cli/repair/heal/operator.ts";
 import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { fakePasswords } from "../../server/member/auth/fake-passwords.ts";
 import type { Machine } from "../machine.ts";
@@ -32,9 +35,9 @@ const ABSENT_OPERATOR: HealOperator = {
 };
 
 /** A command that runs with the settings and the disk of a member, instead of that member. */
-export type Task = (runner: MemberRunner, host: Host) => Promise<void>;
+export type Task = (config: Config, host: Host) => Promise<void>;
 
-export const HEAL: Task = (runner) => runner.heal(ABSENT_OPERATOR);
+export const HEAL: Task = (config, host) => new HealCommand(config, host, ABSENT_OPERATOR).run();
 
 export interface ProcessEvents {
   readonly onLogged?: (process: Process, message: string, fields: object) => void;
@@ -62,6 +65,7 @@ export class Process implements Owner {
   readonly #state = new CurrentState();
   readonly #timers = new PendingTimers();
   #identity: PeerIdentity | undefined;
+  #describe: (() => Source) | undefined;
 
   constructor(scene: Scene, machine: Machine, config: Config, events: ProcessEvents, task?: Task) {
     this.name = `${scene.label}m${machine.number}.${++machine.lives}`;
@@ -73,7 +77,7 @@ export class Process implements Owner {
     const host = this.#host();
     this.#runner = new MemberRunner(config, host, { onFatal: this.#fatal, onRemoved });
     scene.world.note(this.name, "starts", `${config.advertisePeerUrls} ${JSON.stringify(config.join)}`);
-    const run = () => (task ? task(this.#runner, host).then(() => this.end("stop")) : this.#runner.start());
+    const run = () => (task ? task(config, host).then(() => this.end("stop")) : this.#runner.start());
     scene.world.schedule(this, 0, "start", () => void run().catch(this.#fatal));
   }
 
@@ -85,8 +89,8 @@ export class Process implements Owner {
     return `${hexId(this.#identity?.clusterId ?? 0n)}/${this.#identity?.timeline?.claim}`;
   }
 
-  describe() {
-    return this.#runner.ownSource.describe();
+  describe(): Source {
+    return must(this.#describe, "the process answers the doctor")();
   }
 
   /** Like SIGTERM. */
@@ -165,6 +169,9 @@ export class Process implements Owner {
         openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),
       askPeer: (...request) => network.ask(number, this, ...request),
       answerPeers: (handle) => network.listen(number, this, handle),
+      answerDoctor: (describe) => {
+        this.#describe = describe;
+      },
       resolveHost: async (host) => host,
       createTransport: async (identity, callbacks) => {
         this.#identity = identity;

@@ -5,7 +5,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
-import { setVoters } from "../../../src/server/member/lifecycle/sites/set-voters.ts";
+import { setVoters } from "../../../src/tools/cli/members/set-voters.ts";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { JOIN_TOKEN } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";

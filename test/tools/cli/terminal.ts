@@ -27,7 +27,7 @@ export async function typed(words: readonly string[], changed: Changed = {}, pro
   let err = "";
   const code = await run({
     loadBundled: async (name) => (await import("../../../src/tools/console/program.ts")).loadBundled(name),
-    loadMember: () => Promise.reject(new Error("the code of a member needs a process of its own")),
+    loadHeal: () => Promise.reject(new Error("the code of a member needs a process of its own")),
     loadStores: async () => ({ disk, readOnlyDisk: readOnlyNodeDisk, openBackend }),
     openPast: async (request, deps, signal) =>
       (await import("../../../src/tools/cli/backup/recover/open-past.ts")).openPast(

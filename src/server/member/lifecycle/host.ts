@@ -55,7 +55,7 @@ export interface Host extends Omit<MemberDeps, `on${string}` | "entryDeaths" | "
 }
 
 /** What the loop gives to each of its parts. */
-export interface LoopDeps extends Omit<Host, "state">, RunnerEvents {
+export interface LoopDeps extends Omit<Host, "state"> {
   readonly state: MemberState;
   readonly config: Config;
   readonly stopSignal: AbortSignal;

@@ -16,7 +16,7 @@ import { withTimeout } from "../../replication/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
 import type { Follow, Retire } from "./decisions/actions.ts";
-import type { AttachedPorts, LoopDeps } from "./host.ts";
+import type { AttachedPorts, LoopDeps, RunnerEvents } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
@@ -55,7 +55,7 @@ export class Incarnation {
   autopilot: Autopilot | undefined;
   /** A forced cluster has no other members from which it could heal. */
   readonly heals: boolean;
-  readonly #deps: LoopDeps;
+  readonly #deps: LoopDeps & RunnerEvents;
   readonly #ended = new AbortController();
   #entryDeaths: EntryDeaths | undefined;
   /** They may still be opening at the end. The next incarnation needs their addresses. */
@@ -70,7 +70,7 @@ export class Incarnation {
   #retirement: Promise<Split | undefined> | undefined;
   #ending: Promise<void> | undefined;
 
-  constructor(deps: LoopDeps) {
+  constructor(deps: LoopDeps & RunnerEvents) {
     this.heals = deps.config.heal && !deps.config.forceNewCluster;
     this.#deps = deps;
   }

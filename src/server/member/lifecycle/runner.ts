@@ -2,7 +2,7 @@
 import { assert, must } from "../../../../raft/assert.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
-import { CurrentState, type StateName, stateText } from "../../../platform/member-state.ts";
+import { CurrentState, type StateName } from "../../../platform/member-state.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../../platform/version.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
@@ -15,16 +15,14 @@ import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
-import { JOIN_PATH, SOURCE_PATH } from "../../peer/timeline-claim.ts";
+import { appendArchived } from "../../recovery/force/archived-writes.ts";
 import { type ForceOrder, forceNewCluster } from "../../recovery/force/force-new-cluster.ts";
 import type { Member } from "../member.ts";
+import { answerSurveys, enterState } from "./answers.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
-import { appendArchived } from "./force/archived-writes.ts";
-import { HealCommand } from "./heal/heal-command.ts";
-import type { HealOperator } from "./heal/operator.ts";
 import { Healing } from "./healing.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
@@ -75,12 +73,12 @@ interface Attempt {
 }
 
 export class MemberRunner {
-  readonly ownSource: OwnSource;
+  readonly #ownSource: OwnSource;
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
   readonly #successorCheck: SuccessorCheck | undefined;
   readonly #state: CurrentState;
-  #deps: LoopDeps;
+  #deps: LoopDeps & RunnerEvents;
   #endpoint: JoinEndpoint | undefined;
   #loop: Promise<void> | undefined;
   #onServing = (): void => undefined;
@@ -101,26 +99,18 @@ export class MemberRunner {
       state: this.#state,
       stopSignal: this.#stopping.signal,
       setState: this.#setState,
-      expectRepairUntil: (time) => this.ownSource.expectRepairUntil(time),
+      expectRepairUntil: (time) => this.#ownSource.expectRepairUntil(time),
     };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     if (host.archive && !config.archive?.isReadOnly)
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
     this.#current = this.#prepare();
-    this.ownSource = new OwnSource(() => ({
+    this.#ownSource = new OwnSource(() => ({
       deps: this.#deps,
       member: this.member,
       awaitsRestore: this.#archived?.awaitsRestore,
     }));
-    host.answerDoctor?.(this.ownSource.describe);
-    host.answerPeers?.(async (_method, path, body, _headers, address) => {
-      if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(this.ownSource.describe()) };
-      const name = this.#state.name;
-      if (path === JOIN_PATH && !config.join) return undefined;
-      // For the others, a member that has withdrawn is down.
-      const endpoint = path === JOIN_PATH && name !== "withdrawn" ? this.#endpoint : undefined;
-      return endpoint?.answer(body, address) ?? { status: 503, body: `${stateText({ name })}\n` };
-    });
+    answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint);
   }
 
   /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
@@ -137,24 +127,6 @@ export class MemberRunner {
       const fail = (error: unknown): void => (this.#hasRestarted ? this.#deps.onFatal(error) : reject(error));
       this.#loop = this.#runUntilStopped().catch(fail).then(resolve);
     });
-  }
-
-  /** `quorate heal`: gives the member the data of its cluster, and starts no incarnation. */
-  heal(operator: HealOperator): Promise<void> {
-    const onApplying = (endpoint: JoinEndpoint): void => {
-      this.#endpoint = endpoint;
-    };
-    const { openPorts, log } = this.#deps;
-    this.ownSource.isHealCommand = true;
-    let hasOpened = false;
-    const setState: LoopDeps["setState"] = (name, reason) => {
-      this.#setState(name, reason);
-      // While the command waits, the doctor must see its data. The healing itself needs no client port.
-      if (reason === undefined || hasOpened) return;
-      hasOpened = true;
-      void openPorts?.().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen for the doctor"));
-    };
-    return new HealCommand({ ...this.#deps, setState, operator, onApplying }).run();
   }
 
   /** Undefined unless an incarnation runs. */
@@ -470,12 +442,8 @@ export class MemberRunner {
   }
 
   readonly #setState = (name: StateName, reason?: string): void => {
-    const former = this.#state.name;
-    if (former === "stopping") return;
-    this.ownSource.onState(former, name, reason);
-    // The probes of a member that heals without --join have a fixed text.
-    this.#state.enter(name, name === "healing" && !this.#deps.config.join ? undefined : reason);
-    if (name !== former) this.#deps.log.info({ state: name, "former-state": former, reason }, "changed the state");
+    if (this.#state.name === "stopping") return;
+    enterState(this.#deps, this.#state, this.#ownSource, name, reason);
     if (name === "serving") this.#onServing();
   };
 

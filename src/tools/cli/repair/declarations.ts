@@ -1,4 +1,4 @@
-/** The commands that examine and repair data. Their code is in local.js, or in that of a member. */
+/** The commands that examine and repair data. Their code is in local.js, except for heal/heal-process.ts. */
 import { type Command, withStores } from "../command.ts";
 import { flag } from "../flags.ts";
 import { ACCESS_NOTE, accessFlags, dataFlags, jsonFlags } from "../shared-flags.ts";
@@ -119,7 +119,7 @@ export const forceNewCluster: Command = {
   examples: ["--config-file /etc/quorate.yaml"],
   takesMemberFlags: true,
   usageExitCode: 2,
-  run: async (invocation) => (await import("./member-commands.ts")).forceNewCluster(invocation),
+  run: withStores(async () => (await import("./peer-commands.ts")).runForceNewCluster),
 };
 
 export const setVoters: Command = {
@@ -134,5 +134,5 @@ export const setVoters: Command = {
   examples: ["--voters b1,b2,b3 --config-file /etc/quorate.yaml"],
   takesMemberFlags: true,
   usageExitCode: 2,
-  run: async (invocation) => (await import("./member-commands.ts")).setVoters(invocation),
+  run: withStores(async () => (await import("./peer-commands.ts")).runSetVoters),
 };

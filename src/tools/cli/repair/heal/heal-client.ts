@@ -4,11 +4,11 @@ import { rpcs } from "../../../../../proto/generated/services.ts";
 import type { Connection } from "../../../../client/connection.ts";
 import type { Endpoint } from "../../../../client/endpoint.ts";
 import { RequestError } from "../../../../client/request-error.ts";
-import type { ChosenSource, ClientTarget } from "../../../../server/member/lifecycle/heal/operator.ts";
 import { loginAdvice, openSession } from "../../connection/cluster-access.ts";
 import type { Access, Session } from "../../connection/session.ts";
 import type { Terminal } from "../../deps.ts";
 import type { Flags } from "../../flags.ts";
+import type { ChosenSource, ClientTarget } from "./operator.ts";
 import { openSource } from "./rebuild-source.ts";
 
 const TLS_ADVICE = ". For TLS, the command needs --cacert, and maybe --cert and --key";

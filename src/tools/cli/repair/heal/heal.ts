@@ -1,12 +1,17 @@
-/** Gives `quorate heal` its terminal and the client API. The command itself is in the code of a member (heal-command.ts). */
-import type { HealOperator } from "../../../../server/member/lifecycle/heal/operator.ts";
+/** Gives `quorate heal` its terminal and the client API. heal-command.ts has its steps. */
+
+import type { Run } from "../../command.ts";
 import { clientFlagsOf } from "../../connection/cluster-access.ts";
 import { checkedUsage } from "../../failure.ts";
 import { askOnce } from "../../terminal/ask-once.ts";
-import { withMemberCode } from "../member-commands.ts";
+import { checkSyntax } from "../member-commands.ts";
 import { HealClient } from "./heal-client.ts";
+import type { HealOperator } from "./operator.ts";
 
-export const heal = withMemberCode(async ({ healOnce }, { args, flags, deps }) => {
+export const heal: Run = async (invocation) => {
+  const { args, flags, deps } = invocation;
+  checkSyntax(invocation);
+  const healOnce = await deps.loadHeal(args);
   const client = await HealClient.open(
     checkedUsage(() => clientFlagsOf(flags)),
     deps,
@@ -21,4 +26,6 @@ export const heal = withMemberCode(async ({ healOnce }, { args, flags, deps }) =
     disarm: (at, memberId) => client.disarm(at, memberId),
   };
   await healOnce(args, operator).finally(() => client.close());
-});
+  // The command has logged its errors.
+  return Number(process.exitCode ?? 0);
+};

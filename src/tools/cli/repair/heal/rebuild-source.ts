@@ -1,8 +1,8 @@
 import { rpcs } from "../../../../../proto/generated/services.ts";
 import { REBUILD_METADATA } from "../../../../api/rebuild-metadata.ts";
 import { isStuck, requestErrorOf } from "../../../../client/request-error.ts";
-import type { ChosenSource } from "../../../../server/member/lifecycle/heal/operator.ts";
 import type { Access, Session } from "../../connection/session.ts";
+import type { ChosenSource } from "./operator.ts";
 
 /** Returns the member at this address as a source for `heal` and `rebuild`. It connects with its first call. */
 export async function openSource(

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { chooseSurvivor, recover } from "../../../../../src/server/member/lifecycle/force/force-command.ts";
 import {
   type Condition,
   decideRecord,
@@ -24,6 +23,7 @@ import {
 } from "../../../../../src/server/member/lifecycle/joining/presences.ts";
 import { Shrinking } from "../../../../../src/server/member/lifecycle/joining/shrinking.ts";
 import { lossesOf } from "../../../../../src/server/recovery/plan.ts";
+import { chooseSurvivor, recover } from "../../../../../src/tools/cli/repair/force/force-command.ts";
 
 const url = (n: number) => `http://m${n}:2380`;
 const record = (n: number, more: Partial<MemberRecord> = {}): MemberRecord => ({

@@ -1,11 +1,11 @@
 /** What `quorate heal` says before it gives up all data of a member. Pure. */
 import { hexId } from "../../../../api/ids.ts";
 import type { Loss } from "../../../../platform/loss.ts";
-import type { Config } from "../../../config/config.ts";
-import type { Inspected } from "../../../datadir/inspection.ts";
-import { timelineText } from "../../../datadir/timeline/timeline-text.ts";
-import type { MemberList } from "../survey.ts";
-import type { Report } from "../timeline/report.ts";
+import type { Config } from "../../../../server/config/config.ts";
+import type { Inspected } from "../../../../server/datadir/inspection.ts";
+import { timelineText } from "../../../../server/datadir/timeline/timeline-text.ts";
+import type { MemberList } from "../../../../server/member/lifecycle/survey.ts";
+import type { Report } from "../../../../server/member/lifecycle/timeline/report.ts";
 import { DISCARD_FLAG } from "./operator.ts";
 
 export interface Replacement {

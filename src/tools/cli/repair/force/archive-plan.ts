@@ -1,16 +1,16 @@
 /** What `quorate force-new-cluster` learns from the archive: which later writes it has, and whether the cluster still uploads. */
 import { messageOf } from "../../../../../storage/is-error.ts";
 import type { Env } from "../../../../platform/env.ts";
-import { type Archive, WrongKeyError } from "../../../archive/archive.ts";
-import { choicesText, pointText } from "../../../archive/catalog.ts";
-import { quietMsOf, readHeartbeat } from "../../../archive/heartbeat.ts";
-import { laterEntries, unlessSilent } from "../../../archive/later-entries.ts";
-import { endOfTimeline, highestRevision, isLost } from "../../../archive/lineage.ts";
-import { timelineIdOf } from "../../../archive/objects.ts";
-import { type Overview, openTimelines, readOverview, type Tip } from "../../../archive/overview.ts";
-import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
-import { sleep } from "../../../replication/timers.ts";
-import type { Running } from "../joining/presences.ts";
+import { type Archive, WrongKeyError } from "../../../../server/archive/archive.ts";
+import { choicesText, pointText } from "../../../../server/archive/catalog.ts";
+import { quietMsOf, readHeartbeat } from "../../../../server/archive/heartbeat.ts";
+import { laterEntries, unlessSilent } from "../../../../server/archive/later-entries.ts";
+import { endOfTimeline, highestRevision, isLost } from "../../../../server/archive/lineage.ts";
+import { timelineIdOf } from "../../../../server/archive/objects.ts";
+import { type Overview, openTimelines, readOverview, type Tip } from "../../../../server/archive/overview.ts";
+import type { TimelinePoint } from "../../../../server/datadir/timeline/descent.ts";
+import type { Running } from "../../../../server/member/lifecycle/joining/presences.ts";
+import { sleep } from "../../../../server/replication/timers.ts";
 
 const USUAL_ELECTION_MS = 1_000;
 /** Without a heartbeat, a long --archive-interval must not delay the recovery from a real disaster. */

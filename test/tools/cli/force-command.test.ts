@@ -1,9 +1,9 @@
 /** `quorate force-new-cluster` with a survivor whose answers the test chooses. */
 import { expect, test } from "vitest";
-import { recover } from "../../../../../src/server/member/lifecycle/force/force-command.ts";
-import { Channel } from "../../../../../src/server/member/lifecycle/joining/channel.ts";
-import type { Presence, View } from "../../../../../src/server/member/lifecycle/joining/messages.ts";
-import { FakeEnv } from "../../../../support/fake-env.ts";
+import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
+import type { Presence, View } from "../../../src/server/member/lifecycle/joining/messages.ts";
+import { recover } from "../../../src/tools/cli/repair/force/force-command.ts";
+import { FakeEnv } from "../../support/fake-env.ts";
 
 const urls = ["http://m1:2380"];
 const records = ["1", "2", "3"].map((id) => ({

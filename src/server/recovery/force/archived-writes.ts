@@ -5,29 +5,41 @@
  * a member of the former cluster, with a longer log. The next run of the command continues from there.
  */
 
-import { confChangesIn } from "../../../../../raft/entry-list.ts";
-import { type Entry, NONE } from "../../../../../raft/types.ts";
-import { messageOf } from "../../../../../storage/is-error.ts";
-import type { Wal } from "../../../../../storage/wal/wal.ts";
-import { readIntact } from "../../../../../storage/wal/wal-digest.ts";
-import { fittingBytes } from "../../../../../storage/wal/wal-segment.ts";
-import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
-import { untilAborted } from "../../../archive/archive.ts";
-import { laterEntries } from "../../../archive/later-entries.ts";
-import { digestAt } from "../../../archive/log-object.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import type { MemberData } from "../../../datadir/start/member-data.ts";
-import { membersAfter } from "../../../datadir/start/members-ahead.ts";
-import type { TimelinePoint } from "../../../datadir/timeline/descent.ts";
-import { refuseWithQuorum } from "../../../recovery/force/force-new-cluster.ts";
-import type { LoopDeps } from "../host.ts";
+import { confChangesIn } from "../../../../raft/entry-list.ts";
+import { type Entry, NONE } from "../../../../raft/types.ts";
+import type { Disk } from "../../../../storage/disk/disk.ts";
+import { messageOf } from "../../../../storage/is-error.ts";
+import type { Wal } from "../../../../storage/wal/wal.ts";
+import { readIntact } from "../../../../storage/wal/wal-digest.ts";
+import { fittingBytes } from "../../../../storage/wal/wal-segment.ts";
+import type { Env } from "../../../platform/env.ts";
+import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import { type Archive, untilAborted } from "../../archive/archive.ts";
+import { laterEntries } from "../../archive/later-entries.ts";
+import { digestAt } from "../../archive/log-object.ts";
+import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
+import type { JoinDeps } from "../../datadir/start/join.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
+import { membersAfter } from "../../datadir/start/members-ahead.ts";
+import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
+import { refuseWithQuorum } from "./force-new-cluster.ts";
 
 const WITHOUT_ARCHIVED =
   "To keep the archived writes, remove that cause, or stop a member and run `quorate restore` with its settings. To continue " +
   "without them, add --skip-archived-writes";
 
+interface AppendDeps extends JoinDeps {
+  readonly config: Config;
+  readonly env: Env;
+  readonly disk: Disk;
+  readonly archive?: Archive | undefined;
+  readonly stopSignal: AbortSignal;
+  readonly freeBytes?: (directory: string) => Promise<number>;
+}
+
 /** `data` is outdated afterwards, also after a failure, and must be opened again. Throws ConfigError if the entries cannot be used. */
-export async function appendArchived(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {
+export async function appendArchived(deps: AppendDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   await check(deps, data, end);
   await refuseWithQuorum(deps.config, deps, data);
   let { hardState } = data.restored;
@@ -42,7 +54,7 @@ export async function appendArchived(deps: LoopDeps, data: MemberData, end: Time
 }
 
 /** Reads all entries once before the first is stored, so that a refusal leaves the log as it is. */
-async function check(deps: LoopDeps, data: MemberData, end: TimelinePoint): Promise<void> {
+async function check(deps: AppendDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   const { maxLearners, walDir, walSegmentBytes } = deps.config;
   let cluster = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
   let neededBytes = 2 * (await fittingBytes(deps.disk, walDir, walSegmentBytes));
@@ -59,7 +71,7 @@ async function check(deps: LoopDeps, data: MemberData, end: TimelinePoint): Prom
 
 /** Begins at the first entry that the log lacks, or has with another term. Such an entry of the log was never committed. */
 async function* missingEntries(
-  { env, log, archive, stopSignal }: LoopDeps,
+  { env, log, archive, stopSignal }: AppendDeps,
   { restored, wal }: MemberData,
   end: TimelinePoint,
 ): AsyncGenerator<readonly Entry[], void, undefined> {

@@ -9,28 +9,46 @@ import { must } from "../../../../../raft/assert.ts";
 import { closing } from "../../../../../storage/disk/files.ts";
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { nextAsideDirectories } from "../../../datadir/files/damaged-data.ts";
-import { hasMark, supersededMark } from "../../../datadir/files/markers.ts";
-import { hasStore, logFilesIn } from "../../../datadir/files/state-files.ts";
-import { type Inspected, inspectMember } from "../../../datadir/inspection.ts";
-import { readOwnTimeline } from "../../../datadir/timeline/own-timeline.ts";
-import { isStrayBeside } from "../../../recovery/plan.ts";
-import { type Source as Description, sourceText } from "../../../recovery/source.ts";
-import { sourceAt, sourceOnDisk } from "../../../recovery/survey.ts";
-import type { Action } from "../decisions/actions.ts";
-import { assertInvariants } from "../decisions/invariants.ts";
-import { withDamage } from "../decisions/whether-to-heal.ts";
-import { chooseCluster, DOCTOR_ADVICE, isOfSameCluster, recordObjection } from "../decisions/which-cluster-heals.ts";
-import { fromPeers } from "../decisions/which-peer-heals.ts";
-import { Healing, type HealingDeps, type Outcome } from "../healing.ts";
-import type { Damaged, Finding } from "../inspect.ts";
-import { conflictWith, type MemberList, reportAt, type Survey, Surveyor, urlsAtAllSites } from "../survey.ts";
-import { Waiting } from "../waiting.ts";
+import { CurrentState } from "../../../../platform/member-state.ts";
+import type { Config } from "../../../../server/config/config.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
+import { nextAsideDirectories } from "../../../../server/datadir/files/damaged-data.ts";
+import { hasMark, supersededMark } from "../../../../server/datadir/files/markers.ts";
+import { hasStore, logFilesIn } from "../../../../server/datadir/files/state-files.ts";
+import { type Inspected, inspectMember } from "../../../../server/datadir/inspection.ts";
+import { readOwnTimeline } from "../../../../server/datadir/timeline/own-timeline.ts";
+import { answerSurveys, enterState } from "../../../../server/member/lifecycle/answers.ts";
+import type { Action } from "../../../../server/member/lifecycle/decisions/actions.ts";
+import { assertInvariants } from "../../../../server/member/lifecycle/decisions/invariants.ts";
+import { withDamage } from "../../../../server/member/lifecycle/decisions/whether-to-heal.ts";
+import {
+  chooseCluster,
+  DOCTOR_ADVICE,
+  isOfSameCluster,
+  recordObjection,
+} from "../../../../server/member/lifecycle/decisions/which-cluster-heals.ts";
+import { fromPeers } from "../../../../server/member/lifecycle/decisions/which-peer-heals.ts";
+import { Healing, type HealingDeps, type Outcome } from "../../../../server/member/lifecycle/healing.ts";
+import type { Host, LoopDeps } from "../../../../server/member/lifecycle/host.ts";
+import type { Damaged, Finding } from "../../../../server/member/lifecycle/inspect.ts";
+import type { JoinEndpoint } from "../../../../server/member/lifecycle/joining/endpoint.ts";
+import { OwnSource } from "../../../../server/member/lifecycle/own-source.ts";
+import {
+  conflictWith,
+  type MemberList,
+  reportAt,
+  type Survey,
+  Surveyor,
+  urlsAtAllSites,
+} from "../../../../server/member/lifecycle/survey.ts";
+import { Waiting } from "../../../../server/member/lifecycle/waiting.ts";
+import { isStrayBeside } from "../../../../server/recovery/plan.ts";
+import { type Source as Description, sourceText } from "../../../../server/recovery/source.ts";
+import { sourceAt, sourceOnDisk } from "../../../../server/recovery/survey.ts";
 import { Admission, type AdmissionDeps } from "./admission.ts";
 import { ChosenSources } from "./chosen-sources.ts";
 import { withLeader } from "./leader-check.ts";
-import { askAboutStore, DISCARD_FLAG, votersIn } from "./operator.ts";
+import { askAboutStore, DISCARD_FLAG, type HealOperator, votersIn } from "./operator.ts";
 import { lossesOf, planText } from "./replacement-plan.ts";
 
 const CAUSE = "quorate heal was called";
@@ -52,14 +70,35 @@ export class HealCommand {
   #hasAgreed = false;
   #hasWarned = false;
   #isDamaged = true;
+  #isListening = false;
+  #endpoint: JoinEndpoint | undefined;
   #own: Description | undefined;
   #chosen: ChosenSources | undefined;
 
-  constructor(deps: Omit<AdmissionDeps, "waiting">) {
-    this.#deps = { ...deps, waiting: new Waiting(deps) };
+  constructor(config: Config, host: Host, operator: HealOperator) {
+    const state = host.state ?? new CurrentState();
+    const ownSource = new OwnSource(() => ({ deps, member: undefined, awaitsRestore: undefined }));
+    ownSource.isHealCommand = true;
+    const deps: LoopDeps = {
+      ...host,
+      config,
+      state,
+      // A signal ends the process at once, which is as safe as a crash.
+      stopSignal: new AbortController().signal,
+      expectRepairUntil: (time) => ownSource.expectRepairUntil(time),
+      setState: (name, reason) => {
+        enterState(deps, state, ownSource, name, reason);
+        if (reason !== undefined) this.#listenForDoctor();
+      },
+    };
+    answerSurveys(deps, ownSource, () => this.#endpoint);
+    const onApplying = (endpoint: JoinEndpoint): void => {
+      this.#endpoint = endpoint;
+    };
+    this.#deps = { ...deps, operator, onApplying, waiting: new Waiting(deps) };
     this.#surveyor = new Surveyor(deps);
-    this.#surveyor.learn(deps.config, urlsAtAllSites(deps.config));
-    this.#patienceEndsAt = deps.env.now() + OWN_TIMELINE_PATIENCE * deps.config.electionMs;
+    this.#surveyor.learn(config, urlsAtAllSites(config));
+    this.#patienceEndsAt = host.env.now() + OWN_TIMELINE_PATIENCE * config.electionMs;
   }
 
   async run(): Promise<void> {
@@ -70,6 +109,14 @@ export class HealCommand {
     const { conflict } = await readOwnTimeline(disk, config);
     const source = await (conflict === undefined ? this.#repair() : this.#findSource(conflict));
     if (source !== undefined) await this.#replace(source);
+  }
+
+  /** While the command waits, the doctor must see its data. The healing itself needs no client port. */
+  #listenForDoctor(): void {
+    const { openPorts, log } = this.#deps;
+    if (this.#isListening) return;
+    this.#isListening = true;
+    void openPorts?.().catch((error: unknown) => log.warn({ error: String(error) }, "cannot listen for the doctor"));
   }
 
   /** Returns undefined if the data is repaired. */

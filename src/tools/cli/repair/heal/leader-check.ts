@@ -1,6 +1,6 @@
-import { PeerCallError } from "../../../peer/transport.ts";
-import type { Host } from "../host.ts";
-import { ASK_MS, type MemberList } from "../survey.ts";
+import type { Host } from "../../../../server/member/lifecycle/host.ts";
+import { ASK_MS, type MemberList } from "../../../../server/member/lifecycle/survey.ts";
+import { PeerCallError } from "../../../../server/peer/transport.ts";
 
 /** etcd and all releases answer this request after a linearizable read, which needs a leader with a quorum. It needs no user. */
 const LINEARIZABLE_PATH = "/downgrade/enabled";

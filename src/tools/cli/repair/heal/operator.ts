@@ -1,7 +1,7 @@
 import type { AskOnce } from "../../../../platform/loss.ts";
-import type { Config } from "../../../config/config.ts";
-import type { StateSource } from "../../../recovery/heal/rebuild.ts";
-import type { MemberList } from "../survey.ts";
+import type { Config } from "../../../../server/config/config.ts";
+import type { MemberList } from "../../../../server/member/lifecycle/survey.ts";
+import type { StateSource } from "../../../../server/recovery/heal/rebuild.ts";
 
 export const DISCARD_FLAG = "--discard-own-data";
 
@@ -35,6 +35,8 @@ export interface HealOperator {
   /** Clears the alarm CORRUPT of a member. Without this function, the command only says how. */
   readonly disarm?: (at: ClientTarget, memberId: bigint) => Promise<void>;
 }
+
+export type HealOnce = (memberFlags: readonly string[], operator: HealOperator) => Promise<void>;
 
 /** `objection` compares the two stores. */
 export async function askAboutStore({ name, dataDir }: Config, operator: HealOperator, objection: string) {

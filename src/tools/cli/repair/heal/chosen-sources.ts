@@ -1,10 +1,10 @@
 /** The members that the operator has named with `quorate heal --endpoints`. No other member gives its data then. */
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { rebuildState } from "../../../recovery/heal/rebuild.ts";
-import type { LoopDeps } from "../host.ts";
-import type { Survey } from "../survey.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
+import type { LoopDeps } from "../../../../server/member/lifecycle/host.ts";
+import type { Survey } from "../../../../server/member/lifecycle/survey.ts";
+import { rebuildState } from "../../../../server/recovery/heal/rebuild.ts";
 import { askAboutStore, type ChosenSource, type HealOperator } from "./operator.ts";
 
 interface Identity {

@@ -1,15 +1,20 @@
 /** Gets a record in the member list for the member of `quorate heal`. A new record is a learner or a replica, so the quorum stays. */
 import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import { hexId } from "../../../../api/ids.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { DOCTOR_ADVICE, isOfSameCluster, recordIn, recordObjection } from "../decisions/which-cluster-heals.ts";
-import { withJoin } from "../decisions/which-cluster-to-join.ts";
-import type { LoopDeps } from "../host.ts";
-import type { Damaged } from "../inspect.ts";
-import { JoinEndpoint } from "../joining/endpoint.ts";
-import { isPresence } from "../joining/messages.ts";
-import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../survey.ts";
-import type { Waiting } from "../waiting.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
+import {
+  DOCTOR_ADVICE,
+  isOfSameCluster,
+  recordIn,
+  recordObjection,
+} from "../../../../server/member/lifecycle/decisions/which-cluster-heals.ts";
+import { withJoin } from "../../../../server/member/lifecycle/decisions/which-cluster-to-join.ts";
+import type { LoopDeps } from "../../../../server/member/lifecycle/host.ts";
+import type { Damaged } from "../../../../server/member/lifecycle/inspect.ts";
+import { JoinEndpoint } from "../../../../server/member/lifecycle/joining/endpoint.ts";
+import { isPresence } from "../../../../server/member/lifecycle/joining/messages.ts";
+import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../../../../server/member/lifecycle/survey.ts";
+import type { Waiting } from "../../../../server/member/lifecycle/waiting.ts";
 import { withLeader } from "./leader-check.ts";
 import { type HealOperator, votersIn } from "./operator.ts";
 

@@ -1,13 +1,16 @@
 /** `quorate force-new-cluster`: after the loss of quorum, makes the running member with the latest log continue alone. */
 import type { AskOnce, Loss } from "../../../../platform/loss.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { LEAST_RAISE } from "../../../datadir/timeline/raised-revision.ts";
-import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
-import { type Continuation, lossesOf, planRecovery } from "../../../recovery/plan.ts";
-import { CORRUPT_LACK, highestRevisionIn, labelOfListed, type Source, sourceText } from "../../../recovery/source.ts";
-import { sleep } from "../../../replication/timers.ts";
-import type { Channel } from "../joining/channel.ts";
-import { type Answers, isPresence, isSilent, NoReply, type Presence, type View } from "../joining/messages.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
+import { LEAST_RAISE } from "../../../../server/datadir/timeline/raised-revision.ts";
+import type { Channel } from "../../../../server/member/lifecycle/joining/channel.ts";
+import {
+  type Answers,
+  isPresence,
+  isSilent,
+  NoReply,
+  type Presence,
+  type View,
+} from "../../../../server/member/lifecycle/joining/messages.ts";
 import {
   answersText,
   hasMemberData,
@@ -18,8 +21,18 @@ import {
   type Running,
   runningMembers,
   withdrawnAdvice,
-} from "../joining/presences.ts";
-import { commandFor, setVoters } from "../sites/set-voters.ts";
+} from "../../../../server/member/lifecycle/joining/presences.ts";
+import type { ForceOrder } from "../../../../server/recovery/force/force-new-cluster.ts";
+import { type Continuation, lossesOf, planRecovery } from "../../../../server/recovery/plan.ts";
+import {
+  CORRUPT_LACK,
+  highestRevisionIn,
+  labelOfListed,
+  type Source,
+  sourceText,
+} from "../../../../server/recovery/source.ts";
+import { sleep } from "../../../../server/replication/timers.ts";
+import { commandFor, setVoters } from "../../members/set-voters.ts";
 import { type ArchiveAccess, type ArchivePlan, planArchive } from "./archive-plan.ts";
 import {
   ageText,

@@ -1,10 +1,9 @@
 /** `quorate set-voters`: makes the named members the voters, and all other voters replicas. It asks the leader for one step at a time. */
 
-import type { Env } from "../../../../platform/env.ts";
-import { ConfigError } from "../../../config/flag-values.ts";
-import { sleep } from "../../../replication/timers.ts";
-import { type Channel, memberUrlsOf } from "../joining/channel.ts";
-import { NoReply, type Verdict, type View } from "../joining/messages.ts";
+import type { Env } from "../../../platform/env.ts";
+import { ConfigError } from "../../../server/config/flag-values.ts";
+import { type Channel, memberUrlsOf } from "../../../server/member/lifecycle/joining/channel.ts";
+import { NoReply, type Verdict, type View } from "../../../server/member/lifecycle/joining/messages.ts";
 import {
   answersText,
   isSameCluster,
@@ -12,7 +11,8 @@ import {
   presencesIn,
   type Running,
   runningMembers,
-} from "../joining/presences.ts";
+} from "../../../server/member/lifecycle/joining/presences.ts";
+import { sleep } from "../../../server/replication/timers.ts";
 
 const POLL_MS = 200;
 const STEP_MS = 30_000;
