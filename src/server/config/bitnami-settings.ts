@@ -4,6 +4,7 @@
  */
 import { isLocal, isSecureUrl } from "../../platform/network/address.ts";
 import type { FlagReader } from "./flag-reader.ts";
+import { isOwnFlag } from "./flags.ts";
 import type { Container } from "./image-volumes.ts";
 import { kindOf } from "./known-flags.ts";
 import { isRunByBitnami } from "./root-password.ts";
@@ -12,8 +13,6 @@ import { type Environment, variableOf } from "./sources.ts";
 
 const CONFIG_FILE = "/opt/bitnami/etcd/conf/etcd.yaml";
 const WHY = "only Bitnami's image reads it";
-/** These flags say where the data is: on a disk, or with other members. */
-const FINDS_DATA = /^(data-dir|wal-dir|initial-cluster(-state)?|discovery-(srv|endpoints))$/;
 
 export const isYes = (value = ""): boolean => /^(yes|true|1)$/i.test(value);
 
@@ -23,6 +22,13 @@ function flagMeantBy({ label }: Ignored): string | undefined {
   const flag = (inConfig ?? inFile)?.toLowerCase().replaceAll("_", "-");
   if (flag === undefined || inConfig !== undefined) return flag;
   return kindOf(flag) !== undefined && kindOf(`${flag}-file`) === undefined ? flag : undefined;
+}
+
+export const isOfBitnami = (setting: Ignored): boolean => flagMeantBy(setting) !== undefined;
+
+/** The scripts carry out their own variables, and export those of etcd's flags even if they are empty or a file replaces them. */
+export function isLeftToScripts(env: Environment, setting: Ignored, flag: string): boolean {
+  return isRunByBitnami(env) && (isOfBitnami(setting) || (setting.label === variableOf(flag) && !isOwnFlag(flag)));
 }
 
 /** Gives a variable of Bitnami's image the path that its setting has in a configuration file. */
@@ -35,7 +41,7 @@ const useInstead = ({ label }: Ignored, flag: string): string =>
   `${label} is ignored, because ${WHY}: replace it by ${variableOf(flag)}`;
 
 /** Returns the reasons why a new cluster would lack data that the variables ask for. */
-export function dataOfVariables(flags: FlagReader, env: Environment, ignored: readonly Ignored[]): string[] {
+export function dataOfVariables(env: Environment): string[] {
   const asking = (name: string): string[] => (isYes(env[name]) ? [name] : env[`${name}_FILE`] ? [`${name}_FILE`] : []);
   // The scripts restore this snapshot before the start. So an empty member lacks it even under the scripts.
   const snapshot = asking("ETCD_START_FROM_SNAPSHOT").map(
@@ -48,11 +54,7 @@ export function dataOfVariables(flags: FlagReader, env: Environment, ignored: re
     (name) =>
       `${name} is ignored, because ${WHY}: restore the newest snapshot with \`quorate restore FILE\`, or remove the variable`,
   );
-  const places = ignored.flatMap((setting) => {
-    const flag = flagMeantBy(setting) ?? "";
-    return FINDS_DATA.test(flag) && flags.text(flag) !== setting.value ? useInstead(setting, flag) : [];
-  });
-  return [...snapshot, ...recovery, ...places];
+  return [...snapshot, ...recovery];
 }
 
 /** Returns a reason if other machines can reach the client port without TLS, and a variable may have been meant to prevent that. */

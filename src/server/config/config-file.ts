@@ -1,8 +1,9 @@
 /** Reads the configuration file: YAML with the names of the flags, and the sections of etcd. */
 import type { Scalar } from "yaml";
 import { ConfigError } from "./flag-values.ts";
+import { isOwnFlag } from "./flags.ts";
 import { kindOf } from "./known-flags.ts";
-import { labelOf, type Notes, type Setting, type Settings } from "./settings.ts";
+import { EMPTY, labelOf, type Notes, type Setting, type Settings } from "./settings.ts";
 import { type Entry, readYaml, type Value } from "./yaml-entries.ts";
 
 /** The flag for each key of a section, or a section within it. */
@@ -138,8 +139,11 @@ class FileReader {
   }
 
   #set(name: string, given: Value, path: readonly string[]): void {
-    if (isEmpty(given) && !NEEDS_VALUE.has(name)) return;
     const source = this.#labelOf(path);
+    if (isEmpty(given) && !NEEDS_VALUE.has(name)) {
+      this.#notes.ignored.push({ path, value: "", label: source, why: EMPTY });
+      return;
+    }
     if ("entries" in given) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
     const value = given.scalars.map((scalar) => textOf(name, scalar)).join();
     if (path.length > 1) this.#inSections.add(name);
@@ -179,14 +183,14 @@ function isEmpty(value: Value): boolean {
 }
 
 /**
- * The value as it would be written on the command line. As in etcd, a number for a duration counts nanoseconds, an integer
- * can be written as 8e9 or 8_000, and a boolean can be yes, no, on or off.
+ * The value as it would be written on the command line. As in etcd, an integer can be written as 8e9 or 8_000, and a boolean can be
+ * yes, no, on or off. A number counts nanoseconds for the durations of etcd. Other durations need a unit.
  */
 function textOf(name: string, { source, value }: Scalar): string {
   const kind = kindOf(name);
   const text = source ?? String(value);
   const number = /^\d+(_\d+)+$/.test(text) ? Number(text.replaceAll("_", "")) : value;
-  if (kind === "durationMs" && typeof number === "number") return `${number}ns`;
+  if (kind === "durationMs" && typeof number === "number" && !isOwnFlag(name)) return `${number}ns`;
   if (kind === "int" && Number.isSafeInteger(number)) return String(number);
   if (kind !== "bool") return text;
   if (/^(y|yes|on)$/i.test(text)) return "true";

@@ -315,3 +315,6 @@ export function flagOf(name: string): Flag {
   if (flag === undefined) throw new Error(`no flag ${name} in the table`);
   return flag;
 }
+
+/** Whether the flag is in the table, and etcd does not have it. */
+export const isOwnFlag = (name: string): boolean => flagsByName.get(name)?.help.endsWith("not in etcd)") === true;

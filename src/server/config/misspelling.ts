@@ -3,9 +3,9 @@ const LETTERS_PER_SLIP = 6.5;
 const MAX_SLIPS = 2;
 
 /** Whether `written` is `name`, apart from case, separators and a few wrong, missing, extra or swapped letters. */
-export function isMisspelling(written: string, name: string): boolean {
+export function isMisspelling(written: string, name: string, minSlips = 0): boolean {
   const [a, b] = [lettersOf(written), lettersOf(name)];
-  return isWithin(a, b, Math.min(MAX_SLIPS, Math.floor(b.length / LETTERS_PER_SLIP)));
+  return isWithin(a, b, Math.max(minSlips, Math.min(MAX_SLIPS, Math.floor(b.length / LETTERS_PER_SLIP))));
 }
 
 /**

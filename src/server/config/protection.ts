@@ -1,20 +1,30 @@
 /**
  * Finds settings that ask for a protection which the member does not give. Such a member bootstraps no cluster. In an existing
  * cluster it runs, because a refusal could cost the majority, and reports them. A member also bootstraps no cluster beside data that
- * it was probably meant to serve.
+ * it was probably meant to serve, or without the members or the archive that it was probably meant to have.
  */
 import { isLocal, isSecureUrl } from "../../platform/network/address.ts";
-import { dataOfVariables, isYes, unreadConfigFile, unusedClientUrls, withMeantPath } from "./bitnami-settings.ts";
+import {
+  dataOfVariables,
+  isLeftToScripts,
+  isOfBitnami,
+  isYes,
+  unreadConfigFile,
+  unusedClientUrls,
+  withMeantPath,
+} from "./bitnami-settings.ts";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError } from "./flag-values.ts";
+import { flagOf } from "./flags.ts";
 import { besideVolume, dataOnOtherVolumes, isInImage, thisContainer } from "./image-volumes.ts";
 import { isMisspelling } from "./misspelling.ts";
 import { isRunByBitnami } from "./root-password.ts";
-import { type Ignored, labelOf, type Settings } from "./settings.ts";
+import { EMPTY, type Ignored, labelOf, type Settings } from "./settings.ts";
 import { type Environment, variableOf } from "./sources.ts";
 import { TLS_FLAGS } from "./tls.ts";
 
 const LACKS = ["existing data", "a volume", "a password"] as const;
+type Subject = "the data" | "the members" | "the backup";
 
 export interface ProtectionGap {
   /** Names the setting and the remedy. It appears in the metrics, so it quotes no secret. */
@@ -25,6 +35,8 @@ export interface ProtectionGap {
   readonly allowsBootstrap?: boolean;
   /** What a new cluster would lack. With this field, an existing cluster has no gap. */
   readonly newClusterLacks?: (typeof LACKS)[number];
+  /** What the setting is about. Undefined for security. */
+  readonly subject?: Subject;
 }
 
 export interface ProtectionSource {
@@ -59,14 +71,16 @@ export function protectionGaps(source: ProtectionSource, openContainer = thisCon
   ];
   const unusedData = [
     ...(container ? dataOnOtherVolumes(container, flags.text("data-dir"), flags.text("name")) : []),
-    ...dataOfVariables(flags, env, ignored),
+    ...dataOfVariables(env),
   ];
   const unusedVolume =
     container && unusedData.length === 0 ? besideVolume(container, flags.text("data-dir"), flags.text("name")) : [];
+  const unused = [...ignored.map(withMeantPath), ...strayVariables(env)];
   return [
     ...unusedData.map((reason) => ({ reason, newClusterLacks: "existing data" as const })),
     ...unusedVolume.map((reason) => ({ reason, newClusterLacks: "a volume" as const })),
-    ...[...ignored.map(withMeantPath), ...strayVariables(env)].flatMap((setting) => ignoredGap(source, setting) ?? []),
+    ...[...unused, ...emptyEssentials(source)].flatMap((setting) => essentialGap(source, setting) ?? []),
+    ...unused.flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
   ];
@@ -93,13 +107,25 @@ export function openGaps(gaps: readonly ProtectionGap[], isAuthEnabled: boolean)
 /** Throws ConfigError. */
 export function refuseUnprotectedBootstrap(gaps: readonly ProtectionGap[]): void {
   const refusals = gaps.filter(({ allowsBootstrap }) => !allowsBootstrap);
-  const clause = (lack: string | undefined): string[] => {
-    const reasons = refusals.filter((gap) => gap.newClusterLacks === lack).map(({ reason }) => reason);
-    if (reasons.length === 0) return [];
-    return [`a new cluster would lack ${lack ?? "protection that its settings ask for"}: ${reasons.join("; ")}`];
+  const lackOf = ({ newClusterLacks, subject }: ProtectionGap): string =>
+    newClusterLacks ?? `${subject ?? "protection"} that its settings ask for`;
+  const clause = (lack: string): string[] => {
+    const reasons = refusals.filter((gap) => lackOf(gap) === lack).map(({ reason }) => reason);
+    return reasons.length === 0 ? [] : [`a new cluster would lack ${lack}: ${reasons.join("; ")}`];
   };
-  const clauses = [...LACKS, undefined].flatMap(clause);
+  const clauses = [...new Set([...LACKS, ...refusals.map(lackOf)])].flatMap(clause);
   if (clauses.length > 0) throw new ConfigError(clauses.join(". Also, "));
+}
+
+/**
+ * Returns why a member with an empty data directory must get no data, not even from its cluster. Its own data may be in the directory
+ * that the operator has meant.
+ */
+export function misplacedData(gaps: readonly ProtectionGap[]): string | undefined {
+  const reasons = gaps.filter(({ subject }) => subject === "the data").map(({ reason }) => reason);
+  return reasons.length > 0
+    ? `this member has no data, and may be looking in the wrong place: ${reasons.join("; ")}`
+    : undefined;
 }
 
 /** Returns the name of a setting that is there without a value, as a template leaves it if its input is missing. */
@@ -223,14 +249,16 @@ function protectionsOf(source: ProtectionSource): Protection[] {
   ];
 }
 
+/** A key may be written like a variable, or like a value of a Helm chart. */
+const keysOf = ({ path }: Ignored): string[] => path.flatMap((key) => key.replace(/^etcd[-_]/i, "").split("."));
+
+const notInEffect = ({ label, why }: Ignored, flag: string): string =>
+  `${label} is ignored, because ${why}, so --${flag} is not in effect: correct or remove the setting`;
+
 /** An ignored setting does no harm if another one gives the same protection. */
-function ignoredGap(
-  source: ProtectionSource,
-  { path: written, value, label, why }: Ignored,
-): ProtectionGap | undefined {
-  if (!asks(value)) return undefined;
-  // A key may be written like a variable, or like a value of a Helm chart.
-  const path = written.flatMap((key) => key.replace(/^etcd[-_]/i, "").split("."));
+function ignoredGap(source: ProtectionSource, setting: Ignored): ProtectionGap | undefined {
+  if (!asks(setting.value)) return undefined;
+  const path = keysOf(setting);
   const name = path.at(-1) ?? "";
   const similar = protectionsOf(source).filter(({ flag, otherNames = [] }) =>
     [flag, ...otherNames].some((known) => isMisspelling(name, known)),
@@ -242,8 +270,67 @@ function ignoredGap(
   const meant = fitting.length > 0 ? fitting : similar;
   const flag = meant[0]?.flag;
   if (flag === undefined || meant.some(({ isGiven }) => isGiven)) return undefined;
-  return {
-    reason: `${label} is ignored, because ${why}, so --${flag} is not in effect: correct or remove the setting`,
-    isClosedByLogins: flag === "root-password-file",
-  };
+  return { reason: notInEffect(setting, flag), isClosedByLogins: flag === "root-password-file" };
+}
+
+/** A flag that says where the data, the other members or the archive are. */
+interface Essential {
+  readonly flag: string;
+  readonly subject: Subject;
+  /** What users call it besides `flag`. */
+  readonly otherNames?: readonly string[];
+  /** The flags that serve the same purpose. */
+  readonly alternatives?: readonly string[];
+  /** An empty value is taken for a mistake. */
+  readonly needsValue?: boolean;
+}
+
+const FINDS_MEMBERS = ["initial-cluster", "join", "discovery-srv", "discovery-endpoints"];
+const ESSENTIALS: readonly Essential[] = [
+  { flag: "data-dir", subject: "the data", otherNames: ["data-directory", "data-path"], needsValue: true },
+  { flag: "wal-dir", subject: "the data" },
+  ...FINDS_MEMBERS.map(
+    (flag): Essential => ({ flag, subject: "the members", alternatives: FINDS_MEMBERS, needsValue: true }),
+  ),
+  { flag: "initial-cluster-state", subject: "the members", alternatives: ["join"] },
+  { flag: "initial-cluster-token", subject: "the members", alternatives: ["join", "discovery-endpoints"] },
+  { flag: "standby", subject: "the members" },
+  { flag: "archive", subject: "the backup", otherNames: ["archive-url"], needsValue: true },
+  { flag: "archive-restore", subject: "the backup" },
+  { flag: "archive-retention", subject: "the backup" },
+];
+
+/** Returns the empty flags and variables. The reader of the file reports its empty keys. */
+function emptyEssentials(source: ProtectionSource): Ignored[] {
+  return ESSENTIALS.flatMap(({ flag }) => {
+    const label = emptySetting(source, flag);
+    return label === undefined ? [] : { path: [flag], value: "", label, why: EMPTY };
+  });
+}
+
+function essentialGap(source: ProtectionSource, setting: Ignored): ProtectionGap | undefined {
+  const resembles = (known: string): boolean => keysOf(setting).some((key) => isMisspelling(key, known, 1));
+  const meant = ESSENTIALS.find(({ flag, otherNames = [] }) => [flag, ...otherNames].some(resembles));
+  if (meant === undefined || isHarmless(source, setting, meant)) return undefined;
+  const { flag, subject } = meant;
+  // A member may have run in the default directory for long, and a correction alone would take its data away.
+  const move = subject === "the data" ? ". If the member has data, move that to the place which the setting names" : "";
+  return { reason: `${notInEffect(setting, flag)}${move}`, subject };
+}
+
+function isHarmless({ flags, given, env }: ProtectionSource, setting: Ignored, meant: Essential): boolean {
+  const { flag, alternatives = [], needsValue } = meant;
+  if (isLeftToScripts(env, setting, flag)) return true;
+  const isSet = [flag, ...alternatives].some((name) => given.get(name)?.value);
+  if (setting.value === "") return isSet || !needsValue || isAsInSample(flags, setting, meant);
+  if (setting.value === flags.text(flag) || (flagOf(flag).kind === "bool" && !asks(setting.value))) return true;
+  // Images and units set variables as defaults. But a flag, or a variable of Bitnami's image, was meant to win.
+  return isSet && !setting.label.startsWith("--") && !isOfBitnami(setting);
+}
+
+/** etcd's sample file has empty keys for the data and the members. It describes one member that no other machine can reach. */
+function isAsInSample(flags: FlagReader, setting: Ignored, { subject }: Essential): boolean {
+  const peerUrls = "initial-advertise-peer-urls";
+  if (flags.text(peerUrls) !== flagOf(peerUrls).fallback) return false;
+  return subject === "the members" || (subject === "the data" && !/^(--|ETCD_)/.test(setting.label));
 }

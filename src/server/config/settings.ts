@@ -24,6 +24,9 @@ export interface Ignored {
   readonly why: string;
 }
 
+/** The `why` of a setting without a value. */
+export const EMPTY = "it is empty";
+
 /** What the readers of settings notice. */
 export interface Notes {
   readonly warnings: string[];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { openGaps, refuseUnprotectedBootstrap } from "../../../src/server/config/protection.ts";
+import { misplacedData, openGaps, refuseUnprotectedBootstrap } from "../../../src/server/config/protection.ts";
 import { config } from "./parse.ts";
 
 /** `line` has variables and flags, as in a shell. */
@@ -110,14 +110,80 @@ test.each([
   ["ETCD_START_FROM_SNAPSHOT asks", "ETCD_START_FROM_SNAPSHOT=true ETCD_DAEMON_USER=etcd"],
   ["ETCD_START_FROM_SNAPSHOT_FILE asks", "ETCD_START_FROM_SNAPSHOT_FILE=f"],
   ["ETCD_DISASTER_RECOVERY is ignored", "ETCD_DISASTER_RECOVERY=yes"],
-  ["ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d"],
-  ["ETCD_CFG_INITIAL_CLUSTER is ignored", "ETCD_CFG_INITIAL_CLUSTER=a"],
-  ["ETCD_CFG_INITIAL_CLUSTER_STATE is ignored", "ETCD_CFG_INITIAL_CLUSTER_STATE=existing"],
-  ["ETCD_INITIAL_CLUSTER_FILE is ignored", "ETCD_INITIAL_CLUSTER_FILE=f"],
 ])("no empty cluster is bootstrapped, and an existing one lacks nothing: %s", (reason, line) => {
   const gaps = gapsOf(line);
   expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(`a new cluster would lack existing data: ${reason}`);
   expect(openGaps(gaps, false)).toEqual([]);
+});
+
+const PEER = "initial-advertise-peer-urls: http://10.0.0.1:2380\n";
+const PEER_FLAG = "--initial-advertise-peer-urls=http://10.0.0.1:2380";
+/** The empty keys of etcd's sample file. */
+const SAMPLE = "data-dir:\nwal-dir:\ndiscovery-srv:\ninitial-cluster:\n";
+
+test.each<[string, string, string, string?]>([
+  ["data", "data_dir in f is ignored", "", "data_dir: /d"],
+  ["data", "dataDir in f", "", "dataDir: /d"],
+  ["data", "data-directory in f", "", "data-directory: /d"],
+  ["data", "data-dir of member in f", "", "member: {data-dir: /d}"],
+  ["data", "wal_dir in f", "", "wal_dir: /d"],
+  ["data", "data-dir in f is ignored, because it is empty", "", `${PEER}data-dir:`],
+  ["data", "data_dir in f", "", `${PEER}data_dir:`],
+  ["data", "ETCD_DATADIR", "ETCD_DATADIR=/d"],
+  ["data", "QUORATE_DATA_DIR", "QUORATE_DATA_DIR=/d"],
+  ["data", "ETCD_DATA_DIR is ignored, because it is empty", "ETCD_DATA_DIR="],
+  ["data", "--data-dir is ignored, because it is empty", "--data-dir="],
+  ["data", "ETCD_DATA_DIR is ignored, because --config-file", "ETCD_DATA_DIR=/d", "name: a"],
+  ["data", "--data-dir is ignored, because --config-file", "--data-dir=/d", "data-dir: /e"],
+  ["data", "ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d ETCD_DATA_DIR=/e"],
+  ["members", "initial_cluster in f", "", "initial_cluster: a=http://a:1"],
+  ["members", "a of intial-cluster in f", "", "intial-cluster: {a: 'http://a:1'}"],
+  ["members", "jion in f", "", "jion: http://a:1"],
+  ["members", "initial-cluster in f is ignored, because it is empty", "", `${PEER}initial-cluster: ""`],
+  ["members", "join in f is ignored, because it is empty", "", `${PEER}join: []`],
+  ["members", "ETCD_INITIAL_CLUSTER is ignored, because it is empty", `${PEER_FLAG} ETCD_INITIAL_CLUSTER=`],
+  ["members", "ETCD_INITAL_CLUSTER", "ETCD_INITAL_CLUSTER=a"],
+  ["members", "initial_cluster_state in f", "", "initial_cluster_state: existing"],
+  ["members", "--initial-cluster-state is ignored", "--initial-cluster-state=existing", "initial-cluster-state: new"],
+  ["members", "--join is ignored", "--join=http://a:1", "name: a"],
+  ["members", "ETCD_CFG_INITIAL_CLUSTER is ignored", "ETCD_CFG_INITIAL_CLUSTER=a"],
+  ["members", "ETCD_CFG_INITIAL_CLUSTER_STATE is ignored", "ETCD_CFG_INITIAL_CLUSTER_STATE=existing"],
+  ["members", "ETCD_INITIAL_CLUSTER_FILE is ignored", "ETCD_INITIAL_CLUSTER_FILE=f"],
+  ["backup", "archve in f", "", "archve: s3://u:sesame@b"],
+  ["backup", "archive.url in f", "", "archive.url: file:///a"],
+  ["backup", "archive in f is ignored, because it is empty", "", "archive:"],
+  ["backup", "ETCD_ARCHIVE is ignored, because it is empty", "ETCD_ARCHIVE="],
+  ["backup", "ETCD_ARCHIVE is ignored", "ETCD_DAEMON_USER=etcd ETCD_ARCHIVE=file:///a", "name: a"],
+  ["backup", "archive_retention in f", "", "archive: file:///a\narchive_retention: 900h"],
+])("no cluster is bootstrapped without the %s, and an existing one reports it: %s", (subject, reason, line, file) => {
+  const gaps = gapsOf(line, file);
+  expect(() => refuseUnprotectedBootstrap(gaps)).toThrow(`lack the ${subject} that its settings ask for: ${reason}`);
+  expect(openGaps(gaps, true)).toEqual([expect.not.stringContaining("sesame")]);
+  expect(misplacedData(gaps)).toEqual(subject === "data" ? expect.stringContaining(reason) : undefined);
+});
+
+test.each<[string, string?]>([
+  ["", SAMPLE],
+  ["", `${PEER}${SAMPLE}data-dir: /d\ninitial-cluster: default=http://10.0.0.1:2380`],
+  ["ETCD_INITIAL_CLUSTER= ETCD_WAL_DIR= ETCD_INITIAL_CLUSTER_STATE="],
+  [`${PEER_FLAG} --initial-cluster= --discovery-srv=example.test`],
+  [`${PEER_FLAG} ETCD_DAEMON_USER=etcd ETCD_INITIAL_CLUSTER= ETCD_VOLUME_DIR=/v ETCD_CLUSTER_DOMAIN=d`],
+  ["ETCD_DAEMON_USER=etcd ETCD_DATA_DIR=/bitnami/etcd/data", "name: a"],
+  ["ETCD_PORT=tcp://a:1 ETCD_PORT_2379_TCP_ADDR=a ETCD_SERVICE_PORT_PEER=2 ETCD_DISCOVERY_PORT=tcp://a:1"],
+  ["ETCD_ARCH=amd64 ETCD_REPLICAS=3 ETCD_LOG_DIR=/l ETCD_VERSION=3.6"],
+  ["ETCD_DATA_DIR=/default", "data-dir: /d"],
+  ["--data-dir=/d", "data-dir: /d"],
+  ["", "x-common: &common {data-dir: /default}\n<<: *common\ndata-dir: /d"],
+  ["", "initial_cluster_state: new\narchive_restore: false"],
+])("the data, the members and the archive are as meant: %s %j", (line, file) => {
+  expect(gapsOf(line, file)).toEqual([]);
+});
+
+test("only a duration of etcd may lack its unit in the file", () => {
+  const read = (file: string) => config(["--config-file=f"], {}, file);
+  expect(() => read("scrub-interval: 3600")).toThrow('invalid value "3600" for scrub-interval in f: not a duration');
+  expect(read("scrub-interval: 0").scrubIntervalMs).toBe(0);
+  expect(read("corrupt-check-time: 2000000000").corruptCheckMs).toBe(2_000);
 });
 
 test("one refusal names both the data and the protection", () => {
