@@ -3,11 +3,12 @@
  * the action and asks again, and README.md explains why these rules let at most one cluster serve.
  */
 import { fail, must } from "../../../../raft/assert.ts";
+import { misplacedData } from "../../config/protection.ts";
 import { type Action, type DiskSituation, refuse, type Situation } from "./decisions/actions.ts";
 import { withSuccessor } from "./decisions/follow-or-retire.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { withInitialCluster } from "./decisions/initial-cluster.ts";
-import { withData } from "./decisions/whether-data-runs.ts";
+import { refuseSettingsOfOtherMember, withData } from "./decisions/whether-data-runs.ts";
 import { withDamage } from "./decisions/whether-to-heal.ts";
 import { withJoin } from "./decisions/which-cluster-to-join.ts";
 
@@ -26,14 +27,17 @@ function decideWithPeers(situation: Situation): Action {
     case "intact":
       return withData(situation, finding);
     case "damaged":
-      return withDamage(situation, finding);
+      return refuseSettingsOfOtherMember(situation, finding) ?? withDamage(situation, finding);
     case "removed":
       return withJoin(situation, must(join, "a removed member without --join exits"));
-    case "empty":
+    case "empty": {
+      const misplaced = misplacedData(config.protectionGaps);
+      if (misplaced !== undefined) return refuse(misplaced);
       if (join !== undefined) return withJoin(situation, join);
       // A member can register only once.
       if (config.discovery?.kind === "registry" && finding.formerData !== undefined) return refuse(finding.formerData);
       return config.discovery && !config.isDiscovered ? { kind: "discover" } : withInitialCluster(situation);
+    }
     default:
       return fail(`the finding ${finding.kind} needs no peers`);
   }

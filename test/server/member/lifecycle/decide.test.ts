@@ -133,6 +133,43 @@ test("the disk of another cluster does not serve at the address of a member", ()
   expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "refuse", error: { message } });
 });
 
+describe.each(["join", "new, heal"] as const)("the data of m1 with other settings (%s)", (flags) => {
+  const started = (name: string, at: number, peers: Peer[] = [], finding: Finding = disks.intact) =>
+    m1(peers, {}, finding, { ...settings[flags], name, advertisePeerUrls: [url(at)] });
+  const refusal = (name: string) => ({ error: { message: expect.stringContaining(`seem to be those of ${name}`) } });
+
+  test("takes neither the name nor the address of a member that is down", () => {
+    expect(started("m2", 2)).toMatchObject(refusal("m2"));
+    expect(started("m2", 1)).toMatchObject(refusal("m2"));
+    expect(started("new", 2)).toMatchObject(refusal("m2"));
+    expect(started("m2", 2, [], disks.damaged)).toMatchObject(refusal("m2"));
+  });
+
+  test("is renamed or moved", () => {
+    expect([started("new", 1), started("new", 5), started("m1", 2)].map(({ kind }) => kind)).toEqual([
+      "run",
+      "run",
+      "run",
+    ]);
+  });
+
+  test("learns from a peer which names are free", () => {
+    const peer = running(3, { members: [1, 3, 4].map(record) });
+    expect(started("m2", 1, [peer]).kind).toBe("run");
+    expect(started("m4", 1, [peer])).toMatchObject(refusal("m4"));
+  });
+});
+
+test("a member with a misspelt data directory takes no data into the default one, and runs with data that is there", () => {
+  const config = {
+    ...settings.join,
+    protectionGaps: [{ subject: "the data", reason: "data_dir is ignored" } as const],
+  };
+  const error = { message: expect.stringContaining("data_dir is ignored") };
+  expect(m1([m2.leads, m3.leads], {}, disks.empty, config)).toMatchObject({ kind: "refuse", error });
+  expect(m1([m2.leads, m3.leads], {}, disks.intact, config).kind).toBe("run");
+});
+
 test("the archive does not hold back a member while a peer serves its timeline", () => {
   const succession = { kind: "replaced", successor: "c", archiveUrl: "file:///archive" } as const;
   const beside = (peer: Peer) => decide({ ...situationOf(1, settings.restore, disks.intact, [peer]), succession }).kind;

@@ -3,9 +3,9 @@ import { type MemberRecord, roleVersion } from "../../../../../storage/stored-js
 import { hexId } from "../../../../api/ids.ts";
 import { HEAL_ADVICE } from "../../../datadir/files/damaged-data.ts";
 import { asTimeline } from "../../../datadir/timeline/timeline-file.ts";
-import type { Intact } from "../inspect.ts";
+import type { Identity, Intact } from "../inspect.ts";
 import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";
-import type { MemberList, Survey } from "../survey.ts";
+import { conflictWith, type MemberList, type Survey } from "../survey.ts";
 import { type Action, refuse, type Situation, waitFor } from "./actions.ts";
 import { isSupersededBy } from "./follow-or-retire.ts";
 
@@ -13,6 +13,7 @@ export function withData(situation: Situation, data: Intact): Action {
   const objection =
     refuseClone(situation, data) ??
     refuseDataOfOtherCluster(situation, data) ??
+    refuseSettingsOfOtherMember(situation, data) ??
     stopOutdatedOnlyVoter(situation, data) ??
     holdReplacedTimeline(situation, data) ??
     listenBeforeLeadingAlone(situation, data);
@@ -27,6 +28,26 @@ function refuseClone({ config, join }: Situation, data: Intact): Action | undefi
     return view.memberId === hexId(data.ids.nodeID) || (hasNewName && name === config.name);
   });
   return original && refuse(twinRefusal(original));
+}
+
+/**
+ * A member announces its name, and with --join its peer URL. If the name is new, and the name or the URL belongs to another member,
+ * then the process has the configuration file or the disk of another machine. A member that keeps its name may take any address.
+ */
+export function refuseSettingsOfOtherMember({ config, survey }: Situation, data: Identity): Action | undefined {
+  const own = ownRecord(data);
+  if (!own?.name || own.name === config.name) return undefined;
+  // The peers may know of a removal or a new name that this member has missed.
+  const lists = survey.lists.filter((list) => conflictWith(data, list) === undefined);
+  const other = (lists.length > 0 ? lists : [data])
+    .flatMap(({ members = [] }) => members.filter(({ id }) => id !== own.id))
+    .find(({ name, peerURLs }) => name === config.name || isAt({ urls: peerURLs }, config.advertisePeerUrls));
+  if (other === undefined) return undefined;
+  return refuse(
+    `the data in ${config.dataDir} belongs to ${own.name}, but the settings seem to be those of ${other.name || hexId(other.id)} at ` +
+      `${other.peerURLs.join()}: start this member with the settings of ${own.name}. If the data is a copy, run \`quorate heal\` with ` +
+      "these settings. To rename the member, choose a name and a peer URL that no other member has; nothing was changed",
+  );
 }
 
 /** The initial members run another cluster, which has a member at this address. Its clients must not get the data of a wrong disk here. */
@@ -116,5 +137,5 @@ function grownLists({ lists }: Survey, { historyId, latestMembers, removedIds }:
   return lists.filter(({ claim, members }) => historyId && claim === historyId && members.some(isNew));
 }
 
-const ownRecord = ({ members, ids }: Intact) => members.find(({ id }) => id === ids.nodeID);
+const ownRecord = ({ members, ids }: Identity) => members?.find(({ id }) => id === ids?.nodeID);
 const clusterOf = ({ ids, historyId }: Intact) => ({ clusterId: hexId(ids.clusterID), historyId });
