@@ -48,6 +48,8 @@ export class Access {
   /** Without a password, the user can only log in with a certificate. */
   async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
     checkOptions("addUser()", options, CALL_OPTIONS);
+    if (password !== undefined && !password)
+      throw new TypeError("the password is empty. For a user who logs in only with a certificate, leave it out.");
     const request = { name, password: password ?? "", options: { noPassword: password === undefined } };
     await this.#connection.call(rpcs.AuthUserAdd, request, options);
   }
@@ -59,6 +61,7 @@ export class Access {
 
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
     checkOptions("changePassword()", options, CALL_OPTIONS);
+    if (!password) throw new TypeError("the new password is empty or missing");
     await this.#connection.call(rpcs.AuthUserChangePassword, { name, password }, options);
   }
 
@@ -104,7 +107,7 @@ export class Access {
 
   async allow(role: string, { level, range }: Permission, options?: CallOptions): Promise<void> {
     checkOptions("allow()", options, CALL_OPTIONS);
-    const perm = WirePermission.create({ permType: LEVELS[level], ...this.#prefix.range(range) });
+    const perm = WirePermission.create({ permType: LEVELS[level], ...this.#prefix.namedRange(range, "grant") });
     await this.#connection.call(rpcs.AuthRoleGrantPermission, { name: role, perm }, options);
   }
 
@@ -118,8 +121,7 @@ export class Access {
 function permissionOf({ permType, key, rangeEnd }: WirePermission): Permission {
   const level = (Object.keys(LEVELS) as PermissionLevel[]).find((each) => LEVELS[each] === permType) ?? "read";
   if (rangeEnd === "") return { level, range: exactKey(key) };
-  const from = key === "\0" ? "" : key;
-  if (rangeEnd === "\0") return { level, range: { from: exactKey(from) } };
-  if (wireRange({ prefix: keyBytes(from) }).rangeEnd === rangeEnd) return { level, range: { prefix: exactKey(from) } };
-  return { level, range: { from: exactKey(from), to: exactKey(rangeEnd) } };
+  if (rangeEnd === "\0") return { level, range: { from: key === "\0" ? "" : exactKey(key) } };
+  if (wireRange({ prefix: keyBytes(key) }).rangeEnd === rangeEnd) return { level, range: { prefix: exactKey(key) } };
+  return { level, range: { from: exactKey(key), to: exactKey(rangeEnd) } };
 }

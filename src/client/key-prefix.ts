@@ -38,14 +38,32 @@ export class KeyPrefix {
   /** A range without a beginning or an end stops at the border of the namespace. */
   range(range: Key | KeyRange): WireRange {
     if (typeof range === "string" || ArrayBuffer.isView(range)) return { key: this.key(range), rangeEnd: "" };
-    checkOptions("a range of keys", range, RANGE_OPTIONS);
-    if (range.prefix !== undefined && (range.from !== undefined || range.to !== undefined))
-      throw new TypeError("a range of keys is either { prefix } or { from, to }");
+    checkForm(range);
     if (this.#wire === "") return wireRange(range);
     const { rangeEnd } = wireRange(range);
     const key = this.key(range.prefix ?? range.from);
     if (range.prefix !== undefined) return { key, rangeEnd: afterPrefix(key) };
     return { key, rangeEnd: rangeEnd === OPEN ? this.#end : this.#wire + rangeEnd };
+  }
+
+  /** Like `range`, but throws a TypeError if an empty variable may have widened a deletion or a permission. */
+  namedRange(range: Key | KeyRange, verb: "delete" | "grant"): WireRange {
+    if (typeof range === "string" || ArrayBuffer.isView(range)) return this.range(range);
+    checkForm(range);
+    const refusal = (fault: string, advice = "") =>
+      new TypeError(`${fault}. To ${verb} all keys, write { from: "" }.${advice}`);
+    const isWholeCluster = this.#wire === "";
+    if (range.prefix !== undefined) {
+      if (isWholeCluster && wireKey(range.prefix) === "") throw refusal("the prefix is empty");
+      return this.range(range);
+    }
+    if (range.from === undefined) throw refusal("a range of keys needs { prefix } or { from }");
+    if (!("to" in range)) return this.range(range);
+    if (range.to === undefined || wireKey(range.to) === "")
+      throw refusal("`to` is undefined or empty", " For a range without an end, leave `to` out.");
+    if (isWholeCluster && wireKey(range.from) === "")
+      throw refusal("`from` is empty", ' For all keys before `to`, write { from: "\\0", to }.');
+    return this.range(range);
   }
 
   contains(wire: string): boolean {
@@ -66,4 +84,10 @@ export class KeyPrefix {
     if (endsInside && this.strip(rangeEnd) === OPEN) return { key: "", rangeEnd: "" };
     return { key: this.strip(first), rangeEnd: endsInside ? this.strip(rangeEnd) : OPEN };
   }
+}
+
+function checkForm(range: KeyRange): void {
+  checkOptions("a range of keys", range, RANGE_OPTIONS);
+  if (range.prefix !== undefined && (range.from !== undefined || range.to !== undefined))
+    throw new TypeError("a range of keys is either { prefix } or { from, to }");
 }

@@ -123,7 +123,7 @@ export function deleteRequest<Value>(
   { range, options }: Omit<DeleteOperation, "kind">,
   context: KeyContext<Value>,
 ): Partial<pb.DeleteRangeRequest> {
-  return { ...context.prefix.range(range), prevKv: options.withPrevious ?? false };
+  return { ...context.prefix.namedRange(range, "delete"), prevKv: options.withPrevious ?? false };
 }
 
 export function putResult<Value>({ header, prevKv }: pb.PutResponse, context: KeyContext<Value>): PutResult<Value> {

@@ -65,7 +65,7 @@ export function describeClients(name: string, tests: (test: TestAPI<Fixtures>) =
         }),
       db: async ({ client }, use) => {
         const db = await client();
-        await db.delete({ prefix: "" }, { repeat: true });
+        await db.delete({ from: "" }, { repeat: true });
         await use(db);
       },
     });

@@ -12,7 +12,7 @@ import { createSecured } from "../support/secured.ts";
 import { until } from "../support/until.ts";
 
 const ANN = { name: "ann", password: "hunter2" };
-const range = { prefix: "" };
+const range = { from: "" };
 
 function warnings(): () => string {
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();

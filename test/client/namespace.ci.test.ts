@@ -53,7 +53,8 @@ describeClients("namespaces", (test) => {
       expect(await keysOf(inner, range, true)).toEqual(expected.toReversed());
       expect(await inner.count(range)).toBe(expected.length);
     }
-    await expect(inner.delete({ from: "a", to: "" })).rejects.toThrow(RangeError);
+    await expect(inner.delete({ from: "a", to: "" })).rejects.toThrow(TypeError);
+    await expect(inner.count({ from: "a", to: "" })).rejects.toThrow(RangeError);
     expect(await inner.delete({ from: "" })).toMatchObject({ deleted: all.length });
     expect(await keysOf(db, { prefix: "" })).toEqual(neighbors);
   });
