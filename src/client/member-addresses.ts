@@ -1,6 +1,6 @@
 import { isIPv6 } from "node:net";
 import { inspect } from "node:util";
-import { parseAddress } from "../platform/network/address.ts";
+import { isSecureUrl, parseAddress } from "../platform/network/address.ts";
 import { isUrl } from "../platform/network/is-url.ts";
 
 const CLIENT_PORT = 2379;
@@ -14,7 +14,8 @@ const HOST_AND_PORT = /^(\[[^\]]+\]|[^\s:/?#@[\]]+)(?::(\d+))?$/;
 export function memberAddresses(given: unknown, hasTls: boolean): string[] {
   const addresses = [given].flat().flatMap(split);
   if (addresses.length === 0 || addresses.includes("")) throw new TypeError("the client needs the address of a member");
-  return addresses.map((address) => completed(address, hasTls));
+  const isBesideTls = addresses.some(isSecureUrl);
+  return addresses.map((address) => completed(address, hasTls, isBesideTls));
 }
 
 function split(list: unknown): string[] {
@@ -26,7 +27,8 @@ function split(list: unknown): string[] {
   return list.split(separator).map((address) => address.trim());
 }
 
-function completed(address: string, hasTls: boolean): string {
+/** `isBesideTls`: another address of the list uses TLS, so this one does too unless it has its own scheme. */
+function completed(address: string, hasTls: boolean, isBesideTls = false): string {
   if (URL_START.test(address)) {
     if (parseAddress(address) === undefined) throw noAddress(address);
     if (hasTls && !/^(https|unixs):/i.test(address)) throw withoutTls(address);
@@ -38,7 +40,7 @@ function completed(address: string, hasTls: boolean): string {
   }
   const place = isIPv6(address) ? `[${address}]` : address;
   // Load balancers serve TLS at port 443, so a host alone is the same as its URL.
-  if (hasTls) return completed(`https://${place}`, true);
+  if (hasTls || isBesideTls) return completed(`https://${place}`, true);
   const [, host, port = CLIENT_PORT] = HOST_AND_PORT.exec(place) ?? [];
   if (host === undefined || Number(port) === 0 || !isUrl(`http://${host}:${port}`)) throw noAddress(address);
   return `${host}:${port}`;

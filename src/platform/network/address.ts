@@ -31,6 +31,12 @@ export function isSecureUrl(url: string): boolean {
   return parseAddress(url)?.isSecure === true;
 }
 
+/** Adds https:// to the addresses without a scheme if another address of the list uses TLS. They get the same login. */
+export function withSharedTls(addresses: readonly string[]): readonly string[] {
+  if (!addresses.some((address) => /^(https:\/\/|unixs:)/i.test(address))) return addresses;
+  return addresses.map((address) => (/^$|^[a-z]+:\/\/|^unixs?:/i.test(address) ? address : `https://${address}`));
+}
+
 export function placeOf(address: Address): SocketPlace {
   return address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
 }

@@ -1,5 +1,5 @@
 /** Reads the flags that let a new member find the other members of its cluster. */
-import { parseAddress } from "../../platform/network/address.ts";
+import { parseAddress, withSharedTls } from "../../platform/network/address.ts";
 import { type OutgoingFiles, outgoingTls } from "../../platform/tls/outgoing.ts";
 import type { TlsConfig } from "../../platform/tls/tls-config.ts";
 import type { FlagReader } from "./flag-reader.ts";
@@ -75,10 +75,10 @@ function registryConfig(flags: FlagReader): RegistryConfig {
   };
 }
 
-/** An endpoint without a scheme uses TLS if the flags say so. */
+/** An endpoint without a scheme uses TLS if the flags say so, or if another endpoint does. */
 function endpointsOf(text: string, isSecure: boolean): string[] {
-  const urls = text.split(",").map((item) => {
-    const endpoint = item.trim();
+  const given = text.split(",").map((item) => item.trim());
+  const urls = withSharedTls(given).map((endpoint) => {
     if (endpoint === "") throw new ConfigError("--discovery-endpoints must not contain empty endpoints");
     const url = endpoint.includes("://") ? endpoint : `${isSecure ? "https" : "http"}://${endpoint}`;
     if (parseAddress(url) !== undefined && /:\d+$|^unix/i.test(url)) return url;

@@ -32,10 +32,11 @@ test("a registry needs a token, which is also that of the cluster", () => {
   expect(config(flags).initialClusterToken).toBe("t");
 });
 
-test("an endpoint without a scheme uses TLS if another flag says so", () => {
-  const endpoints = "--discovery-endpoints=a:1, http://b:2,a:1,https://c:3,unix:///run/d";
-  const others = ["http://b:2", "https://c:3", "unix:///run/d"];
+test("an endpoint without a scheme uses TLS if another flag or endpoint says so", () => {
+  const endpoints = "--discovery-endpoints=a:1, http://b:2,a:1,unix:///run/d";
+  const others = ["http://b:2", "unix:///run/d"];
   expect(registry(endpoints).endpoints).toEqual(["http://a:1", ...others]);
+  expect(registry(`${endpoints},https://c:3`).endpoints).toEqual(["https://a:1", ...others, "https://c:3"]);
   for (const flag of ["insecure-transport=false", "insecure-skip-tls-verify", "cacert=ca.crt"]) {
     expect(registry(endpoints, `--discovery-${flag}`).endpoints).toEqual(["https://a:1", ...others]);
   }

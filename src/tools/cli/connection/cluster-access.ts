@@ -1,5 +1,6 @@
 /** The flags with which `adopt --check`, `heal` and `rebuild` reach running members. */
 import { createProgress } from "../../../platform/logging/progress.ts";
+import { withSharedTls } from "../../../platform/network/address.ts";
 import type { Terminal } from "../deps.ts";
 import { Flags, readEnvironment } from "../flags.ts";
 import { accessFlags, globalFlags } from "../shared-flags.ts";
@@ -17,7 +18,10 @@ const TIME_LIMITS = { "command-timeout": "10s", "keepalive-timeout": "10s" };
 export function clientFlagsOf(own: Flags, { isAlsoForPeers = false } = {}): Flags {
   if (own.isGiven("cert") !== own.isGiven("key")) throw new Error("--cert and --key are only useful together");
   if (own.isGiven("user") && own.text("user").indexOf(":") < 1) throw new Error("--user needs NAME:PASSWORD");
-  const urls = own.list("endpoints").map((address) => urlOf(address, false));
+  const addresses = own.list("endpoints");
+  const bare = withSharedTls(addresses).find((address) => !addresses.includes(address));
+  if (bare !== undefined) throw new Error(`--endpoints mixes TLS with an address without a scheme. Write ${bare}`);
+  const urls = addresses.map((address) => urlOf(address, false));
   if (!isAlsoForPeers) refusePlainText(urls, own);
   const flags = new Flags(globalFlags);
   const given = own.givenOf(accessFlags.map(({ name }) => name));

@@ -1,11 +1,13 @@
 import type { Logger } from "../../../platform/logging/log.ts";
+import { withSharedTls } from "../../../platform/network/address.ts";
 import { CommandFailure, Exit, messageOf } from "../failure.ts";
 import type { Flags } from "../flags.ts";
 
 /** Returns the addresses in the SRV records of --discovery-srv, or else those of --endpoints. */
 export async function discoveredEndpoints(flags: Flags, log: Logger): Promise<readonly string[]> {
   const domain = flags.text("discovery-srv");
-  if (domain === "") return flags.list("endpoints");
+  const given = withSharedTls(flags.list("endpoints"));
+  if (domain === "") return given;
   const { resolveService } = await import("../../../platform/network/service-records.ts");
   const name = flags.text("discovery-srv-name");
   const suffix = name === "" ? "" : `-${name}`;
@@ -29,5 +31,5 @@ export async function discoveredEndpoints(flags: Flags, log: Logger): Promise<re
   const secure = found.filter((url) => url.startsWith("https:"));
   const ignored = found.filter((url) => !secure.includes(url));
   if (ignored.length > 0) log.warn({ endpoints: ignored }, "ignoring discovered insecure endpoints");
-  return secure.length > 0 ? secure : flags.list("endpoints");
+  return secure.length > 0 ? secure : given;
 }
