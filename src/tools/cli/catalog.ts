@@ -4,6 +4,8 @@ import type { Entry, Program } from "./command.ts";
 /** The programs that have a command. `quorate` has all commands. */
 const QUORATE: readonly Program[] = ["quorate"];
 const ETCDCTL: readonly Program[] = ["quorate", "etcdctl"];
+/** Like ETCDCTL, for a command that etcd's own etcdctl lacks. */
+const ADDITION: readonly Program[] = [...ETCDCTL];
 const ETCDUTL: readonly Program[] = ["quorate", "etcdutl"];
 const ALL: readonly Program[] = ["quorate", "etcdctl", "etcdutl"];
 
@@ -15,12 +17,12 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
     ["put", ETCDCTL, async () => (await import("./keys/keys.ts")).put],
     ["get", ETCDCTL, async () => (await import("./keys/keys.ts")).get],
     ["del", ETCDCTL, async () => (await import("./keys/keys.ts")).del],
-    ["edit", ETCDCTL, async () => (await import("./keys/declarations.ts")).edit],
+    ["edit", ADDITION, async () => (await import("./keys/declarations.ts")).edit],
     ["txn", ETCDCTL, async () => (await import("./keys/txn.ts")).txn],
     ["watch", ETCDCTL, async () => (await import("./keys/watch.ts")).watch],
-    ["diff", ETCDCTL, async () => (await import("./keys/diff.ts")).diff],
-    ["dump", ETCDCTL, async () => (await import("./keys/declarations.ts")).dump],
-    ["apply", ETCDCTL, async () => (await import("./keys/declarations.ts")).apply],
+    ["diff", ADDITION, async () => (await import("./keys/diff.ts")).diff],
+    ["dump", ADDITION, async () => (await import("./keys/declarations.ts")).dump],
+    ["apply", ADDITION, async () => (await import("./keys/declarations.ts")).apply],
   ],
   "Use leases, locks and elections": [
     ["lease grant", ETCDCTL, async () => (await import("./leases/lease.ts")).grant],
@@ -32,9 +34,9 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
     ["elect", ETCDCTL, async () => (await import("./leases/locks.ts")).elect],
   ],
   "Check a cluster": [
-    ["doctor", ETCDCTL, async () => (await import("./monitor/declarations.ts")).doctor],
-    ["console", ETCDCTL, async () => (await import("./monitor/declarations.ts")).webConsole],
-    ["top", ETCDCTL, async () => (await import("./monitor/top.ts")).top],
+    ["doctor", ADDITION, async () => (await import("./monitor/declarations.ts")).doctor],
+    ["console", ADDITION, async () => (await import("./monitor/declarations.ts")).webConsole],
+    ["top", ADDITION, async () => (await import("./monitor/top.ts")).top],
     ["endpoint health", ETCDCTL, async () => (await import("./monitor/endpoints.ts")).health],
     ["endpoint status", ETCDCTL, async () => (await import("./monitor/endpoints.ts")).status],
     ["endpoint hashkv", ETCDCTL, async () => (await import("./monitor/endpoints.ts")).hashKv],
@@ -51,8 +53,8 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
     ["move-leader", ETCDCTL, async () => (await import("./members/move-leader.ts")).moveLeader],
   ],
   "Back up and restore": [
-    ["backup", ETCDCTL, async () => (await import("./backup/backup.ts")).backup],
-    ["recover", ETCDCTL, async () => (await import("./backup/recover/recover.ts")).recover],
+    ["backup", ADDITION, async () => (await import("./backup/backup.ts")).backup],
+    ["recover", ADDITION, async () => (await import("./backup/recover/recover.ts")).recover],
     ["restore", QUORATE, async () => (await import("./backup/declarations.ts")).restore],
     ["archive list", QUORATE, async () => (await import("./backup/declarations.ts")).archiveList],
     ["archive verify", QUORATE, async () => (await import("./backup/declarations.ts")).archiveVerify],
@@ -62,7 +64,7 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
     ["snapshot restore", ALL, async () => (await import("./backup/declarations.ts")).snapshotRestore],
   ],
   "Free space": [
-    ["space", ETCDCTL, async () => (await import("./space/space.ts")).space],
+    ["space", ADDITION, async () => (await import("./space/space.ts")).space],
     ["compaction", ETCDCTL, async () => (await import("./space/compaction.ts")).compaction],
     ["defrag", ALL, async () => (await import("./space/declarations.ts")).defrag],
     ["alarm disarm", ETCDCTL, async () => (await import("./monitor/alarms.ts")).disarm],
@@ -112,7 +114,7 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
 };
 
 const ENTRIES: readonly Entry[] = Object.entries(TASKS).flatMap(([task, rows]) =>
-  rows.map(([name, programs, load]) => ({ name, task, programs, load })),
+  rows.map(([name, programs, load]) => ({ name, task, programs, isAddition: programs === ADDITION, load })),
 );
 
 export const catalogOf = (program: Program): readonly Entry[] =>

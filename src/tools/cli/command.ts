@@ -42,6 +42,8 @@ export interface Entry {
   readonly name: string;
   readonly task: string;
   readonly programs: readonly Program[];
+  /** It also runs under the name etcdctl, although etcd's own etcdctl lacks it. No script for etcd depends on its syntax. */
+  readonly isAddition: boolean;
   readonly load: () => Promise<Command>;
 }
 

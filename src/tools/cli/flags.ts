@@ -137,7 +137,7 @@ export const isHelpFlag = (word: string): boolean => /^--?h(elp)?$/.test(word);
 interface Syntax {
   /** All words except the known flags become arguments, for another parser. */
   readonly keepsOthers?: boolean;
-  /** A value that begins with "-" needs "=". So `--dir $EMPTY --systemd` is an error, whereas etcdctl would run it. */
+  /** A value that looks like a flag needs "=". So `--dir $EMPTY --systemd` is an error, whereas etcdctl would run it. */
   readonly isStrict?: boolean;
 }
 
@@ -167,9 +167,10 @@ export function parseFlags(
       if (found.flag === "help") return undefined;
       const { flag, value } = found;
       const text = value ?? words[++at];
-      if (text === undefined || (isStrict && value === undefined && /^-./.test(text))) {
-        throw new UsageError(`flag needs an argument: ${word.startsWith("--") ? word : `'${flag.short}' in ${word}`}`);
-      }
+      const missing = `flag needs an argument: ${word.startsWith("--") ? word : `'${flag.short}' in ${word}`}`;
+      if (text === undefined) throw new UsageError(missing);
+      if (isStrict && value === undefined && /^-\D/.test(text))
+        throw new UsageError(`${missing}. If its value begins with "-", write --${flag.name}=VALUE`);
       checkValue(flag, text);
       flags.set(flag.name, text);
     }

@@ -91,5 +91,5 @@ export function flagsOf(program: Program, command: LoadedCommand): readonly Flag
 export const parseFor = (program: Program, command: LoadedCommand, words: readonly string[]): ParsedWords | undefined =>
   parseFlags(flagsOf(program, command), words, {
     keepsOthers: command.takesMemberFlags === true,
-    isStrict: command.usageExitCode === 2,
+    isStrict: program === "quorate" || command.isAddition,
   });

@@ -85,7 +85,7 @@ function sessionsOf({ args, beforeDashes = args.length, flags, session, input, l
     else groups.at(-1)?.push(word);
   }
   const further = groups.map((words) => {
-    const parsed = parseFlags([...globalFlags, ...archiveFlags, ...doctorFlags], words);
+    const parsed = parseFlags([...globalFlags, ...archiveFlags, ...doctorFlags], words, { isStrict: true });
     if (parsed === undefined || !(parsed.flags.isGiven("endpoints") || parsed.flags.isGiven("discovery-srv"))) {
       throw badArguments("each cluster after -- needs its own --endpoints");
     }

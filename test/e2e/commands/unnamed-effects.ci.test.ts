@@ -96,6 +96,45 @@ test.each([
   ["user add ann --new-user-password x --no-password", "choose one"],
 ])("`%s` is refused", async (line, reason) => expect(await type(line)).toEqual(refused(reason)));
 
+test("a password does not become part of a user's name", async () => {
+  for (const flags of ["--no-password", "--new-user-password def"]) {
+    const result = await type(`user add ann:secret ${flags}`);
+    expect(result).toEqual(refused("choose one"));
+    expect(result.err).not.toContain("secret");
+  }
+  expect((await type("user add system:node --no-password", "etcdctl")).code).toBe(0);
+  expect((await type("user list")).out).toBe("system:node\n");
+});
+
+test.each([
+  ["quorate", "recover s.db --yes --prefix --only-deleted", "--prefix"],
+  ["etcdctl", "recover s.db --yes --prefix --only-deleted", "--prefix"],
+  ["quorate", "user add ann --new-user-password --interactive=false", "--new-user-password"],
+  ["quorate", "make-mirror 127.0.0.1:1 --dest-prefix --delete-surplus", "--dest-prefix"],
+  ["quorate", "console --no-browser -- --endpoints=127.0.0.1:1 --user --hex", "--user"],
+])("%s %s takes no flag as a value", async (program, line, flag) => {
+  expect(await type(line, program)).toMatchObject({ code: 1, err: expect.stringContaining(`write ${flag}=VALUE`) });
+});
+
+test("a negative number is a value, and etcdctl takes any word as one", async () => {
+  expect((await type("get a --limit -1")).code).toBe(0);
+  expect((await type("get a --password=--hex")).code).toBe(0);
+  expect((await type("get a --password --hex", "etcdctl")).code).toBe(0);
+});
+
+test("an address without a scheme gets no plain text beside one with TLS", async () => {
+  const endpoints = `--endpoints=https://127.0.0.1:1,${site.member.endpoint}`;
+  for (const program of ["quorate", "etcdctl"]) {
+    const { err } = await type(`put mixed 1 ${endpoints} --dial-timeout=200ms`, program);
+    expect(err).toContain(`https://${site.member.endpoint}: `);
+  }
+  expect(await keysOf("mixed")).toEqual([]);
+  for (const line of ["rebuild --data-dir=none", "adopt --check none"]) {
+    const err = expect.stringContaining(`Write https://${site.member.endpoint}`);
+    expect(await type(`${line} ${endpoints}`)).toMatchObject({ code: 2, err });
+  }
+});
+
 test("an empty directory does not make defrag work on the running members", async () => {
   expect(await type("defrag --data-dir ''")).toMatchObject({ code: 1, err: expect.stringContaining("path is empty") });
 });

@@ -29,6 +29,12 @@ export const add: Command = {
       if (noPassword) throw badArguments("--no-password and --new-user-password contradict each other: choose one");
       refuseUnusable(flags.text("new-user-password"));
     }
+    if (program === "quorate" && given.includes(":") && (noPassword || flags.isGiven("new-user-password"))) {
+      const other = noPassword ? "--no-password" : "--new-user-password";
+      throw badArguments(
+        `NAME:PASSWORD and ${other} contradict each other: choose one. For a name with a colon, use etcdctl`,
+      );
+    }
     let name = given;
     let password = noPassword ? "" : flags.text("new-user-password");
     if (!noPassword && password === "") {
