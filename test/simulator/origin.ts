@@ -4,7 +4,7 @@
  * - `restored`: by `quorate restore`.
  * - `adopted`: by `etcdutl snapshot restore`, and then adopted. In half of the plans, nothing in the log shows that the data
  *   came from elsewhere, as if the database had been replaced by hand.
- * - `forced`: adopted as one of three members, and then started with --force-new-cluster.
+ * - `forced`: adopted as one of three members, and then forced with its revision kept, because the checkers follow the original puts.
  */
 import { encode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
@@ -12,6 +12,7 @@ import { clusterIdOf } from "../../src/api/ids.ts";
 import { createProgress } from "../../src/platform/logging/progress.ts";
 import { clusterAfter, NO_CLUSTER } from "../../src/server/datadir/etcd/adopted-cluster.ts";
 import { initialStartOf } from "../../src/server/datadir/start/initial-members.ts";
+import { forceNewCluster } from "../../src/server/recovery/force/force-new-cluster.ts";
 import { makeMember } from "../../src/server/recovery/restore/new-member.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
@@ -82,8 +83,9 @@ async function prepare(plan: Plan, number: number): Promise<MemoryDisk> {
     if (hasSnapshot) await writeSnapshot(disk, point, entries);
     const log = [...entries, { term: 1, vote: 0n, commit: point.index }, ...(hasSnapshot ? [{ snapshot: point }] : [])];
     await writeEtcdLog(disk, WAL_DIR, [log], 0, { nodeID: memberId, clusterID: clusterIdOf(memberIds) });
-    const force = plan.origin === "forced" ? ["--force-new-cluster"] : [];
-    const data = await new Machine(disk).start(...flags, "--adopt-etcd", ...force);
+    const machine = new Machine(disk);
+    let data = await machine.start(...flags, "--adopt-etcd");
+    if (plan.origin === "forced") data = await forceNewCluster(config, machine.deps, data, { keepsRevision: true });
     // The checkers know only the members of the run, so the removals are applied before it.
     for (const entry of data.restored.entries) data.machine.apply(entry, () => false);
     await data.backend.flush();

@@ -2,9 +2,10 @@
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
+import type { Env } from "../../platform/env.ts";
 import { parseAs } from "../../platform/json-shape.ts";
 import { parseAddress } from "../../platform/network/address.ts";
-import { isLost } from "../archive/lineage.ts";
+import { highestRevision, isLost } from "../archive/lineage.ts";
 import { timelineIdOf } from "../archive/objects.ts";
 import { type Overview, openTimelines } from "../archive/overview.ts";
 import { hasOwnPeerUrls, isSuccessor } from "../archive/successor.ts";
@@ -16,11 +17,13 @@ import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
 import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
 import { isTimelineId, SOURCE_PATH } from "../peer/timeline-claim.ts";
+import { sleep } from "../replication/timers.ts";
 import { appraise } from "./restore/appraise.ts";
-import { isSource, type ListedMember, type Source, type SourceTimeline } from "./source.ts";
+import { highestRevisionIn, isSource, type ListedMember, type Source, type SourceTimeline } from "./source.ts";
 
 /** Peers may name any number of URLs. */
 const MAX_URLS = 128;
+const POLL_MS = 500;
 
 export const SOURCE: UntimedQuestion<Source> = {
   method: "GET",
@@ -59,6 +62,38 @@ export async function surveyPeers(config: Config, own: Source, timeoutMs: number
   const all = [...first, ...(await ask(first.flatMap(urlsIn)))];
   // A member may have several URLs.
   return [...new Map(all.map((source) => [`${source.name} ${source.memberId}`, source])).values()];
+}
+
+export interface Patience {
+  readonly answerMs: number;
+  /** The longest wait for a member that reads or receives data. */
+  readonly busyMs: number;
+  readonly signal: AbortSignal;
+  readonly say: (line: string) => void;
+}
+
+/** Waits for members that are still reading their data, because one of them may have the latest writes. */
+export async function surveyPatiently(
+  config: Config,
+  own: Source,
+  { answerMs, busyMs, signal, say }: Patience,
+  deps: PeerAsker & { readonly env: Env },
+): Promise<Source[]> {
+  const { env } = deps;
+  const end = env.now() + busyMs;
+  for (let round = 0; ; round++) {
+    signal.throwIfAborted();
+    const peers = await surveyPeers(config, own, answerMs, deps);
+    const busy = peers.find(({ kind }) => kind === "busy");
+    if (busy === undefined || peers.some(({ hasLeader }) => hasLeader) || env.now() >= end) return peers;
+    if (round === 1) say(`Waiting for ${busy.name}, which is reading or receiving data.`);
+    await sleep(env, POLL_MS);
+  }
+}
+
+/** A member that continues alone raises its revision above this one. The archive counts with all its timelines. */
+export function highestKnownRevision(sources: readonly Source[], archive: Overview | undefined): number {
+  return Math.max(highestRevisionIn(sources), archive ? highestRevision(archive.tips, archive.records) : 0);
 }
 
 /** Stands for the member list if no source has one. */

@@ -29,7 +29,7 @@ test("with etcd's flags, a member of the former timeline becomes a learner of th
 
   const asked = await heal(member);
   expect(asked.code, asked.stderr).toBe(1);
-  expect(asked.stdout).toMatch(/That cluster: .* at revision 2\.\n {2}This member: .* at revision [3-9]/);
+  expect(asked.stdout).toMatch(/That cluster: .* at revision \d{13,14}\.\n {2}This member: .* at revision [3-9]/);
   expect(asked.stdout).toContain(`${member.dataDir}/removed-1`);
   expect(asked.stderr).toMatch(/Loss: m2 gives up its own data.*quorate heal .* --discard-own-data\n/s);
   const denied = await heal(member, "--discard-own-data");

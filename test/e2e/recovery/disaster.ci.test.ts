@@ -61,7 +61,7 @@ describe("a lost quorum", () => {
 
     // Again with the flag, and then without it.
     await cluster.restart([forced]);
-    expect(forced.log).toContain("a cluster of one already");
+    expect(forced.log).toContain("--force-new-cluster has no effect");
     await forced.kill("SIGTERM");
     await cluster.start([cluster.replace(forced, survivor.variant([]))]);
     for (const name of ["new1", "new2"]) await cluster.ready([await addMember(cluster, name, { extraFlags: flags })]);
@@ -73,15 +73,16 @@ describe("a lost quorum", () => {
     }
   });
 
-  test("the flag is refused while the other members run; after it, an old member is refused and disturbs nothing", async () => {
+  test("the flag has no effect while the other members run; after it, an old member is refused and disturbs nothing", async () => {
     cluster = await startCluster(3);
     const [survivor, old] = [await cluster.leader(), await cluster.follower()];
     await old.kill();
-    expect(await old.variant(["--force-new-cluster"]).failToStart()).toContain("the quorum is not lost");
+    const flagged = old.variant(["--force-new-cluster"]);
+    await cluster.start([cluster.replace(old, flagged)]);
+    expect(flagged.log).toContain("the quorum is not lost");
     const place = { name: "m9", client: 1, peer: 2 };
     await memberAt(cluster.directory, place, "m9=http://127.0.0.1:2", ["--force-new-cluster"]).failToStart();
     expect(readdirSync(cluster.directory)).not.toContain("m9");
-    await cluster.start([old]);
 
     await cluster.client(survivor).put("before", "1");
     await Promise.all(cluster.members.map((member) => member.kill()));
@@ -90,8 +91,8 @@ describe("a lost quorum", () => {
     const client = cluster.client(forced);
     await client.put("after", "2");
     const { raftTerm } = await client.status();
-    old.start();
-    await old.logged("has another history");
+    flagged.start();
+    await flagged.logged("has another history");
     await client.put("after", "3");
     expect((await client.status()).raftTerm).toBe(raftTerm);
   });

@@ -1,4 +1,5 @@
 /** The kinds of files that releases have written since 0.3.0. See test/fixtures/released. */
+
 import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -18,6 +19,7 @@ import { createForTest, directoryForTest } from "../../support/fixtures.ts";
 import { extractRecording, loadDisk, readJson } from "../../support/released-data.ts";
 import { LAST_RELEASE, RELEASES, type Release, releasedCommand } from "../../support/released-version.ts";
 import { succeed } from "../backup/data-moves.ts";
+import { forceKeepingRevision } from "./keep-revision.ts";
 
 const SLOW = { timeout: 400_000 };
 /** As each release has reported them. */
@@ -40,7 +42,6 @@ test.for(FIXTURES)(
   async ({ release, hash, history, appliedIndex, lease }) => {
     const cluster = await createForTest(1, (_place, _all, directory) => [
       "--name=r1",
-      "--force-new-cluster",
       `--audit-log=${directory}/audit1.log`,
     ]);
     const [directory, member] = [extracted(release, cluster.directory), cluster.member(0)];
@@ -49,6 +50,7 @@ test.for(FIXTURES)(
       { damage: [], history: { id: history, origin: "founded" }, state: { appliedIndex, keys: 44 } },
     ]);
     const lines = readFileSync(`${directory}/audit1.log`, "utf8");
+    await forceKeepingRevision(member.dataDir, "r1");
     await cluster.start();
     const client = cluster.client();
     expect(await client.hashKv()).toMatchObject({ hash, ...REVISIONS });

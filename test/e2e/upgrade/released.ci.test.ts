@@ -13,6 +13,7 @@ import { directoryForTest } from "../../support/fixtures.ts";
 import { freePorts } from "../../support/ports.ts";
 import { RELEASES } from "../../support/released-version.ts";
 import { digestOf, succeed } from "../backup/data-moves.ts";
+import { forceKeepingRevision } from "./keep-revision.ts";
 
 /** Data directories that the first release has written: see test/fixtures/released. */
 const ARCHIVE = join(root, "test", "fixtures", "released", `${RELEASES[0]}.tgz`);
@@ -147,8 +148,8 @@ describe.each(["r1", "r2", "r3"])("the current version on the released version's
   });
   afterAll(() => cluster?.destroy());
 
-  function start(...extraFlags: string[]): MemberProcess {
-    const member = cluster.member(0).variant(extraFlags);
+  function start(): MemberProcess {
+    const member = cluster.member(0).variant([]);
     cluster.include(member);
     member.start();
     return member;
@@ -177,7 +178,8 @@ describe.each(["r1", "r2", "r3"])("the current version on the released version's
   });
 
   test("has everything as a cluster of one, accepts a write, and has everything after a restart", async () => {
-    const alone = start("--force-new-cluster");
+    await forceKeepingRevision(cluster.member(0).dataDir, name);
+    const alone = start();
     await cluster.ready([alone]);
     await expectEverything(cluster.client(alone));
     const { header } = await cluster.client(alone).put("new", "from the current version");

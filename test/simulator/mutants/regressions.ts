@@ -11,8 +11,8 @@ export const regressions: readonly Regression[] = [
   {
     name: "a-staging-copy-takes-the-replicas",
     file: "src/server/recovery/force/force-new-cluster.ts",
-    from: `|| !isInPlace ||`,
-    to: `|| isInPlace === undefined ||`,
+    from: `order.isFromFlag || !isInPlace(config, opened)`,
+    to: `order.isFromFlag`,
     scenario: ["simulator/schedules/sites", "does not stop production"],
   },
   {

@@ -28,6 +28,7 @@ import { decodeConfChange } from "../../state/entry.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { isUndecided, stage } from "../files/install.ts";
+import { MARKS, removeMark } from "../files/markers.ts";
 import { hasLog, memberDirOf, move, stateFiles, withDataLocks } from "../files/state-files.ts";
 import { OutgoingStore } from "../files/store-file.ts";
 import { applyWhole } from "../start/apply-whole.ts";
@@ -138,6 +139,7 @@ async function convert(config: Config, deps: ReturnDeps) {
     const point = { index, term, confState };
     await writeSnap(config, data, point, deps);
     signal.throwIfAborted();
+    await removeMark(disk, config, MARKS.usedForceFlag);
     await data.wal.close();
     await addStartSegment(disk, config.walDir, point, { segmentBytes: config.walSegmentBytes });
     await data.backend.close();

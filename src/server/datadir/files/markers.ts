@@ -29,6 +29,8 @@ export const MARKS = {
   applying: "applying",
   /** A forced cluster must raise its revision before it runs (forced-raise.ts). Releases that cannot do so ignore it. */
   raising: "raising",
+  /** The member has started or was healed with --force-new-cluster, so that flag no longer counts. A start without it removes the file. */
+  usedForceFlag: "forced-flag",
   /** The data is a copy for a drill, and must never meet other members or an archive. */
   drill: DRILL_MARK,
 } as const;
@@ -43,7 +45,7 @@ export const supersededMark = (timelineId: string): Mark => `${SUPERSEDED}${time
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];
 /** These markers stay when the data is set aside. The others describe that data, and move with it. */
-export const STAYING: readonly string[] = [...UNTIL_HEALED, MARKS.nospace, MARKS.drill];
+export const STAYING: readonly string[] = [...UNTIL_HEALED, MARKS.nospace, MARKS.drill, MARKS.usedForceFlag];
 
 export async function hasMark(disk: Disk, dirs: DataDirs, name: Mark): Promise<boolean> {
   return (await disk.list(memberDirOf(dirs))).includes(name);

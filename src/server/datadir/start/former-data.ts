@@ -16,7 +16,17 @@ const CHART_DIRECTORIES = ["/data/quorate", "/data/restored"];
 const NOT_OURS = ["ENOTDIR", "EACCES", "EPERM", "ELOOP"];
 
 /** Only reads. Returns why a member without store and log must not bootstrap a cluster, and what to do. */
-export async function formerDataRefusal(disk: Disk, dirs: DataDirs): Promise<string | undefined> {
+export async function formerDataRefusal(
+  disk: Disk,
+  dirs: DataDirs & { readonly forceNewCluster?: boolean },
+): Promise<string | undefined> {
+  if (dirs.forceNewCluster) {
+    return (
+      `--force-new-cluster needs the data of a member, but there is no log of one in ${dirs.walDir}: start with the ` +
+      "--data-dir (and --wal-dir) of a remaining member; quorate inspect DATA-DIR... shows which has the most recent data. For " +
+      "an empty cluster, remove the flag"
+    );
+  }
   const paths = await findFormerData(disk, dirs);
   if (paths.length === 0) return undefined;
   return (

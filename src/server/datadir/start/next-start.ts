@@ -137,8 +137,10 @@ async function checkAccess(path: string, mode: number): Promise<void> {
 
 function checkPlace(running: Config, next: Config, { peerUrls, members }: Place): void {
   if (members < 2) return;
-  if (next.forceNewCluster) {
-    throw new Error("it has --force-new-cluster, and would leave the other members: start it without that setting");
+  if (next.forceNewCluster && !running.forceNewCluster) {
+    throw new Error(
+      "its --config-file now sets --force-new-cluster, so it would leave the other members if they are down",
+    );
   }
   // A proxy may forward a peer URL to any port, so only a change counts.
   const listens = ({ listenPeerUrls }: Config): boolean =>

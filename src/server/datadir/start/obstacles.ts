@@ -24,8 +24,6 @@ export type Obstacle =
   | { readonly kind: "lostCopiedStore" }
   /** There is a staged store, but no log that says whether it counts. A start would remove that store. */
   | { readonly kind: "stagedWithoutLog"; readonly mayBeRestore: boolean }
-  /** --force-new-cluster is set, and there is no log. */
-  | { readonly kind: "nothingToForce" }
   /** A crash has torn the entries of a forced cluster, which begin at this index. */
   | { readonly kind: "tornForce"; readonly index: number }
   /** The data is that of an etcd, or only looks so because the placeholder is damaged. */
@@ -42,7 +40,6 @@ export async function findObstacle(disk: Disk, config: Config): Promise<Obstacle
     return { kind: "etcdData", reason, mayBeOwn: found !== undefined && mayBeDamagedPlaceholder(found) };
   }
   if (await hasLog(disk, config)) return undefined;
-  if (config.forceNewCluster) return { kind: "nothingToForce" };
   if (await hasStore(disk, config)) return undefined;
   return (await hasPlaceholder(disk, memberDirOf(config))) ? { kind: "onlyPlaceholder" } : undefined;
 }
@@ -83,11 +80,6 @@ export function errorOf(dirs: DataDirs, obstacle: Obstacle): Error {
         `${otherwise}; nothing was changed`;
       return obstacle.mayBeRestore ? new ConfigError(message) : new MismatchError(message);
     }
-    case "nothingToForce":
-      return new LostDataError(
-        `--force-new-cluster needs the data of a member, but there is no log of one in ${walDir}: start with the ` +
-          "--data-dir (and --wal-dir) of a remaining member; quorate inspect DATA-DIR... shows which has the most recent data",
-      );
     case "tornForce":
       return new ConfigError(
         `the log in ${walDir} ends in an incomplete write of --force-new-cluster at entry ${obstacle.index}: start ` +

@@ -24,6 +24,19 @@ export function descentText({ parent, replaces }: Descent): string {
     .join(" ");
 }
 
+/**
+ * For a cluster that continues with the data of a member, up to the entry `index`. In an archive, the new timeline replaces the former
+ * one, unless that has later entries.
+ */
+export function descentOf(
+  former: { readonly id: string; readonly descent?: string | undefined },
+  index: number,
+): string {
+  const parent = { history: former.id, index };
+  // The former timeline may not have reached the archive yet.
+  return descentText({ parent, replaces: [parent, ...(parseDescent(former.descent)?.replaces ?? [])] });
+}
+
 /** Returns undefined unless the value, which comes from a file or a peer, is such a text. */
 export function parseDescent(value: unknown): Descent | undefined {
   const points: TimelinePoint[] = [];

@@ -35,8 +35,7 @@ export class SettingsCheck implements Part {
 
   /** This setting is reported, but may differ between members. */
   heals(): boolean {
-    const { heal, forceNewCluster } = this.#replicator.config;
-    return heal && !forceNewCluster;
+    return this.#replicator.config.heal;
   }
 
   hasReplicaFlag(): boolean {

@@ -12,7 +12,7 @@ import { ETCD_API_VERSION } from "../../../platform/version.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import { refuseEtcdData } from "../../datadir/etcd/etcd-refusal.ts";
 import { asideNumbers, incomingDirOf } from "../../datadir/files/damaged-data.ts";
-import { hasMark, MARKS } from "../../datadir/files/markers.ts";
+import { hasMark, MARKS, setMark } from "../../datadir/files/markers.ts";
 import { createAndLock, type Locks, memberDirOf, releaseAll } from "../../datadir/files/state-files.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { outcomeOf } from "../../peer/question.ts";
@@ -213,6 +213,7 @@ export class Healing {
     const prepare = async (): Promise<void> => {
       deps.setState(state.name);
       await this.#lock(true);
+      if (config.forceNewCluster) await setMark(deps.disk, config, MARKS.usedForceFlag);
       await deps.disk.makeDirectory(repair.receivingDir);
     };
     // No peer of the new timeline may repair itself with the data of the former one.

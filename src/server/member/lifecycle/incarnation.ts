@@ -53,8 +53,6 @@ export class Incarnation {
   /** Set while it runs. The autopilot needs --join, and ends with a withdrawal. */
   member: Member | undefined;
   autopilot: Autopilot | undefined;
-  /** A forced cluster has no other members from which it could heal. */
-  readonly heals: boolean;
   readonly #deps: LoopDeps & RunnerEvents;
   readonly #ended = new AbortController();
   #entryDeaths: EntryDeaths | undefined;
@@ -71,7 +69,6 @@ export class Incarnation {
   #ending: Promise<void> | undefined;
 
   constructor(deps: LoopDeps & RunnerEvents) {
-    this.heals = deps.config.heal && !deps.config.forceNewCluster;
     this.#deps = deps;
   }
 
@@ -163,7 +160,7 @@ export class Incarnation {
         "if no leader appears, run `quorate doctor`. After you have chosen this timeline, restart this member";
       log.info({ advice }, "this member starts no election for now, because a peer has continued without it");
     }
-    if (this.heals && data.machine.cluster.members().length > 1 && urlsAtAllSites(config).length === 0) {
+    if (config.heal && data.machine.cluster.members().length > 1 && urlsAtAllSites(config).length === 0) {
       log.warn(
         { advice: `list all members there${config.join ? "" : ", and set --initial-cluster-state=existing"}` },
         config.join
@@ -210,7 +207,7 @@ export class Incarnation {
           return this.autopilot;
         },
       }),
-      ...(this.heals && {
+      ...(this.#deps.config.heal && {
         onDamagedLog: (error) => this.#mark(error, heal),
         onLostEntries: () =>
           this.#mark(new LostDataError("this member has lost log entries that it had acknowledged"), heal),
@@ -236,7 +233,7 @@ export class Incarnation {
     const loss = lossAfterReplay(this.#deps.config, data);
     if (loss !== undefined) {
       // A member that cannot heal fails its start, which logs the command of a restore.
-      if (!this.heals || data.machine.cluster.members().length === 1) throw loss;
+      if (!this.#deps.config.heal || data.machine.cluster.members().length === 1) throw loss;
       return this.#fail(loss);
     }
     const { name } = this.#deps.state;
@@ -281,7 +278,7 @@ export class Incarnation {
   /** A member that has only lost data heals in this process. After other damage, its next start heals. */
   readonly #fail = (error: unknown): void => {
     this.#entryDeaths?.failed(error);
-    const isHealable = this.heals && isDamage(error);
+    const isHealable = this.#deps.config.heal && isDamage(error);
     // While the data is opened, `open` rejects with the same error.
     if (isHealable && !this.#isOpen) return;
     // Damage of the store needs no mark, because the next start checks that segment.

@@ -9,13 +9,14 @@ import { ConfigError } from "../../config/flag-values.ts";
 import { refuseUnprotectedBootstrap } from "../../config/protection.ts";
 import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
 import { setRemovedAside } from "../../datadir/files/damaged-data.ts";
-import { MARKS, setMark } from "../../datadir/files/markers.ts";
+import { hasMark, MARKS, removeMark, setMark } from "../../datadir/files/markers.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { appendArchived } from "../../recovery/force/archived-writes.ts";
+import { followFlag, warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
 import { type ForceOrder, forceNewCluster } from "../../recovery/force/force-new-cluster.ts";
 import type { Member } from "../member.ts";
 import { answerSurveys, enterState } from "./answers.ts";
@@ -88,6 +89,8 @@ export class MemberRunner {
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
+  /** From the last inspection. */
+  #hasNewForceFlag = false;
   #current: Attempt;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
@@ -167,6 +170,7 @@ export class MemberRunner {
     // If a port is in use, the data directory often gives a better error, such as which process runs this member already.
     await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
+      await warnOfUsedFlag(this.#deps.config, this.#deps);
       while (!signal.aborted) {
         this.#inspection ??= { finding: await this.#inspect() };
         const { finding } = this.#inspection;
@@ -188,12 +192,19 @@ export class MemberRunner {
   async #inspect(): Promise<Finding> {
     if (this.#state.name !== "joining") this.#setState("opening");
     await this.#closeHealing();
-    return await inspect(this.#deps.disk, this.#deps.config);
+    const { disk, config } = this.#deps;
+    this.#hasNewForceFlag = config.forceNewCluster && !(await hasMark(disk, config, MARKS.usedForceFlag));
+    return await inspect(disk, config);
   }
 
   #diskSituation(finding: Finding): DiskSituation {
-    const { forceOrder, follow, hasTriedForce } = this.#current;
-    return { config: this.#deps.config, finding, mayHeal: this.#mayHeal, forceOrder, follow, hasTriedForce };
+    const { forceOrder, follow, hasTriedForce, repairs } = this.#current;
+    const { config } = this.#deps;
+    const hasNewForceFlag = this.#hasNewForceFlag;
+    // The operator has chosen this data, so it is not replaced if it is damaged.
+    const isChosen = hasNewForceFlag && finding.kind !== "empty";
+    const mayHeal = config.heal && repairs < MAX_REPAIRS && !isChosen;
+    return { config, finding, mayHeal, hasNewForceFlag, forceOrder, follow, hasTriedForce };
   }
 
   readonly #salvage = async (cause: string, newTimeline?: Timeline): Promise<Inspection> => {
@@ -304,6 +315,11 @@ export class MemberRunner {
     const opening = await this.#current.incarnation.open(source).catch(blockedByDamage);
     this.#inspection =
       opening.kind === "open" ? inspectOpenData(this.#deps.config, opening.data) : { finding: opening };
+    if (opening.kind !== "open") return;
+    const { disk, config } = this.#deps;
+    if (!config.forceNewCluster) await removeMark(disk, config, MARKS.usedForceFlag);
+    // A member that has just been added has nothing to force.
+    else if (source.start !== undefined) await this.#useForceFlag();
   }
 
   /** The member may have waited for days since its inspection, and an operator may have put data on the disk. So it looks again. */
@@ -319,10 +335,19 @@ export class MemberRunner {
     this.#isOriginal ||= isNew;
   }
 
+  async #useForceFlag(): Promise<void> {
+    await setMark(this.#deps.disk, this.#deps.config, MARKS.usedForceFlag);
+    this.#hasNewForceFlag = false;
+  }
+
   async #force(order: ForceOrder | undefined): Promise<void> {
     const { config, log } = this.#deps;
     const data = must(this.#inspection?.data, "open data");
     this.#current.hasTriedForce = true;
+    if (this.#hasNewForceFlag) {
+      this.#inspection = inspectOpenData(config, await followFlag(config, this.#deps, data));
+      return await this.#useForceFlag();
+    }
     try {
       if (order?.archived !== undefined) {
         await appendArchived(this.#deps, data, order.archived).finally(() => this.#closeData());
@@ -333,7 +358,7 @@ export class MemberRunner {
       }
       this.#inspection = inspectOpenData(config, await forceNewCluster(config, this.#deps, data, order));
     } catch (error) {
-      // If the order of the command is refused, the member runs on as before. A start with the flag fails instead.
+      // If the order of the command is refused, the member runs on as before. An interrupted attempt fails the start instead.
       if (order === undefined || !(error instanceof ConfigError)) throw error;
       log.error({ reason: error.message }, "this member does not continue alone");
       this.#endpoint?.refuseForce(error.message);
@@ -367,8 +392,6 @@ export class MemberRunner {
     if (restart.isOutdated) this.#isOriginal = false;
     if (this.#state.name !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
-    // The flag applies only to the first incarnation.
-    this.#configure({ forceNewCluster: false });
     this.#current = this.#prepare(restart.forceOrder, restart.follow);
     this.#inspection = restart.finding && { finding: restart.finding };
     if (restart.finding?.kind === "removed" && restart.finding.wasRunning) this.#deps.onRemovedWithJoin?.();
@@ -446,10 +469,6 @@ export class MemberRunner {
     enterState(this.#deps, this.#state, this.#ownSource, name, reason);
     if (name === "serving") this.#onServing();
   };
-
-  get #mayHeal(): boolean {
-    return this.#current.incarnation.heals && this.#current.repairs < MAX_REPAIRS;
-  }
 
   async #closeData(): Promise<void> {
     const data = this.#inspection?.data;

@@ -1,5 +1,6 @@
 /**
- * --force-new-cluster: makes this member a cluster of its own after most members were lost for good.
+ * Makes this member a cluster of its own after most members were lost for good, for the command `force-new-cluster` and for the
+ * flag (force-flag.ts).
  *
  * The whole log is kept and counts as committed. An acknowledged write is on a majority of the members. This member may
  * belong to that majority without having learned that the write was committed.
@@ -23,7 +24,7 @@
  * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
  * list, they can depose it as soon as it is not the only voter.
  *
- * The flag keeps the revision, as in etcd. The command `quorate force-new-cluster` also raises it (forced-raise.ts).
+ * The revision is raised before the member runs (forced-raise.ts), unless the command has --keep-revision.
  *
  * The command does not remove replicas. They stay in the member list, and fetch the new state when they meet this member
  * (src/server/member/lifecycle/sites/README.md).
@@ -31,7 +32,7 @@
 
 import { ConfChangeType } from "../../../../proto/generated/raftpb.ts";
 import { concatEntries } from "../../../../raft/entry-list.ts";
-import type { HardState } from "../../../../raft/types.ts";
+import { type HardState, NONE } from "../../../../raft/types.ts";
 import { closing } from "../../../../storage/disk/files.ts";
 import { hashStore } from "../../../../storage/mvcc-walk.ts";
 import { isDiskFull } from "../../../../storage/store/errors.ts";
@@ -45,14 +46,14 @@ import { askMembers, type JoinDeps } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../../datadir/start/members-ahead.ts";
 import { TERM_LEAP, tornEntry } from "../../datadir/start/torn-force.ts";
-import { descentText, parseDescent, type TimelinePoint } from "../../datadir/timeline/descent.ts";
+import { descentOf, type TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "../../datadir/timeline/forced-raise.ts";
 import { drawTimeline, writeOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
 import { MAX_RAISABLE } from "../../datadir/timeline/raised-revision.ts";
 import { MAX_SUPERSEDED, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
 import type { Cluster } from "../../state/machine.ts";
 
-const ASK_MS = 2_000;
+export const ASK_MS = 2_000;
 
 /** What `quorate force-new-cluster` asks of the member that it has chosen. */
 export interface ForceOrder {
@@ -65,17 +66,29 @@ export interface ForceOrder {
   readonly archived?: TimelinePoint | undefined;
 }
 
-type ForceDeps = JoinDeps & RaiseDeps;
+interface Order extends ForceOrder {
+  /** No operator has seen a plan, so the new cluster stops no other member, and keeps no replicas. */
+  readonly isFromFlag?: boolean;
+}
+
+export type ForceDeps = JoinDeps & RaiseDeps;
+
+/** The cluster does not need to be forced. */
+export class QuorumError extends ConfigError {
+  constructor(proof: string) {
+    super(`the quorum is not lost: ${proof}. To give up the data of the other members, stop them first`);
+  }
+}
 
 /**
- * Returns the data of the forced cluster. Without `order`, it follows the flag, or completes an interrupted attempt. Throws
+ * Returns the data of the forced cluster. Without `order`, it completes an interrupted attempt. Throws
  * ConfigError, before any change, if this member must not become a cluster of its own.
  */
 export async function forceNewCluster(
   config: Config,
   deps: ForceDeps,
   opened: MemberData,
-  order?: ForceOrder,
+  order?: Order,
 ): Promise<MemberData> {
   const forced = pendingRaise(opened) ? opened : await removeOthers(config, deps, opened, order);
   const raise = pendingRaise(forced);
@@ -83,28 +96,23 @@ export async function forceNewCluster(
 }
 
 /** Returns undefined if the revision stays. The completion of a torn write does what the first attempt was asked to do. */
-function wantedRaise(config: Config, opened: MemberData, order: ForceOrder | undefined) {
-  if (order === undefined) {
-    const { raiseMark } = opened;
-    return raiseMark && tornEntry(config, opened)?.index === raiseMark.formerEnd + 1 ? raiseMark : undefined;
-  }
-  if (order.keepsRevision) return undefined;
-  const knownRevision = Math.max(order.knownRevision ?? 0, opened.machine.mvcc.currentRevision);
+function wantedRaise(config: Config, opened: MemberData, order: Order | undefined) {
+  const { raiseMark } = opened;
+  if (order === undefined && raiseMark && tornEntry(config, opened)?.index === raiseMark.formerEnd + 1)
+    return raiseMark;
+  // The flag of an earlier release has written no marker.
+  if (order === undefined ? !config.forceNewCluster : order.keepsRevision) return undefined;
+  const knownRevision = Math.max(order?.knownRevision ?? 0, opened.machine.mvcc.currentRevision);
   if (knownRevision > MAX_RAISABLE) {
-    throw new ConfigError(`revision ${knownRevision} is too high to be raised: run the command with --keep-revision`);
+    throw new ConfigError(`revision ${knownRevision} is too high to be raised. ${keepAdvice(config)}`);
   }
   return { formerEnd: opened.wal.lastIndex, knownRevision };
 }
 
 /** Writes the changes to the log. */
-async function removeOthers(
-  config: Config,
-  deps: ForceDeps,
-  opened: MemberData,
-  order?: ForceOrder,
-): Promise<MemberData> {
+async function removeOthers(config: Config, deps: ForceDeps, opened: MemberData, order?: Order): Promise<MemberData> {
   const { memberId, clusterId, machine, restored, wal } = opened;
-  const cluster = membersAfter(machine.cluster, restored.entries, config.maxLearners);
+  const cluster = latestCluster(config, opened);
   const own = cluster.member(memberId);
   if (own === undefined) {
     const why = cluster.isRemoved(memberId)
@@ -119,14 +127,14 @@ async function removeOthers(
   const supersedes = supersededIds(config, opened, cluster, order);
   const others = cluster.members().filter(({ id, role }) => id !== memberId && !(role === "replica" && supersedes));
   const end = restored.entries.at(-1) ?? restored.before;
-  if (isAlone(memberId, opened.ahead.cluster) && isAlone(memberId, cluster)) {
+  if (isAlone(config, opened)) {
     deps.log.warn({}, "this member is a cluster of one already: --force-new-cluster has no effect, start without it");
     return opened;
   }
   const raise = wantedRaise(config, opened, order);
-  await refuseWithQuorum(config, deps, opened);
   // The start of a large store has skipped its values. No other member could repair them after this.
   await closing(opened.backend.snapshot(), async (rows) => rows.keyRows && (await hashStore(rows)));
+  await refuseWithQuorum(config, deps, opened, order?.isFromFlag);
   const startsSegment = raise?.formerEnd === end.index;
   if (startsSegment) await reserveSegment(config, opened);
 
@@ -134,12 +142,12 @@ async function removeOthers(
   const context = Buffer.from(promotionJson(memberId, own.role === "replica" && order?.keepsRoles));
   const promotion = own.role !== "voter" ? [{ type: ConfChangeType.ConfChangeAddNode, nodeId: memberId, context }] : [];
   const removals = others.map(({ id }) => ({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: id }));
+  // The log may end in the last removal already. The new term still needs an entry, so one removes a member that does not exist.
+  if (promotion.length + removals.length === 0)
+    removals.push({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: NONE });
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
-  // The former timeline may not have reached the archive yet.
-  const replaces = parseDescent(former?.descent)?.replaces ?? [];
-  const descent = former && descentText({ parent: { history: former.id, index: end.index }, replaces });
-  const drawn = drawTimeline(deps.env, "forced", descent);
+  const drawn = drawTimeline(deps.env, "forced", former && descentOf(former, end.index));
   const timeline = supersedes ? { ...drawn, supersedes } : drawn;
   deps.log.warn(
     {
@@ -173,41 +181,65 @@ async function removeOthers(
 }
 
 /** Throws ConfigError if the disk is full. A failed append would end the only member that is left. */
-async function reserveSegment({ walDir, walSegmentBytes }: Config, { wal }: MemberData): Promise<void> {
+async function reserveSegment(config: Config, { wal }: MemberData): Promise<void> {
+  const { walDir, walSegmentBytes } = config;
   try {
     await wal.reserveSegment();
   } catch (error) {
     if (!isDiskFull(error)) throw error;
     throw new ConfigError(
       `raising the revision needs a new log file of ${walSegmentBytes} bytes, for which ${walDir} has no room. Free some space. ` +
-        "To continue with revisions and fencing tokens that clients may have seen before, add --keep-revision",
+        keepAdvice(config),
     );
   }
 }
 
+function keepAdvice({ join }: Config): string {
+  const command = join
+    ? "`quorate force-new-cluster` with --keep-revision"
+    : "`quorate restore DATA-DIR` with --bump-revision=0";
+  return `To continue with revisions and fencing tokens that clients may have seen before, run ${command}`;
+}
+
 /** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a failover. */
-function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: ForceOrder | undefined) {
+function supersededIds(config: Config, opened: MemberData, cluster: Cluster, order: Order | undefined) {
   const former = opened.timeline.history;
   // The first attempt has stored its timeline before the torn entries.
   if (order === undefined) return tornEntry(config, opened) && former?.supersedes;
   // At another address, this member may be a copy in a drill, which must not take the replicas of its original.
-  const isInPlace = cluster.member(opened.memberId)?.peerURLs.some((url) => config.advertisePeerUrls.includes(url));
+  if (order.isFromFlag || !isInPlace(config, opened)) return undefined;
   const usesReplicas = cluster.members().some(({ role, roleChanges }) => role === "replica" || roleChanges);
-  if (former === undefined || !isInPlace || !(usesReplicas || former.supersedes)) return undefined;
+  if (former === undefined || !(usesReplicas || former.supersedes)) return undefined;
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
 }
 
-function isAlone(memberId: bigint, cluster: Cluster): boolean {
-  const [first, ...others] = cluster.members();
-  return others.length === 0 && first?.id === memberId && first.role === "voter";
+const latestCluster = ({ maxLearners }: Config, { machine, restored }: MemberData): Cluster =>
+  membersAfter(machine.cluster, restored.entries, maxLearners);
+
+/** Whether the member has the peer URL that its cluster knows. */
+export function isInPlace(config: Config, opened: MemberData): boolean {
+  const listed = latestCluster(config, opened).member(opened.memberId);
+  return listed?.peerURLs.some((url) => config.advertisePeerUrls.includes(url)) === true;
+}
+
+/** Whether it is the only member, both with and without the entries that may not be committed. */
+export function isAlone(config: Config, opened: MemberData): boolean {
+  return [opened.ahead.cluster, latestCluster(config, opened)].every((cluster) => {
+    const [first, ...others] = cluster.members();
+    return others.length === 0 && first?.id === opened.memberId && first.role === "voter";
+  });
 }
 
 /**
- * Throws ConfigError if a quorum still runs. The flag is only for a quorum that is lost for good, but it may have been
- * left in a start script. The log may end in membership changes that were not committed, so a quorum of any membership
- * that may be in force counts.
+ * Throws QuorumError if a quorum still runs. The log may end in membership changes that were not committed, so a quorum of any
+ * membership that may be in force counts.
  */
-export async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: MemberData): Promise<void> {
+export async function refuseWithQuorum(
+  config: Config,
+  deps: JoinDeps,
+  opened: MemberData,
+  isFromFlag = false,
+): Promise<void> {
   const { clusterId, memberId, machine, restored } = opened;
   const memberships = membershipsOf(machine.cluster, restored.entries, config.maxLearners);
   const possible = notOutdated(memberships, restored.hardState.commit);
@@ -216,8 +248,7 @@ export async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: M
   const ask = async (id: bigint, url: string): Promise<void> => {
     const found = await askMembers(url, ASK_MS, deps);
     // After a power failure, all members start at once. `quorate force-new-cluster` has already made sure of its peers.
-    if ("error" in found ? found.state === "opening" && config.forceNewCluster : found.clusterId === clusterId)
-      running.add(id);
+    if ("error" in found ? found.state === "opening" && isFromFlag : found.clusterId === clusterId) running.add(id);
   };
   await Promise.all(
     voters.flat().flatMap(({ id, peerURLs }) => (id === memberId ? [] : peerURLs.map((url) => ask(id, url)))),
@@ -226,9 +257,7 @@ export async function refuseWithQuorum(config: Config, deps: JoinDeps, opened: M
     const answering = all.filter(({ id }) => running.has(id));
     const withThis = answering.length + (all.some(({ id }) => id === memberId) ? 1 : 0);
     if (answering.length === 0 || withThis <= all.length / 2) continue;
-    throw new ConfigError(
-      `--force-new-cluster: the quorum is not lost: ${answering.map(({ id }) => hexId(id)).join(", ")} of the ` +
-        `${all.length} voting members answer. Start this one without the flag. To give up their data, stop them first`,
-    );
+    const ids = answering.map(({ id }) => hexId(id)).join(", ");
+    throw new QuorumError(`${ids} of the ${all.length} voting members answer`);
   }
 }

@@ -9,7 +9,7 @@ import { findEtcdData, mayBeDamagedPlaceholder } from "../../datadir/etcd/etcd-d
 import { importAdvice } from "../../datadir/etcd/etcd-refusal.ts";
 import { hasMark, MARKS, supersededMark } from "../../datadir/files/markers.ts";
 import { type DataDirs, memberDirOf } from "../../datadir/files/state-files.ts";
-import { descentText, parseDescent } from "../../datadir/timeline/descent.ts";
+import { descentOf } from "../../datadir/timeline/descent.ts";
 import { readOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { ROOT } from "../../state/auth/auth-state.ts";
@@ -81,13 +81,6 @@ export async function restoreDirectory(request: DirectoryRequest, config: Config
     ]);
     return history && descentOf(history, outcome.appliedIndex);
   });
-}
-
-/** In an archive, the new timeline replaces the former one, unless that has entries after `index`. */
-export function descentOf({ id, descent }: Timeline, index: number): string {
-  const parent = { history: id, index };
-  // The former timeline may not have reached the archive yet.
-  return descentText({ parent, replaces: [parent, ...(parseDescent(descent)?.replaces ?? [])] });
 }
 
 /** A member whose placeholder `snap/db` is damaged looks like an etcd with a damaged database. */

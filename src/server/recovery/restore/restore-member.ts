@@ -6,14 +6,20 @@ import type { Archive } from "../../archive/archive.ts";
 import { NEWEST } from "../../archive/catalog.ts";
 import { unlessSilent } from "../../archive/later-entries.ts";
 import { LifeWatch } from "../../archive/life.ts";
-import { highestRevision } from "../../archive/lineage.ts";
 import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { raisedByClock } from "../../datadir/timeline/raised-revision.ts";
 import { sleep } from "../../replication/timers.ts";
 import { type Continuation, lossesOf, type Plan, planRecovery } from "../plan.ts";
-import { highestRevisionIn, type Source, sourceText } from "../source.ts";
-import { configuredMembers, type PeerAsker, sourceOnDisk, sourcesInArchive, surveyPeers } from "../survey.ts";
+import { type Source, sourceText } from "../source.ts";
+import {
+  configuredMembers,
+  highestKnownRevision,
+  type PeerAsker,
+  sourceOnDisk,
+  sourcesInArchive,
+  surveyPatiently,
+} from "../survey.ts";
 import { type Made, RestoreError } from "./new-member.ts";
 import { restoreArchive } from "./restore-archive.ts";
 import { restoreDirectory, type SourceDeps } from "./restore-directory.ts";
@@ -51,7 +57,8 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
   await refuseRunning();
   const found = await sourceOnDisk(config, deps.sourceDisk, deps.signal);
   const own = { ...found, members: found.members ?? configuredMembers(config) };
-  const peers = await surveyPatiently(config, own, deps);
+  const patience = { answerMs: ANSWER_MS, busyMs: BUSY_MS, signal: deps.signal, say: progress.say };
+  const peers = await surveyPatiently(config, own, patience, deps);
   const archived = await surveyArchive(config, deps);
   const sources = [own, ...peers, ...archived.sources.keys()];
   for (const source of sources) progress.say(`Found: ${sourceText(source)}.`);
@@ -70,8 +77,7 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
     await deps.askOnce([...losses, ...ofSource]);
     await refuseRunning();
   };
-  const { tips = [], records = [] } = archived.overview ?? {};
-  const known = Math.max(highestRevision(tips, records), highestRevisionIn(sources));
+  const known = highestKnownRevision(sources, archived.overview);
   const raise = (latest: number, shown = 0) => raisedByClock(Math.max(known, latest, shown), env.wallClock()) - latest;
 
   const create = async (staged: Config): Promise<Made> => {
@@ -105,20 +111,6 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
 }
 
 const refusal = (why: string): RestoreError => new RestoreError(`${why}; nothing was changed`);
-
-/** Waits for members that are still reading their data, because one of them may have the latest writes. */
-async function surveyPatiently(config: Config, own: Source, deps: RestoreDeps): Promise<Source[]> {
-  const { env, progress, signal } = deps;
-  const end = env.now() + BUSY_MS;
-  for (let round = 0; ; round++) {
-    signal.throwIfAborted();
-    const peers = await surveyPeers(config, own, ANSWER_MS, deps);
-    const busy = peers.find(({ kind }) => kind === "busy");
-    if (busy === undefined || peers.some(({ hasLeader }) => hasLeader) || env.now() >= end) return peers;
-    if (round === 1) progress.say(`Waiting for ${busy.name}, which is reading or receiving data.`);
-    await sleep(env, POLL_MS);
-  }
-}
 
 async function surveyArchive(config: Config, { env, archive }: RestoreDeps): Promise<ArchiveSurvey> {
   if (archive === undefined) return { sources: new Map(), losses: [] };

@@ -27,7 +27,6 @@ test.for<[Obstacle, string]>([
   [{ kind: "lostLog", appliedIndex: 7 }, "salvage"],
   [{ kind: "lostCopiedStore" }, "salvage"],
   [{ kind: "stagedWithoutLog", mayBeRestore: true }, "refuse"],
-  [{ kind: "nothingToForce" }, "refuse"],
   [{ kind: "etcdData", reason: "" }, "refuse"],
   [{ kind: "foreignLog", reason: "" }, "refuse"],
   [{ kind: "otherVersion", reason: "" }, "refuse"],
@@ -37,7 +36,7 @@ test.for<[Obstacle, string]>([
 });
 
 test.for<[string, Partial<DiskSituation>]>([
-  ["the flag", { config: { ...settings.new, forceNewCluster: true } }],
+  ["the flag", { hasNewForceFlag: true }],
   ["the command", { forceOrder: {} }],
   ["a torn attempt", { finding: { ...intact, tornForceAt: 7 } }],
   ["an unfinished raise", { finding: { ...intact, isRaisePending: true } }],

@@ -11,8 +11,7 @@ import { openMemoryStore } from "../../../../storage/store/memory-store.ts";
 import { type MemberRecord, memberJson } from "../../../../storage/stored-json.ts";
 import type { WalBatch } from "../../../../storage/wal/wal.ts";
 import { noise } from "../../../storage/store-fixtures.ts";
-import { batch, entries, indexesOf, range, state } from "../../../storage/wal-fixtures.ts";
-import { effort } from "../../../support/effort.ts";
+import { batch, entries, state } from "../../../storage/wal-fixtures.ts";
 import { createMemoryBackend, type MemoryBackend } from "../../../support/memory-backend.ts";
 import { createRandom } from "../../../support/random.ts";
 import { silent } from "../../../support/silent-logger.ts";
@@ -26,6 +25,7 @@ const PEERS = URLS.map((url, i) => `${"abc"[i]}=${url}`).join();
 let disk: MemoryDisk;
 let store: MemoryBackend;
 let logged: string[];
+let reasons: string[];
 /** The peer URLs that respond, with their cluster ids. */
 let answering: Map<string, string>;
 
@@ -33,10 +33,14 @@ beforeEach(() => {
   disk = new MemoryDisk();
   store = createMemoryBackend();
   logged = [];
+  reasons = [];
   answering = new Map();
 });
 
-const note = (_fields: object, message: string): void => void logged.push(message);
+function note(fields: { reason?: unknown }, message: string): void {
+  logged.push(message);
+  if (message.includes("has no effect")) reasons.push(String(fields.reason));
+}
 
 const deps: Partial<StartDeps> = {
   log: { ...silent, info: note, warn: note, error: note },
@@ -102,6 +106,24 @@ async function ran(apply = 0): Promise<MemberData> {
 
 const force = (): Promise<MemberData> => start(["--force-new-cluster"]);
 
+function expectRaised({ machine: { mvcc } }: MemberData): void {
+  expect(mvcc.currentRevision).toBeGreaterThan(1e9);
+  expect(mvcc.compactRevision).toBe(mvcc.currentRevision);
+}
+
+/** The member starts unchanged, and has used its flag. A start without the flag makes it count again. */
+async function expectNoEffect(starting: Promise<MemberData>, reason: string): Promise<void> {
+  const booted = await starting;
+  expect([membersOf(booted).length, booted.forcedBehind]).toEqual([3, undefined]);
+  expect(reasons.at(-1)).toContain(reason);
+  await release(booted);
+  answering.clear();
+  const again = await force();
+  expect([membersOf(again).length, reasons.at(-1)]).toEqual([3, "this member has already run with it"]);
+  await release(again);
+  await release(await start());
+}
+
 const membersOf = ({ ahead }: MemberData): bigint[] => ahead.cluster.members().map(({ id }) => id);
 
 /** Runs Raft and the state machine with the data. The member must become the leader of a cluster of one. */
@@ -152,10 +174,12 @@ describe("--force-new-cluster", () => {
         { type: ENTRY_CONF_CHANGE, term: 1_003, index: 22 },
       ]);
       expect(membersOf(booted)).toEqual([memberId]);
-      expect(booted.forcedBehind).toEqual({ index: 20, term: 3 });
+      expect(booted.forcedBehind).toEqual({ index: 20, term: 3, revision: 1 });
+      expectRaised(booted);
       expect(booted.isBootstrapping).toBe(false);
       expect(logged.filter((line) => line !== "changed the state")).toEqual([
         expect.stringContaining("forcing a new cluster"),
+        expect.stringContaining("raised the revision"),
       ]);
       lead(booted);
       expect(booted.machine.cluster.removed()).toHaveLength(2);
@@ -197,39 +221,58 @@ describe("--force-new-cluster", () => {
     await release(await start());
   });
 
-  test("is refused while a quorum responds, but a member of another cluster does not count", async () => {
+  test("has no effect while a quorum responds, but a member of another cluster does not count", async () => {
     const { clusterId } = await ran();
     answering.set(URLS[1] as string, hexId(clusterId));
-    await expect(force()).rejects.toThrow("the quorum is not lost");
+    await expectNoEffect(force(), "the quorum is not lost");
     answering.set(URLS[1] as string, "abc");
-    await release(await force());
+    expectRaised(await force());
   });
 
-  test("is refused while the others still read their data", async () => {
+  test("a copy at another address does not start beside a quorum, and its flag still counts afterwards", async () => {
+    const { clusterId } = await ran();
+    const startCopy = () => start(["--force-new-cluster", "--initial-advertise-peer-urls=http://127.0.0.1:9"]);
+    answering.set(URLS[1] as string, hexId(clusterId));
+    await expect(startCopy()).rejects.toThrow("the quorum is not lost");
+    answering.clear();
+    expectRaised(await startCopy());
+  });
+
+  test("has no effect while the others still read their data", async () => {
     await ran();
     const askPeer = async () => ({ status: 503, headers: {}, body: Buffer.from("the member is starting\n") });
-    await expect(start(["--force-new-cluster"], { askPeer })).rejects.toThrow("the quorum is not lost");
+    await expectNoEffect(start(["--force-new-cluster"], { askPeer }), "the quorum is not lost");
   });
 
-  test("is refused while a quorum responds of the members before or after an uncommitted change", async () => {
+  test("has no effect while a quorum responds of the members before or after an uncommitted change", async () => {
     const { memberId, clusterId, ahead } = await ran();
     const others = ahead.cluster.members().filter(({ id }) => id !== memberId);
     const [second, third] = others as [ClusterMember, ClusterMember];
-    const before = { disk, store };
     for (const [change, answers] of [
       // Two of the three members before the change are a quorum. Two of the four members after it are not.
       [addition(21, memberAt(99n, 8)), second],
       // After the change, this member would not be asked.
       [removal(21, third.id), third],
     ] as const) {
-      disk = before.disk.crash(() => 0);
-      store = before.store;
+      disk = new MemoryDisk();
+      store = createMemoryBackend();
+      await ran();
       await append(batch([{ ...change, term: 3 }]));
       answering.set(answers.peerURLs[0] as string, hexId(clusterId));
-      await expect(force()).rejects.toThrow(`the quorum is not lost: ${hexId(answers.id)}`);
-      answering.clear();
-      await release(await force());
+      await expectNoEffect(force(), `the quorum is not lost: ${hexId(answers.id)}`);
+      const forced = await force();
+      expectRaised(forced);
+      await release(forced);
     }
+  });
+
+  test("commits a log that already ends in the removal of all others", async () => {
+    const { memberId, ahead } = await ran();
+    const others = ahead.cluster.members().filter(({ id }) => id !== memberId);
+    await append(batch(others.map(({ id }, at) => ({ ...removal(21 + at, id), term: 3 }))));
+    const forced = await force();
+    expectRaised(forced);
+    lead(forced);
   });
 
   test("a member that joined later and crashes while it receives these entries starts as usual", async () => {
@@ -247,30 +290,11 @@ describe("--force-new-cluster", () => {
     await release(again);
   });
 
-  test("after a crash at any operation the member starts, and the flag completes the change", async () => {
-    const { memberId } = await ran(5);
-    const forceOn = (machine: Machine): Promise<MemberData> => {
-      disk = machine.disk;
-      return force();
-    };
-    for await (const { survivor, isDone } of new Machine(disk).powerFailures(effort(1, 3), forceOn)) {
-      disk = survivor.crash().disk;
-      const plain = await start().catch((error: Error) => error);
-      if (plain instanceof Error) {
-        expect(isDone).toBe(false);
-        expect(plain.message).toMatch(/start this member with --force-new-cluster again/);
-      } else {
-        expect(plain.restored.entries.at(-1)?.index).toBeGreaterThanOrEqual(20);
-        if (isDone) expect(membersOf(plain)).toEqual([memberId]);
-      }
-      const forced = await forceOn(survivor);
-      expect(membersOf(forced)).toEqual([memberId]);
-      expect(indexesOf([...forced.restored.entries].slice(0, 15))).toEqual(range(6, 20));
-      lead(forced);
-    }
-  });
-
-  test.for(["the flag", "--join"])("a torn write is refused without %s, which completes it", async (flag) => {
+  test.for([
+    ["the flag", 1],
+    ["the flag", 2],
+    ["--join", 1],
+  ] as const)("a torn write is refused without %s, which completes it (%i entries)", async ([flag, count]) => {
     const { memberId } = await ran(5);
     const whole = await force();
     const written = [...whole.restored.entries].slice(-2);
@@ -279,12 +303,14 @@ describe("--force-new-cluster", () => {
     disk = new MemoryDisk();
     store = createMemoryBackend();
     await ran(5);
-    await append(batch(written.slice(0, 1)));
+    await append(batch(written.slice(0, count)));
     await expect(start()).rejects.toThrow(/ends in an incomplete write of --force-new-cluster/);
     const withJoin = configWith(`--join=${URLS}`, "--join-token-file=/token");
     const completed =
       flag === "--join" ? startData({ ...withJoin, electionMs: 0 }, { ...new Machine(disk).deps, ...deps }) : force();
     expect(membersOf(await completed)).toEqual([memberId]);
+    if (flag === "the flag") expectRaised(await completed);
+    lead(await completed);
   });
 
   test("members are refused before their removal is applied, and so are unknown senders", async () => {

@@ -45,9 +45,9 @@ function restart(machine: Machine): Promise<MemberData> {
   });
 }
 
-function expectRaised({ ahead, machine: { mvcc }, restored }: MemberData): void {
+function expectRaised({ ahead, machine: { mvcc }, restored }: MemberData, known = KNOWN): void {
   expect(ahead.cluster.members()).toHaveLength(1);
-  expect(mvcc.currentRevision).toBeGreaterThanOrEqual(KNOWN + 1e9);
+  expect(mvcc.currentRevision).toBeGreaterThanOrEqual(known + 1e9);
   expect(mvcc.compactRevision).toBe(mvcc.currentRevision);
   expect(mvcc.get("k9", mvcc.currentRevision)?.createRevision).toBe(7);
   // A member that got the former entries from this log would miss the raise.
@@ -69,6 +69,20 @@ test("after a power failure at any operation, the member is either unchanged, or
     }
   }
   expect([...outcomes].sort()).toEqual(["complete", "completed", "unchanged"]);
+});
+
+test("after a power failure at any operation, a second start with the flag leaves the member alone with a raised revision", async () => {
+  const byFlag = (machine: Machine) => machine.start(...FLAGS, "--force-new-cluster");
+  for await (const { survivor, isDone } of (await stoppedMember()).powerFailures(effort(1, 3), byFlag)) {
+    const plain = await survivor
+      .crash()
+      .start(...FLAGS)
+      .catch((error: Error) => error);
+    if (plain instanceof Error)
+      expect([isDone, plain.message]).toEqual([false, expect.stringContaining("with --force-new-cluster again")]);
+    else if (isDone) expectRaised(plain, 7);
+    expectRaised(await byFlag(survivor), 7);
+  }
 });
 
 test("a torn write is completed with the raise, also after a second power failure", async () => {

@@ -18,6 +18,8 @@ export interface DiskSituation {
   readonly config: Config;
   readonly finding: Finding;
   readonly mayHeal: boolean;
+  /** The member has --force-new-cluster, and has not used that flag yet. */
+  readonly hasNewForceFlag?: boolean;
   /** Set if `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder | undefined;
   /** Set if the last incarnation was a replica, and has met the cluster that it must follow. */

@@ -14,7 +14,6 @@ const IS_HEALABLE: Record<Obstacle["kind"], boolean> = {
   lostLog: true,
   lostCopiedStore: true,
   stagedWithoutLog: false,
-  nothingToForce: false,
   tornForce: false,
   etcdData: false,
   foreignLog: false,
@@ -53,12 +52,14 @@ function healOrRefuse({ config, mayHeal }: DiskSituation, obstacle: Obstacle): A
 
 /** Follows --force-new-cluster, or finishes an attempt that a crash has interrupted. */
 function forceAtStart(situation: DiskSituation, { tornForceAt, isRaisePending }: Intact): Action | undefined {
-  const { config, hasTriedForce } = situation;
+  const { config, hasNewForceFlag, hasTriedForce } = situation;
   if (hasTriedForce) return undefined;
-  if (config.forceNewCluster || isRaisePending) return { kind: "force" };
+  if (hasNewForceFlag || isRaisePending) return { kind: "force" };
   if (tornForceAt === undefined) return undefined;
   // A member with --join was forced by a command, and its flags never change. Any other member needs the flag again.
-  return config.join ? { kind: "force" } : healOrRefuse(situation, { kind: "tornForce", index: tornForceAt });
+  return config.join || config.forceNewCluster
+    ? { kind: "force" }
+    : healOrRefuse(situation, { kind: "tornForce", index: tornForceAt });
 }
 
 function stayRetired({ config }: DiskSituation, { isSuperseded, historyId = "" }: Intact): Action | undefined {

@@ -227,7 +227,6 @@ export class HealCommand {
 
   async #replace({ list: source, failures }: Source): Promise<void> {
     const { config, disk, operator } = this.#deps;
-    if (config.forceNewCluster) throw refusal("with --force-new-cluster, this member would leave the cluster again");
     const objection = recordObjection(source, config);
     if (objection !== undefined) throw new ConfigError(`${objection}; nothing was changed`);
     const { donor, report } = await this.#findDonor(source);
