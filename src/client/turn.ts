@@ -37,7 +37,7 @@ export class Turn implements AsyncDisposable {
   /**
    * A fencing token, higher than that of every earlier turn. A store that remembers the highest token it has seen can reject
    * late writes of a former holder. Tokens can repeat if an operator sets the cluster back, for example with
-   * the flag `--force-new-cluster`, or by restoring a snapshot file without `--bump-revision`.
+   * `--keep-revision`, or by restoring a snapshot file with `etcdutl`.
    */
   readonly token: number;
   readonly #lease: Lease;

@@ -122,7 +122,7 @@ export interface MemberFlags {
   readonly discoveryUser?: string | undefined;
   /** Password of --discovery-user */
   readonly discoveryPassword?: string | undefined;
-  /** Make this member a cluster of one; only if the others are lost for good. Default: `false` */
+  /** If the others are lost for good: continue alone, with a raised revision; acts once. Default: `false` */
   readonly forceNewCluster?: boolean | undefined;
   /** Continue as the member of the stopped etcd whose data is in --data-dir (not in etcd). Default: `false` */
   readonly adoptEtcd?: boolean | undefined;

@@ -145,7 +145,12 @@ export const flags: readonly Flag[] = [
   flag("discovery-cacert", "text", "", "CA bundle (PEM) for --discovery-endpoints"),
   flag("discovery-user", "text", "", "user at --discovery-endpoints: NAME, or NAME:PASSWORD"),
   flag("discovery-password", "text", "", "password of --discovery-user"),
-  flag("force-new-cluster", "bool", "false", "make this member a cluster of one; only if the others are lost for good"),
+  flag(
+    "force-new-cluster",
+    "bool",
+    "false",
+    "if the others are lost for good: continue alone, with a raised revision; acts once",
+  ),
   flag(
     "adopt-etcd",
     "bool",
