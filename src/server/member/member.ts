@@ -40,6 +40,7 @@ import { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
+import { promoteIfMarked } from "./lifecycle/joining/self-promotion.ts";
 import { sourceOfRunning } from "./lifecycle/own-source.ts";
 import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
 import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
@@ -137,7 +138,7 @@ export async function startMember(config: Config, data: MemberData, deps: Member
     close = () => transport.close().finally(() => release(data));
     const parts = createParts(config, { ...data, restored }, deps, transport, inbox, known);
     close = () => parts.replicator.stop();
-    return run(parts, deps.createAutopilot?.(parts.replicator, parts.cluster), deps.entryDeaths);
+    return run(parts, deps.createAutopilot?.(parts.replicator, parts.cluster), deps);
   } catch (error) {
     await close().catch((reason: unknown) => deps.log.warn({ error: String(reason) }, "could not clean up"));
     throw error;
@@ -246,7 +247,7 @@ function createParts(
   return parts;
 }
 
-function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: Part | undefined): Member {
+function run(parts: MemberParts, autopilot: Autopilot | undefined, { entryDeaths, disk, onFatal }: MemberDeps): Member {
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
   replicator.run([
     access,
@@ -280,6 +281,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, entryDeaths: 
       cluster.service.ready();
       cluster.priorities.ready();
       logMissingProtections(replicator);
+      promoteIfMarked(replicator, cluster, disk).catch(onFatal);
     },
     () => undefined,
   );

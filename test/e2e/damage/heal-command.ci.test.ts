@@ -1,18 +1,22 @@
-import { readdir } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { MARKS } from "../../../src/server/datadir/files/markers.ts";
 import { reconnecting } from "../../support/agreement.ts";
 import { type MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
+import { addMember } from "../../support/reconfigure.ts";
 import { enableAuth, memberIdOf } from "../../support/requests.ts";
 import { until } from "../../support/until.ts";
 import { joinCluster, TIMING } from "../membership/join-cluster.ts";
 
 const heal = (member: MemberProcess, ...flags: string[]) => run(quorate, ["heal", ...member.flags, ...flags]);
 const stop = (...members: MemberProcess[]) => Promise.all(members.map((member) => member.kill("SIGTERM")));
+const isMarked = async ({ dataDir }: MemberProcess) =>
+  (await readdir(join(dataDir, "member"))).includes(MARKS.joinsAsVoter);
 
-test("with etcd's flags, a member of the former timeline becomes a learner of the forced cluster", async () => {
+test("with etcd's flags, the members of the former timeline become voters of the forced cluster", async () => {
   const cluster = await startCluster(3, ({ name }, _, directory) => [...TIMING, `--wal-dir=${directory}/${name}-log`]);
   onTestFinished(() => cluster.destroy());
   const [forced, member, other] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
@@ -35,18 +39,24 @@ test("with etcd's flags, a member of the former timeline becomes a learner of th
   const denied = await heal(member, "--discard-own-data");
   expect([denied.code, denied.stderr]).toEqual([1, expect.stringContaining("add --user NAME:PASSWORD")]);
   expect([await readdir(member.dataDir), (await list()).length]).toEqual([["member"], 1]);
+  expect(await isMarked(member)).toBe(false);
 
   const healed = await heal(member, "--discard-own-data", "--user=root:secret");
   expect(healed.code, healed.stderr).toBe(0);
-  const { ID = 0n } = (await list()).find(({ isLearner }) => isLearner) ?? {};
-  expect(healed.stdout).toContain(`quorate member promote ${ID.toString(16)}`);
+  expect(healed.stdout).toContain("Start m2. It becomes a voter");
+  expect((await list()).filter(({ isLearner }) => isLearner)).toHaveLength(1);
   expect(await readdir(join(member.dataDir, "removed-1/member"))).toContain("state");
   expect(await readdir(`${member.dataDir}-log/removed-1`)).toContainEqual(expect.stringMatching(/\.wal$/));
-  const second = await heal(other, "--discard-own-data", "--user=root:secret");
-  expect([second.code, second.stderr]).toEqual([1, expect.stringContaining("promote the other learner first")]);
 
-  await cluster.start([member]);
-  await until("the promotion", () => client.unary(rpcs.ClusterMemberPromote, { ID }).then(Boolean, () => false));
+  // The cluster takes one learner at a time, so this command waits for the promotion of the first.
+  const [second] = await Promise.all([
+    heal(other, "--discard-own-data", "--user=root:secret"),
+    cluster.start([member]),
+  ]);
+  expect(second.code, second.stderr).toBe(0);
+  await cluster.start([other]);
+  await until("three voters", async () => (await list()).filter(({ isLearner }) => !isLearner).length === 3);
+  await until("the markers are gone", async () => !(await isMarked(member)) && !(await isMarked(other)));
   const login = () => cluster.client(member).login("root", "secret");
   await until("it serves as a voter", () =>
     login().then(
@@ -55,6 +65,24 @@ test("with etcd's flags, a member of the former timeline becomes a learner of th
     ),
   );
   expect(await cluster.client(member).text("key")).toBe("shared");
+});
+
+test("a learner that an operator has added stays one, in its own timeline and in the next", async () => {
+  const cluster = await startCluster(1, TIMING);
+  onTestFinished(() => cluster.destroy());
+  const voter = cluster.member(0);
+  const learner = await addMember(cluster, "learner", { learner: true, extraFlags: TIMING });
+  await learner.logged("ready to serve client requests");
+  await stop(learner);
+  await rm(learner.dataDir, { recursive: true });
+  expect(await heal(learner)).toMatchObject({ code: 0 });
+  expect(await isMarked(learner)).toBe(false);
+
+  await stop(voter);
+  await cluster.start([cluster.replace(voter, voter.variant(["--force-new-cluster"]))]);
+  const healed = await heal(learner, "--discard-own-data");
+  expect([healed.code, healed.stdout], healed.stderr).toEqual([0, expect.stringContaining("It stays a learner")]);
+  expect(await isMarked(learner)).toBe(false);
 });
 
 test("with --join, a removed member returns without a question, and one of another cluster only with the flag", async () => {

@@ -117,6 +117,19 @@ test("a member heals under a leader that is an etcd, but not from one", async ()
   expect((await cluster.client(member).range({ key: "key" })).count).toBe(1);
 });
 
+test("with --endpoints, a member takes the store of an etcd, also without a quorum", async () => {
+  cluster = await startCluster(2, [], [etcdBinary, quorate]);
+  const [etcd, member] = cluster.members as [MemberProcess, MemberProcess];
+  await cluster.client(etcd).put("key", "value");
+  await member.kill();
+  await rm(join(member.dataDir, "member", "state"), { recursive: true });
+  const healed = await run(quorate, ["heal", ...member.flags, `--endpoints=${etcd.endpoint}`]);
+  expect(healed.code, healed.stderr).toBe(0);
+  expect(healed.stderr).toContain(`"from":"${etcd.endpoint}"`);
+  await cluster.start([member]);
+  expect(await cluster.client(member).text("key")).toBe("value");
+});
+
 test("two damaged members of three wait and change nothing", async () => {
   cluster = await startCluster(3, [...FLAGS, "--heal"]);
   const [damaged, empty] = [cluster.member(0), cluster.member(1)];

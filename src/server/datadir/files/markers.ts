@@ -31,6 +31,8 @@ export const MARKS = {
   raising: "raising",
   /** The member has started or was healed with --force-new-cluster, so that flag no longer counts. A start without it removes the file. */
   usedForceFlag: "forced-flag",
+  /** `quorate heal` has added this member as a learner. It promotes itself, and then removes the file. */
+  joinsAsVoter: "joins-as-voter",
   /** The data is a copy for a drill, and must never meet other members or an archive. */
   drill: DRILL_MARK,
 } as const;
@@ -45,7 +47,13 @@ export const supersededMark = (timelineId: string): Mark => `${SUPERSEDED}${time
 /** A healing that has replaced store and log removes these markers, in this order. */
 export const UNTIL_HEALED = [MARKS.lostEntries, MARKS.damagedLog, MARKS.healing];
 /** These markers stay when the data is set aside. The others describe that data, and move with it. */
-export const STAYING: readonly string[] = [...UNTIL_HEALED, MARKS.nospace, MARKS.drill, MARKS.usedForceFlag];
+export const STAYING: readonly string[] = [
+  ...UNTIL_HEALED,
+  MARKS.nospace,
+  MARKS.drill,
+  MARKS.usedForceFlag,
+  MARKS.joinsAsVoter,
+];
 
 export async function hasMark(disk: Disk, dirs: DataDirs, name: Mark): Promise<boolean> {
   return (await disk.list(memberDirOf(dirs))).includes(name);

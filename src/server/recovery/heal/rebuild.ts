@@ -1,6 +1,6 @@
 /**
  * `quorate heal --endpoints` and `quorate rebuild` repair a member (repair.ts) with the state of a member that the operator chooses.
- * They get that state as a client.
+ * They get that state as a client, because neither an etcd nor a member with the alarm CORRUPT sends it to a peer that asks.
  */
 import { createHash } from "node:crypto";
 import type { Backend } from "../../../../storage/backend.ts";

@@ -3,7 +3,7 @@ import { must } from "../../../../../raft/assert.ts";
 import { hasSilentLeader } from "../../../../../raft/election.ts";
 import { commitIndex, lastTermOf } from "../../../../../raft/raft.ts";
 import { NONE } from "../../../../../raft/types.ts";
-import { ApiError, errors } from "../../../../api/errors.ts";
+import { errors } from "../../../../api/errors.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
 import { requestTimeoutMs } from "../../../config/config.ts";
@@ -18,7 +18,7 @@ import { isNamedCorrupt } from "../inspect.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
-import { handleJoin, type JoinContext, timely, vacatedUrl } from "./join-handler.ts";
+import { handleJoin, type JoinContext, vacatedUrl } from "./join-handler.ts";
 import { withoutReplicas } from "./member-records.ts";
 import {
   type Application,
@@ -30,10 +30,10 @@ import {
   type View,
 } from "./messages.ts";
 import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
+import { isMember, repeatUntil } from "./repetition.ts";
+import { becomeVoter } from "./self-promotion.ts";
 import { Shrinking } from "./shrinking.ts";
 
-/** A learner is promoted after it has kept up with the leader for this many election timeouts. */
-const STEADY_ELECTIONS = 3;
 /** The timeout of a call to a missing member, in election timeouts. */
 const CALL_ELECTIONS = 2;
 /** A member that is not ready after this many election timeouts asks whether a copy of it has taken its place. */
@@ -56,7 +56,7 @@ interface Events {
 /**
  * Makes the membership changes for a running member with --join, which an operator of etcd makes by hand. These tasks run side by side:
  *
- * - `#becomeVoter` promotes this member if it is a learner, and no replica.
+ * - `becomeVoter` promotes this member if it is a learner, and no replica.
  * - `#updateAddress` gets a new peer URL of this member into the member list.
  * - `#callMissing` tells members that have lost their data that the cluster exists, and notices a failover of the replicas.
  * - `#yieldToCopy` ends this process if a clone has taken its place.
@@ -193,9 +193,7 @@ export class Autopilot implements Part {
   }
 
   get #isMember(): boolean {
-    return (
-      !this.#replicator.scope.hasEnded && !this.#cluster.departure.isLeaving && !this.#replicator.withdrawn.aborted
-    );
+    return isMember(this.#replicator, this.#cluster);
   }
 
   /** Runs when the member has caught up. Resolves when it is a voter, and has had the time to remove surplus members. */
@@ -219,33 +217,9 @@ export class Autopilot implements Part {
       const fields = { "is-replica": this.#replicator.hasReplicaRole, advice: "`quorate set-voters` changes roles" };
       this.#replicator.log.info(fields, "this member keeps its role from the member list, whatever --replica says");
     }
-    await this.#becomeVoter();
+    await becomeVoter(this.#replicator, this.#cluster, () => this.phase === "running");
     await this.#repeatUntil("", async () => env.now() >= waitsUntil);
     if (this.#replicator.scope.hasEnded) throw errors.stopped;
-  }
-
-  async #becomeVoter(): Promise<void> {
-    const replicator = this.#replicator;
-    const { env, config, log } = replicator;
-    let steadySince = env.now();
-    let caughtUpAt = steadySince;
-    await this.#repeatUntil("could not promote this learner yet", async () => {
-      if (replicator.hasReplicaRole || replicator.machine.cluster.member(replicator.memberId)?.role === "voter")
-        return true;
-      await replicator.reads.barrier(timely(replicator));
-      // An operator may have promoted and demoted it meanwhile.
-      if (replicator.hasReplicaRole) return true;
-      // The learner lags if catching up took more than an election timeout. The other half is the pause between two attempts.
-      if (env.now() - caughtUpAt > 1.5 * config.electionMs) {
-        steadySince = env.now();
-        this.#quietLog.warn({ "took-ms": Math.round(steadySince - caughtUpAt) }, "this learner does not keep up yet");
-      }
-      caughtUpAt = env.now();
-      if (caughtUpAt - steadySince < STEADY_ELECTIONS * config.electionMs || this.phase !== "running") return false;
-      await this.#cluster.membership.promoteSelf(timely(replicator));
-      log.info({}, "this member has kept up, and is now a voter");
-      return true;
-    });
   }
 
   /**
@@ -343,19 +317,7 @@ export class Autopilot implements Part {
     return false;
   }
 
-  /** Repeats `step` until it returns true or the member stops, and logs `failure` if it fails. A removed member skips all steps. */
-  async #repeatUntil(failure: string, step: () => Promise<boolean>): Promise<void> {
-    for (
-      ;
-      !this.#replicator.scope.hasEnded;
-      await this.#replicator.scope.sleep(this.#replicator.config.electionMs / 2)
-    ) {
-      try {
-        if (this.#isMember && (await step())) return;
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        if (this.#isMember) this.#quietLog.warn({ error: error.message }, failure);
-      }
-    }
+  #repeatUntil(failure: string, step: () => Promise<boolean>): Promise<void> {
+    return repeatUntil(this.#replicator, this.#cluster, failure, step);
   }
 }

@@ -1,8 +1,6 @@
-import { limitsOf, PATIENT } from "../../../../api/call-limits.ts";
 import { ApiError } from "../../../../api/errors.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { memberUrls } from "../../../../api/member-urls.ts";
-import { requestTimeoutMs } from "../../../config/config.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { Membership } from "../../cluster/membership.ts";
 import { whoPreventsReplicas } from "../sites/replica-support.ts";
@@ -11,12 +9,9 @@ import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
 import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";
 import { hasUrls, isSameCluster, KNOWS_NO_REPLICAS, knowsReplicas, presencesIn } from "./presences.ts";
+import { timely } from "./repetition.ts";
 
 const MAX_APPLICANTS = 16;
-
-export function timely({ env, config }: Replicator) {
-  return limitsOf(PATIENT.signal, env.now() + requestTimeoutMs(config));
-}
 
 /** What the parts of the autopilot share. */
 export interface JoinContext {

@@ -1,7 +1,8 @@
-import { type JoinContext, timely } from "./join-handler.ts";
+import type { JoinContext } from "./join-handler.ts";
 import { type Condition, isNeeded, nextToRemove, surplusOf, withoutReplicas } from "./member-records.ts";
 import { idOf, isSilent, type MemberRecord, type Presence, type View } from "./messages.ts";
 import { isAt, isSameCluster, presencesIn } from "./presences.ts";
+import { timely } from "./repetition.ts";
 
 /** A member is down after this many election timeouts without an answer. */
 const DOWN_ELECTIONS = 3;

@@ -1,9 +1,10 @@
 import { ApiError } from "../../../../api/errors.ts";
 import { announcementOf } from "../../announcement.ts";
 import type { Priorities } from "../../cluster/priorities/priorities.ts";
-import { type JoinContext, timely } from "../joining/join-handler.ts";
+import type { JoinContext } from "../joining/join-handler.ts";
 import { idOf, type MemberRecord, type Verdict } from "../joining/messages.ts";
 import { labelOf } from "../joining/presences.ts";
+import { timely } from "../joining/repetition.ts";
 import { missingLinks } from "./link-check.ts";
 import { mistakeIn, nextRoleChange, type RoleChange } from "./next-role-change.ts";
 import { whoPreventsReplicas } from "./replica-support.ts";

@@ -2,6 +2,8 @@
 import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
+import { MARKS, removeMark, setMark } from "../../../../server/datadir/files/markers.ts";
+import { memberDirOf } from "../../../../server/datadir/files/state-files.ts";
 import {
   DOCTOR_ADVICE,
   isOfSameCluster,
@@ -36,6 +38,7 @@ export class Admission {
   readonly #source: MemberList;
   #endpoint: JoinEndpoint | undefined;
   #attempts = 0;
+  #hasMarked = false;
 
   /** With `formerIds`, a member that is listed at another address keeps its id. */
   constructor(deps: AdmissionDeps, source: MemberList, finding: Damaged, formerIds: WalMetadata | undefined) {
@@ -54,8 +57,19 @@ export class Admission {
     return { ...survey, lists: survey.lists.filter((list) => isOfSameCluster(list, this.#source)) };
   }
 
-  /** Returns the ids of the member in the source's cluster. */
-  async obtainIds(): Promise<WalMetadata> {
+  /** Returns the ids of the member in the source's cluster. With `joinsAsVoter`, a learner that this call adds will promote itself. */
+  async obtainIds(joinsAsVoter: boolean): Promise<WalMetadata> {
+    const { config, disk } = this.#deps;
+    try {
+      return await this.#findOrApply(joinsAsVoter);
+    } catch (error) {
+      // The operator may now add a learner by hand, which must stay one.
+      if (this.#hasMarked) await removeMark(disk, config, MARKS.joinsAsVoter);
+      throw error;
+    }
+  }
+
+  async #findOrApply(joinsAsVoter: boolean): Promise<WalMetadata> {
     const { config, env, waiting } = this.#deps;
     const endsAt = env.now() + PATIENCE * config.electionMs;
     for (let led = [this.#source]; ; ) {
@@ -66,7 +80,7 @@ export class Admission {
       const list = current[this.#attempts++ % current.length];
       const record = list && recordIn(list, config);
       if (record !== undefined) return { nodeID: record.id, clusterID: this.#source.clusterId };
-      const refusal = list ? await this.#apply(list) : `the cluster at ${this.#source.url} has no leader`;
+      const refusal = list ? await this.#apply(list, joinsAsVoter) : `the cluster at ${this.#source.url} has no leader`;
       if (env.now() >= endsAt) {
         const reason = refusal ?? "it is not in the member list";
         throw new ConfigError(`this member cannot join: ${reason}. Its data is unchanged, and ${DOCTOR_ADVICE}`);
@@ -77,7 +91,7 @@ export class Admission {
   }
 
   /** Returns why the member has got no record. */
-  async #apply(list: MemberList): Promise<string | undefined> {
+  async #apply(list: MemberList, joinsAsVoter: boolean): Promise<string | undefined> {
     const { config, operator, openPorts } = this.#deps;
     const objection = recordObjection(list, config);
     if (objection !== undefined) throw new ConfigError(`${objection}; nothing was changed`);
@@ -87,7 +101,16 @@ export class Admission {
     const voters = votersIn(list);
     const voter = voters[this.#attempts % voters.length];
     if (voter === undefined) return `no voter of the cluster at ${list.url} has a client URL`;
+    if (joinsAsVoter) await this.#mark();
     return await operator.addLearner(voter, config.advertisePeerUrls);
+  }
+
+  /** The marker comes before the learner, because after an interruption nothing else would show who has added it. */
+  async #mark(): Promise<void> {
+    const { config, disk } = this.#deps;
+    await disk.makeDirectory(memberDirOf(config));
+    await setMark(disk, config, MARKS.joinsAsVoter);
+    this.#hasMarked = true;
   }
 
   async #applyWithJoin(): Promise<string | undefined> {

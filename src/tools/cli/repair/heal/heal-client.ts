@@ -12,6 +12,7 @@ import type { ChosenSource, ClientTarget } from "./operator.ts";
 import { openSource } from "./rebuild-source.ts";
 
 const TLS_ADVICE = ". For TLS, the command needs --cacert, and maybe --cert and --key";
+const OTHER_LEARNER_ADVICE = ". Start the other learner. If `member add` has added it, also promote it";
 
 export class HealClient {
   readonly #session: Session;
@@ -47,11 +48,11 @@ export class HealClient {
       const isSecure = at.clientUrls.some((url) => url.startsWith("https:"));
       if (code === "Unavailable" && reason === undefined && isSecure) return failure + TLS_ADVICE;
       if (code === "Unavailable" || code === "DeadlineExceeded" || reason === "peerUrlExists") return failure;
-      const advice =
-        reason === "tooManyLearners"
-          ? ". Start and promote the other learner first, and run this command again"
-          : loginAdvice(message);
-      throw new Error(`this member is not in the member list, and ${failure}${advice}. Nothing was changed`);
+      // The other learner may be a member that was just healed, and is about to promote itself.
+      if (reason === "tooManyLearners") return failure + OTHER_LEARNER_ADVICE;
+      throw new Error(
+        `this member is not in the member list, and ${failure}${loginAdvice(message)}. Nothing was changed`,
+      );
     }
   }
 

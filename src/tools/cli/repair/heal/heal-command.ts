@@ -8,12 +8,11 @@
 import { must } from "../../../../../raft/assert.ts";
 import { closing } from "../../../../../storage/disk/files.ts";
 import { messageOf } from "../../../../../storage/is-error.ts";
-import { hexId } from "../../../../api/ids.ts";
 import { CurrentState } from "../../../../platform/member-state.ts";
 import type { Config } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { nextAsideDirectories } from "../../../../server/datadir/files/damaged-data.ts";
-import { hasMark, supersededMark } from "../../../../server/datadir/files/markers.ts";
+import { hasMark, MARKS, supersededMark } from "../../../../server/datadir/files/markers.ts";
 import { hasStore, logFilesIn } from "../../../../server/datadir/files/state-files.ts";
 import { type Inspected, inspectMember } from "../../../../server/datadir/inspection.ts";
 import { readOwnTimeline } from "../../../../server/datadir/timeline/own-timeline.ts";
@@ -242,7 +241,8 @@ export class HealCommand {
       if (!operator.discardsOwnData) await operator.ask(lossesOf(config, plan));
 
       const admission = new Admission(this.#deps, source, finding, finding.ids);
-      const ids = await admission.obtainIds();
+      const formerRole = own?.members.find(({ id }) => id === own.memberId)?.role ?? "voter";
+      const ids = await admission.obtainIds(formerRole === "voter");
       for (let outcome: Outcome | undefined; outcome === undefined; ) {
         const all = await admission.survey();
         const survey = this.#chosen?.narrow(all) ?? all;
@@ -251,8 +251,12 @@ export class HealCommand {
         outcome = await this.#execute(healing, action);
       }
       const role = source.members.find(({ id }) => id === ids.nodeID)?.role ?? "learner";
-      if (role === "learner" && config.join === undefined)
-        operator.say(`Start ${config.name}. When it has caught up, run: quorate member promote ${hexId(ids.nodeID)}`);
+      if (role !== "learner" || config.join !== undefined) return;
+      operator.say(
+        (await hasMark(disk, config, MARKS.joinsAsVoter))
+          ? `Start ${config.name}. It becomes a voter when it has caught up.`
+          : `Start ${config.name}. It stays a learner, unless you run: quorate member promote ${config.name}`,
+      );
     });
   }
 
