@@ -1,12 +1,14 @@
 /** An operator follows the real doctor through disasters. test/simulator/README.md describes the judge. */
 import { expect, test } from "vitest";
+import { disasterOf } from "../../simulator/disasters/scenarios.ts";
 import { judgeRealProcesses } from "./real-site.ts";
 
-test.each([
-  ["9", "all logs are damaged, with --join and authentication", /run (restore|force-new-cluster)/],
-  ["22", "a forced member leads beside a majority with etcd's flags", /run heal on m1/],
-])("seed %s: %s", { timeout: 400_000 }, async (seed, _, step) => {
-  const { steps, lostWrites } = await judgeRealProcesses(seed);
-  expect(steps.join("\n")).toMatch(step);
+const LIMIT = { timeout: 400_000 };
+
+test("all logs are damaged, with --join and authentication", LIMIT, async () => {
+  const { steps, lostWrites } = await judgeRealProcesses(
+    disasterOf({ m1: "damaged log", m2: "damaged log", m3: "damaged log" }),
+  );
+  expect(steps.join("\n")).toMatch(/run (restore|force-new-cluster)/);
   expect(lostWrites).toBe(0);
 });

@@ -1,5 +1,6 @@
 /** The machines of the judge (test/simulator/disasters) as real processes, with the real doctor and the real commands. */
 import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
@@ -11,10 +12,11 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { must } from "../../../raft/assert.ts";
 import type { Diagnosis } from "../../../src/tools/doctor/diagnosis.ts";
 import type { Files } from "../../simulator/disasters/damage.ts";
-import { type Disaster, describeDisaster, drawDisaster } from "../../simulator/disasters/disaster.ts";
+import { type Disaster, describeDisaster, hasBadCertificate } from "../../simulator/disasters/disaster.ts";
 import { judge, type Outcome } from "../../simulator/disasters/judge.ts";
 import {
   type Advice,
+  type Certificate,
   type Command,
   Failure,
   type Flags,
@@ -22,7 +24,6 @@ import {
   type Site,
   type Step,
   settingsOf,
-  wordsOf,
 } from "../../simulator/disasters/machines.ts";
 import { CertificateFiles, createAuthority } from "../../support/certificates.ts";
 import { ApiClient, type ServiceError } from "../../support/client.ts";
@@ -30,20 +31,19 @@ import { freePlaces, MemberProcess, type Place, quorate } from "../../support/cl
 
 const PASSWORD = "the-password-of-root";
 const CALL = { timeoutMs: 5_000 };
-const THINK_MS = 500;
 const LINK_PROBLEMS = ["members-disconnected", "member-cut-off", "replica-cut-off", "cannot-reconnect"];
 
-/** Runs the disaster of this seed. Rejects with the whole story. */
-export async function judgeRealProcesses(seed: string): Promise<Outcome> {
-  const disaster = { ...drawDisaster(seed), thinkMs: THINK_MS };
+/** Rejects with the whole story. */
+export async function judgeRealProcesses(disaster: Disaster): Promise<Outcome> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-judge-"));
   await writeFile(join(directory, "token"), "the-token-of-the-judge\n");
   await mkdir(join(directory, "archive"));
-  const site = new RealSite(disaster, directory, await freePlaces(disaster.members.length));
+  const site = new RealSite(disaster, directory, await freePlaces(2 * disaster.members.length));
   try {
     return await judge(site, disaster);
   } catch (error) {
-    throw new Error([`seed ${seed}: ${error}`, describeDisaster(disaster), ...site.notes].join("\n"), { cause: error });
+    const headline = error instanceof Failure ? `${error.checker}: ${error.message}` : String(error);
+    throw new Error([headline, describeDisaster(disaster), ...site.notes].join("\n"), { cause: error });
   } finally {
     await site.close();
   }
@@ -56,24 +56,41 @@ class RealSite implements Site {
   readonly certificates = new CertificateFiles();
   /** The operator's shell has the credentials of root. */
   readonly environment: Readonly<Record<string, string>>;
+  readonly snapshotFile: string;
+  readonly archiveUrl: string;
+  readonly #disaster: Disaster;
   readonly #startedAt = Date.now();
 
+  /** Each member has two places. It takes the peer port of the second one when it moves. */
   constructor(disaster: Disaster, directory: string, places: readonly Place[]) {
     this.directory = directory;
     this.environment = disaster.protection === "none" ? {} : { ETCDCTL_USER: `root:${PASSWORD}` };
-    const hasTls = disaster.members.some(({ condition }) => condition === "wrong CA");
-    const placeOf = (name: string) => must(places[disaster.members.findIndex((each) => each.name === name)], name);
-    const peerUrlOf = (name: string): string => `${hasTls ? "https" : "http"}://127.0.0.1:${placeOf(name).peer}`;
-    const shared = { peerUrlOf, archiveUrl: `file://${directory}/archive`, tokenFile: join(directory, "token") };
+    this.snapshotFile = join(directory, "backup.db");
+    this.archiveUrl = `file://${directory}/archive`;
+    this.#disaster = disaster;
     for (const name of ["right", ...disaster.members.map((member) => member.name)]) {
       const authority = createAuthority(name);
       this.certificates.text(`${name}-ca.crt`, authority.cert);
       this.certificates.write(name, authority.issue("member", "both"));
+      if (name !== "right") continue;
+      this.certificates.text("expired-ca.crt", authority.cert);
+      this.certificates.write("expired", authority.issue("member", "both", [-2, -1]));
     }
-    this.machines = disaster.members.map(({ name }) => {
-      const flags = { ...settingsOf(disaster, name, shared), "listen-peer-urls": peerUrlOf(name) };
-      return new RealMachine(this, { ...placeOf(name), name }, flags, hasTls);
+    const hasTls = disaster.members.some(hasBadCertificate);
+    this.machines = disaster.members.map(({ name }, at) => {
+      const [place, next] = [must(places[2 * at], name), must(places[2 * at + 1], name)];
+      return new RealMachine(this, { ...place, name }, next.peer, hasTls);
     });
+  }
+
+  settingsOf(name: string): Flags {
+    const peerUrlOf = (wanted: string): string =>
+      must(
+        this.machines.find((machine) => machine.name === wanted),
+        wanted,
+      ).peerUrl;
+    const { archiveUrl, directory } = this;
+    return settingsOf(this.#disaster, name, { peerUrlOf, archiveUrl, tokenFile: join(directory, "token") });
   }
 
   now(): number {
@@ -133,25 +150,26 @@ class RealMachine implements Machine {
   readonly name: string;
   readonly clientUrl: string;
   readonly #site: RealSite;
-  readonly #place: Place;
+  #place: Place;
+  readonly #nextPeerPort: number;
   readonly #dataDir: string;
-  readonly #flags: Flags;
   readonly #hasTls: boolean;
   readonly #client: ApiClient;
   /** The member, and the commands that have run on this machine. */
   readonly #processes: MemberProcess[] = [];
-  /** The name of the CA that this machine trusts, and that has signed its certificate. */
-  #ca = "right";
+  /** The name of the files with its certificate, and with the CA that it trusts. */
+  #certificate = "right";
+  #linked: { readonly process: MemberProcess; readonly since: number } | undefined;
   #stops = 0;
   #commands = 0;
 
-  constructor(site: RealSite, place: Place, flags: Flags, hasTls: boolean) {
+  constructor(site: RealSite, place: Place, nextPeerPort: number, hasTls: boolean) {
     this.name = place.name;
     this.clientUrl = `http://127.0.0.1:${place.client}`;
     this.#site = site;
     this.#place = place;
     this.#dataDir = join(site.directory, place.name);
-    this.#flags = flags;
+    this.#nextPeerPort = nextPeerPort;
     this.#hasTls = hasTls;
     this.#client = new ApiClient(`127.0.0.1:${place.client}`);
   }
@@ -164,10 +182,24 @@ class RealMachine implements Machine {
     return this.#processes.at(-1)?.log.trimEnd().split("\n").at(-1) ?? "";
   }
 
-  #settings(changes: Flags = {}): string[] {
-    const file = (ending: string): string => join(this.#site.certificates.directory, this.#ca + ending);
-    return wordsOf({
-      ...this.#flags,
+  get linkedSince(): number | undefined {
+    return this.#linked?.process.running ? this.#linked.since : undefined;
+  }
+
+  get peerUrl(): string {
+    return `${this.#hasTls ? "https" : "http"}://127.0.0.1:${this.#place.peer}`;
+  }
+
+  get identity(): Flags {
+    return { name: this.name, "initial-advertise-peer-urls": this.peerUrl, "advertise-client-urls": this.clientUrl };
+  }
+
+  /** Returns the flag that names the file. `restore` with a source takes most settings only from there. */
+  #writeSettings(changes: Flags = {}): string {
+    const file = (ending: string): string => join(this.#site.certificates.directory, this.#certificate + ending);
+    const settings = {
+      ...this.#site.settingsOf(this.name),
+      "listen-peer-urls": this.peerUrl,
       "data-dir": this.#dataDir,
       "listen-client-urls": this.clientUrl,
       "advertise-client-urls": this.clientUrl,
@@ -175,13 +207,18 @@ class RealMachine implements Machine {
       "election-timeout": 500,
       "bcrypt-cost": 4,
       ...(this.#hasTls && {
-        "peer-cert-file": file(".crt"),
-        "peer-key-file": file(".key"),
-        "peer-trusted-ca-file": file("-ca.crt"),
-        "peer-client-cert-auth": true,
+        "peer-transport-security": {
+          "cert-file": file(".crt"),
+          "key-file": file(".key"),
+          "trusted-ca-file": file("-ca.crt"),
+          "client-cert-auth": true,
+        },
       }),
       ...changes,
-    });
+    };
+    const path = `${this.#dataDir}-${this.#processes.length}.yaml`;
+    writeFileSync(path, JSON.stringify(settings));
+    return `--config-file=${path}`;
   }
 
   #launch(words: readonly string[], environment = {}): MemberProcess {
@@ -192,28 +229,36 @@ class RealMachine implements Machine {
     return process;
   }
 
-  start(changes?: Flags): void {
-    this.#launch(this.#settings(changes));
+  start(changes: Flags = {}): void {
+    const process = this.#launch([this.#writeSettings(changes)]);
+    if (this.#certificate === "right" && changes["name"] === undefined) this.#linked = { process, since: Date.now() };
   }
 
-  /** Without a terminal, a command that needs an answer prints itself with the flags for its losses. */
-  async run({ command, flags = [] }: Command, onLosses: (losses: readonly string[]) => void): Promise<boolean> {
+  /** After a refusal, runs the first command that is printed. Without a terminal, that has the flags for the losses. */
+  async run(given: Command, onLosses: (losses: readonly string[]) => void): Promise<boolean> {
+    const { command, flags = [], source, changes, limitMs } = given;
+    const sources = source === undefined ? [] : [source === "file" ? this.#site.snapshotFile : this.#site.archiveUrl];
     const stops = this.#stops;
     const runOnce = async (words: readonly string[]) => {
       const process = this.#launch(words, this.#site.environment);
-      const { code } = await process.exited();
+      const timer = limitMs === undefined ? undefined : setTimeout(() => void process.kill("SIGKILL"), limitMs);
+      const { code } = await process.exited().finally(() => clearTimeout(timer));
       const said = process.log.split("\n").filter((line) => !line.startsWith("{"));
       this.#site.note(`${command} on ${this.name} ends with ${code}:\n${said.join("\n")}`);
       return { hasSucceeded: code === 0 && stops === this.#stops, output: process.log };
     };
     this.#commands++;
     try {
-      const { hasSucceeded, output } = await runOnce([command, ...flags, ...this.#settings()]);
-      const offered = /To accept exactly that, run:\s+quorate (.*)/.exec(output)?.[1];
-      if (offered === undefined || stops !== this.#stops) return hasSucceeded;
-      onLosses(output.match(/(?<=^Loss: ).*/gm) ?? []);
-      // No setting has a space or a quote.
-      return (await runOnce(offered.replaceAll("'", "").split(" "))).hasSucceeded;
+      let words = [command, ...sources, ...flags, this.#writeSettings(changes)];
+      for (const tried = new Set<string>(); ; ) {
+        const { hasSucceeded, output } = await runOnce(words);
+        const printed = /^ +quorate (.*)/m.exec(output)?.[1];
+        if (hasSucceeded || printed === undefined || tried.has(printed) || stops !== this.#stops) return hasSucceeded;
+        tried.add(printed);
+        onLosses(output.match(/(?<=^Loss: ).*/gm) ?? []);
+        // No path has a space or a quote.
+        words = printed.replaceAll("'", "").split(" ");
+      }
     } finally {
       this.#commands--;
     }
@@ -254,7 +299,7 @@ class RealMachine implements Machine {
   }
 
   async replaceFiles(files: Files): Promise<void> {
-    await rm(this.#dataDir, { recursive: true });
+    await rm(this.#dataDir, { recursive: true, force: true });
     for (const [name, content] of files) {
       const path = join(this.#dataDir, name);
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -262,8 +307,12 @@ class RealMachine implements Machine {
     }
   }
 
-  setCa(ca: "right" | "wrong"): void {
-    this.#ca = ca === "right" ? ca : this.name;
+  setCertificate(certificate: Certificate): void {
+    this.#certificate = certificate === "wrong CA" ? this.name : certificate;
+  }
+
+  moveToNewAddress(): void {
+    this.#place = { ...this.#place, peer: this.#nextPeerPort };
   }
 
   /** Logs in if the member requires that. Returns undefined if a call fails. */
@@ -304,6 +353,12 @@ class RealMachine implements Machine {
         isProtected,
       };
     });
+  }
+
+  async saveSnapshot(): Promise<void> {
+    const words = ["snapshot", "save", this.#site.snapshotFile, `--endpoints=${this.clientUrl}`];
+    const { stdout, stderr } = await this.#site.execute(quorate, words);
+    this.#site.note(stdout + stderr);
   }
 
   async enableAuthentication(): Promise<void> {

@@ -1,6 +1,7 @@
 /** Draws a cluster and what breaks it. The same seed means the same disaster for the simulator and for real processes. */
 import { majority } from "../../../raft/quorum.ts";
 import { Random } from "../random.ts";
+import { drawMistakes, type Mistake } from "./mistakes.ts";
 
 const WEIGHTS = {
   sound: 3,
@@ -21,6 +22,10 @@ const WEIGHTS = {
   foreign: 1,
   /** It does not trust its peers, and they do not trust it. */
   "wrong CA": 1,
+  /** Its peer certificate has expired. */
+  expired: 1,
+  /** It has its data and a new peer URL. The settings of all members have that URL from their next start on. */
+  moved: 1,
 };
 export type Condition = keyof typeof WEIGHTS;
 export const CONDITIONS = Object.keys(WEIGHTS) as readonly Condition[];
@@ -38,19 +43,31 @@ const COPY_ORDERS = [
 ] as const;
 
 export type Victim = ReturnType<typeof drawVictim>;
-export type Disaster = ReturnType<typeof drawAny>;
+type Faults = ReturnType<typeof drawAny>;
+export type Disaster = Faults & { readonly mistakes: readonly Mistake[] };
 
 export const missesWrites = ({ condition }: Victim): boolean => condition === "stale" || condition === "forced";
 export const hasOtherTimeline = ({ condition }: Victim): boolean => condition === "forced" || condition === "foreign";
-export const votersOf = ({ members }: Disaster): Victim[] => members.filter(({ isReplica }) => !isReplica);
+export const hasBadCertificate = ({ condition }: Victim): boolean =>
+  condition === "wrong CA" || condition === "expired";
+/** Its files are as its member has left them. */
+export const isIntact = (victim: Victim): boolean =>
+  hasBadCertificate(victim) || ["sound", "stopped", "stale", "moved"].includes(victim.condition);
+export const votersOf = ({ members }: Faults): Victim[] => members.filter(({ isReplica }) => !isReplica);
 
 export function drawDisaster(seed: string): Disaster {
   const random = new Random(seed).split("disaster");
   // The size is drawn once, because most small clusters are drawn again.
   const voters = random.pick([1, 3, 3, 3, 3, 5]);
   for (;;) {
-    const disaster = drawAny(random, voters);
-    if (canBeJudged(disaster)) return disaster;
+    const faults = drawAny(random, voters);
+    if (!canBeJudged(faults)) continue;
+    const left = faults.members.flatMap(({ name, condition }) => (condition === "lost" ? [] : name));
+    const mistakes = drawMistakes(random, left, faults.archives);
+    // The operator can choose a state from before the stale members stopped.
+    const chooses = mistakes.length > 0 || faults.members.some(({ condition }) => condition === "forced");
+    const isTooLate = faults.protection === "late" && chooses;
+    return { ...faults, mistakes, protection: isTooLate ? "early" : faults.protection };
   }
 }
 
@@ -79,6 +96,8 @@ function drawAny(random: Random, voters: number) {
     isPowerCut: members.some(hasOtherTimeline) || random.chance(0.5),
     /** The time that the operator takes before each call of the doctor. */
     thinkMs: Math.round(random.logReal(500, 8_000)),
+    /** The time between two writes of the client at each machine. */
+    clientPauseMs: Math.round(random.logReal(500, 8_000)),
   };
 }
 
@@ -94,7 +113,7 @@ function drawVictim(random: Random, name: string, isReplica: boolean, conditions
   };
 }
 
-function canBeJudged(disaster: Disaster): boolean {
+function canBeJudged(disaster: Faults): boolean {
   const { members, archives, protection } = disaster;
   const voters = votersOf(disaster);
   const hasQuorum = voters.filter((voter) => !missesWrites(voter)).length >= majority(voters.length);
@@ -109,18 +128,19 @@ function canBeJudged(disaster: Disaster): boolean {
       members.some((each) => hasLaterWrites(each, disaster))) &&
     members.some(({ condition }) => condition !== "sound") &&
     members.every(({ condition, isReplica }) => condition !== "forced" || !isReplica) &&
-    (members.length > 1 || members[0]?.condition !== "wrong CA")
+    (members.length > 1 || !members.some(hasBadCertificate))
   );
 }
 
 /** Whether its disk will certainly have writes that the stale members lack. A replica's log begins after a transfer. */
-function hasLaterWrites({ condition, isReplica, copyOrder }: Victim, { cutsLog }: Disaster): boolean {
+function hasLaterWrites(victim: Victim, { cutsLog }: Faults): boolean {
+  const { condition, isReplica, copyOrder } = victim;
   if (condition === "copied" && copyOrder.at(-1) === "store") return true;
   if (condition === "copied" || condition === "damaged store") return !cutsLog && !isReplica;
-  return ["sound", "stopped", "damaged log", "wrong CA"].includes(condition);
+  return condition === "damaged log" || (isIntact(victim) && !missesWrites(victim));
 }
 
-export function describeDisaster({ members, ...settings }: Disaster): string {
+export function describeDisaster({ members, mistakes, ...settings }: Disaster): string {
   const lines = members.map(({ name, condition, logDamage, storeDamage, copyOrder }) => {
     const details: Partial<Record<Condition, string>> = {
       "damaged log": logDamage,
@@ -129,5 +149,5 @@ export function describeDisaster({ members, ...settings }: Disaster): string {
     };
     return `${name}: ${condition}${condition in details ? ` (${details[condition]})` : ""}`;
   });
-  return [JSON.stringify(settings), ...lines].join("\n");
+  return [JSON.stringify(settings), ...lines, ...mistakes.map((mistake) => JSON.stringify(mistake))].join("\n");
 }

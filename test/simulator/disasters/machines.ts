@@ -1,4 +1,5 @@
 /** What the judge needs from the machines of a cluster. The simulator and real processes implement it. */
+import { must } from "../../../raft/assert.ts";
 import type { Files } from "./damage.ts";
 import { type Disaster, votersOf } from "./disaster.ts";
 
@@ -7,7 +8,15 @@ export type Flags = Readonly<Record<string, string | number | boolean | undefine
 export interface Command {
   readonly command: "heal" | "force-new-cluster" | "restore";
   readonly flags?: readonly string[];
+  /** For `restore`: the snapshot that `saveSnapshot` has made, or the URL of the archive. */
+  readonly source?: "file" | "archive" | undefined;
+  /** They replace the member's settings. */
+  readonly changes?: Flags;
+  /** The command is killed after this time. */
+  readonly limitMs?: number;
 }
+
+export type Certificate = "right" | "wrong CA" | "expired";
 
 export interface Step {
   readonly stop: readonly string[];
@@ -39,6 +48,10 @@ export interface Machine {
   readonly name: string;
   /** Whether its member or a command runs. */
   readonly isBusy: boolean;
+  /** The start of its member, if that runs with its own name and a good certificate. */
+  readonly linkedSince: number | undefined;
+  /** The settings that differ between machines, except for paths and listening addresses. */
+  readonly identity: Flags;
   /** The last line of the latest process. */
   readonly lastWords: string;
   /** Starts the member. `changes` replace its settings, and undefined removes one. */
@@ -50,7 +63,9 @@ export interface Machine {
   kill(): Promise<void>;
   readFiles(): Promise<Files>;
   replaceFiles(files: Files): Promise<void>;
-  setCa(ca: "right" | "wrong"): void;
+  /** These two need a stopped member. */
+  setCertificate(certificate: Certificate): void;
+  moveToNewAddress(): void;
 
   /** Returns the revision, or undefined if the write has failed. */
   put(key: string, value: string): Promise<number | undefined>;
@@ -58,6 +73,7 @@ export interface Machine {
   sync(): Promise<boolean>;
   /** Returns undefined if the member does not serve. */
   read(): Promise<Reading | undefined>;
+  saveSnapshot(): Promise<void>;
   enableAuthentication(): Promise<void>;
   /** Whether this member leads, and reports that the archive has all writes. */
   hasArchivedAll(): Promise<boolean>;
@@ -85,6 +101,12 @@ export class Failure extends Error {
   }
 }
 
+export const machineOf = ({ machines }: Site, name: string): Machine =>
+  must(
+    machines.find((machine) => machine.name === name),
+    `a machine ${name}`,
+  );
+
 const PATIENCE_MS = 90_000;
 const POLL_MS = 100;
 
@@ -109,7 +131,7 @@ interface Places {
   readonly tokenFile: string;
 }
 
-/** The settings that follow from the disaster. They stay the same before, during and after the recovery. */
+/** The settings that follow from the disaster. Only a new address changes them. */
 export function settingsOf(disaster: Disaster, name: string, { peerUrlOf, archiveUrl, tokenFile }: Places): Flags {
   const { members, joins, archives, restoresArchive, cutsLog } = disaster;
   const voters = votersOf(disaster).map((voter) => voter.name);

@@ -1,47 +1,39 @@
-/** An operator who knows only what the doctor prints, and says yes to every plan. */
-import { must } from "../../../raft/assert.ts";
-import type { Disaster } from "./disaster.ts";
-import { type Advice, type Command, Failure, lastWordsAt, type Machine, type Site, type Step } from "./machines.ts";
-
-/** A loss that a command has named before it changed anything. */
-export interface NamedLoss {
-  readonly machine: string;
-  readonly command: Command["command"];
-  readonly text: string;
-}
+/** An operator who knows only what the doctor prints. */
+import { type Disaster, hasBadCertificate } from "./disaster.ts";
+import { type Advice, Failure, lastWordsAt, type Machine, machineOf, type Site, type Step } from "./machines.ts";
+import type { Shell } from "./shell.ts";
 
 /** The doctor may ask the operator to wait for this long after a step. */
 const PATIENCE_MS = 120_000;
-/** A machine may have to be started, get a command that shows its data, get a repaired CA, be healed, and be promoted. */
+/** A machine may have to be started, get a command that shows its data, get a new certificate, be healed, and be promoted. */
 const STEPS_FOR_A_MACHINE = 5;
 
 export class Operator {
   readonly steps: string[] = [];
-  readonly losses: NamedLoss[] = [];
   readonly #site: Site;
+  readonly #shell: Shell;
   readonly #thinkMs: number;
   /** The machines that cannot be started until they are replaced. */
   readonly #lost: Set<string>;
-  readonly #withWrongCa: Set<string>;
-  /** The members that the operator has started. If one exits, the operator runs `quorate heal` on its machine. */
-  readonly #watched = new Set<Machine>();
+  readonly #withBadCertificate: Set<string>;
   /** The machines on which `quorate heal` has succeeded, and those on which it has failed. */
   readonly #healed = new Set<Machine>();
   readonly #unhealed = new Set<Machine>();
 
-  constructor(site: Site, { members, thinkMs }: Disaster) {
-    const namesWith = (wanted: string) => members.flatMap(({ name, condition }) => (condition === wanted ? name : []));
+  constructor(site: Site, shell: Shell, { members, thinkMs }: Disaster) {
     this.#site = site;
+    this.#shell = shell;
     this.#thinkMs = thinkMs;
-    this.#lost = new Set(namesWith("lost"));
-    this.#withWrongCa = new Set(namesWith("wrong CA"));
+    this.#lost = new Set(members.filter(({ condition }) => condition === "lost").map(({ name }) => name));
+    this.#withBadCertificate = new Set(members.filter(hasBadCertificate).map(({ name }) => name));
   }
 
-  /** Follows the doctor until it names nothing to do, and `isOver` agrees. Throws Failure. */
-  async recover(isOver: () => Promise<boolean>): Promise<void> {
+  /** Follows the doctor until it names nothing to do, and `isOver` agrees. Calls `check` before each step. Throws Failure. */
+  async recover(check: () => void, isOver: () => Promise<boolean>): Promise<void> {
     const site = this.#site;
     for (let end = site.now() + PATIENCE_MS; ; ) {
       await site.sleep(this.#thinkMs);
+      check();
       const taken = this.steps.length;
       const problems = await site.askDoctor();
       // The end of a process makes the diagnosis obsolete.
@@ -57,10 +49,18 @@ export class Operator {
   /** Does what an earlier step has said about the end of a process. Returns whether there was anything to do. */
   #tendMachines(): boolean {
     const healed = [...this.#healed];
-    const exited = [...this.#watched].filter(({ isBusy }) => !isBusy);
+    const exited = [...this.#shell.started].filter(({ isBusy }) => !isBusy);
     this.#healed.clear();
-    for (const machine of healed) this.#start(machine);
+    for (const machine of healed) this.#shell.start(machine);
     for (const machine of exited) {
+      if (
+        /\b[Rr]emove\b.*force-new-cluster|force-new-cluster.*\b[Rr]emove\b/.test(machine.lastWords) &&
+        this.#shell.forced.delete(machine)
+      ) {
+        this.#record(`${machine.name} has exited: remove its flag`);
+        this.#shell.start(machine);
+        continue;
+      }
       this.#record(`${machine.name} has exited: run heal there`);
       this.#heal(machine);
     }
@@ -76,7 +76,8 @@ export class Operator {
       return await this.#site.runAdvised(command);
     }
     const unlinked = problems.flatMap((problem) => problem.unlinked ?? []);
-    for (const name of new Set(unlinked)) if (this.#withWrongCa.delete(name)) await this.#repairCa(name);
+    for (const name of new Set(unlinked))
+      if (this.#withBadCertificate.delete(name)) await this.#repairCertificate(name);
   }
 
   /** If a step needs a lost machine, the operator gets a new one with the same settings and an empty disk. */
@@ -101,52 +102,33 @@ export class Operator {
     await Promise.all(stop.map((name) => this.#stop(this.#machine(name))));
     if (run?.command === "heal") this.#heal(this.#machine(run.machine));
     // The operator starts nothing after a command that has failed, and asks the doctor again.
-    else if (run && !(await this.#run(this.#machine(run.machine), run))) return;
-    for (const name of start) if (!this.#lost.has(name)) this.#start(this.#machine(name));
+    else if (run && !(await this.#shell.run(this.#machine(run.machine), run))) return;
+    for (const name of start) if (!this.#lost.has(name)) this.#shell.start(this.#machine(name));
   }
 
-  async #repairCa(name: string): Promise<void> {
+  async #repairCertificate(name: string): Promise<void> {
     const machine = this.#machine(name);
-    this.#record(`repair the CA of ${name}`);
+    this.#record(`repair the certificate of ${name}`);
     await this.#stop(machine);
-    machine.setCa("right");
-    this.#start(machine);
-  }
-
-  #start(machine: Machine): void {
-    if (machine.isBusy) return;
-    machine.start();
-    this.#watched.add(machine);
+    machine.setCertificate("right");
+    this.#shell.start(machine);
   }
 
   async #stop(machine: Machine): Promise<void> {
-    this.#watched.delete(machine);
-    await machine.stop();
+    await this.#shell.stop(machine);
     this.#healed.delete(machine);
   }
 
   /** The command may wait for a majority, so the operator leaves it running. */
   #heal(machine: Machine): void {
-    this.#watched.delete(machine);
-    void this.#run(machine, { command: "heal" }).then((isHealed) =>
-      (isHealed ? this.#healed : this.#unhealed).add(machine),
-    );
-  }
-
-  #run(machine: Machine, command: Command): Promise<boolean> {
-    return machine.run(command, (losses) => {
-      for (const text of losses) {
-        this.#site.note(`accepts on ${machine.name}: ${text}`);
-        this.losses.push({ machine: machine.name, command: command.command, text });
-      }
-    });
+    this.#shell.started.delete(machine);
+    void this.#shell
+      .run(machine, { command: "heal" })
+      .then((isHealed) => (isHealed ? this.#healed : this.#unhealed).add(machine));
   }
 
   #machine(name: string): Machine {
-    return must(
-      this.#site.machines.find((machine) => machine.name === name),
-      `a machine ${name}`,
-    );
+    return machineOf(this.#site, name);
   }
 
   #record(step: string): void {

@@ -4,6 +4,7 @@ import type { RunOptions, RunResult } from "../run.ts";
 import { type Disaster, describeDisaster, drawDisaster, votersOf } from "./disaster.ts";
 import { judge, type Outcome } from "./judge.ts";
 import { Failure } from "./machines.ts";
+import { namesOf } from "./mistakes.ts";
 import { SimulatedSite } from "./simulated-site.ts";
 
 /** Runs the judge in the simulator. The seed also gives the speeds of disks, clocks and links. */
@@ -36,10 +37,11 @@ export function runDisaster(
   });
 }
 
-function checksOf({ members }: Disaster, outcome: Outcome): Record<string, number> {
+function checksOf({ members, mistakes }: Disaster, outcome: Outcome): Record<string, number> {
   const { steps, lostWrites, hasGivenUpWrites, namedLosses } = outcome;
   const names = [
     ...members.map(({ condition }) => `recovered with a member: ${condition}`),
+    ...mistakes.flatMap(namesOf).map((name) => `recovered after a mistake: ${name}`),
     ...steps.flatMap((step) => /run (\S+)/.exec(step)?.[1] ?? []).map((command) => `recovered with ${command}`),
     ...(namedLosses > 0 ? ["recovered after a question"] : []),
     ...(hasGivenUpWrites ? ["recovered without writes that a source had"] : []),

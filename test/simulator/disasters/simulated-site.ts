@@ -1,5 +1,5 @@
 /**
- * The machines of the judge in the simulator. A wrong CA is modelled by its effect: no call between that machine and another one
+ * The machines of the judge in the simulator. A bad certificate is modelled by its effect: no call between that machine and another one
  * succeeds. The doctor is replaced by the function that chooses its step, and by its rules for learners and links.
  */
 import { decode } from "../../../proto/codec.ts";
@@ -30,10 +30,21 @@ import { JOIN_TOKEN, Process, type Task } from "../joining/process.ts";
 import type { Stage } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { createSimEnv } from "../sim-env.ts";
+import { peerUrl } from "../sim-network.ts";
 import { textOf } from "../supervisor.ts";
 import type { Files } from "./damage.ts";
 import type { Disaster } from "./disaster.ts";
-import { type Advice, type Command, type Flags, type Machine, type Site, settingsOf, wordsOf } from "./machines.ts";
+import {
+  type Advice,
+  type Certificate,
+  type Command,
+  Failure,
+  type Flags,
+  type Machine,
+  type Site,
+  settingsOf,
+  wordsOf,
+} from "./machines.ts";
 
 const DATA_DIR = "/data";
 const AS_ROOT = { ...PATIENT, certificateName: "root" };
@@ -44,6 +55,8 @@ type Say = (line: string) => void;
 export class SimulatedSite implements Site {
   readonly machines: readonly SimulatedMachine[];
   readonly stage: Stage;
+  /** The content of the snapshot file. */
+  snapshot = Buffer.alloc(0);
   readonly #pods: ReadonlyMap<string, Pod>;
   readonly #disaster: Disaster;
 
@@ -85,7 +98,9 @@ export class SimulatedSite implements Site {
   async askDoctor(): Promise<Advice[]> {
     const sources = this.machines.flatMap(({ process }) => process?.describe() ?? []);
     const silent = this.machines.map(({ name }) => name).filter((name) => !sources.some((each) => each.name === name));
-    const unlinked = this.machines.filter(({ hasWrongCa, isBusy }) => hasWrongCa && isBusy).map(({ name }) => name);
+    const unlinked = this.machines
+      .filter(({ hasBadCertificate, isBusy }) => hasBadCertificate && isBusy)
+      .map(({ name }) => name);
     const planned = nextStep(sources, silent);
     // The doctor names no command while the TLS handshakes of a waiting process fail.
     const hasTlsFailure = unlinked.length > 0 && sources.some(({ kind }) => kind !== "running" && kind !== "withdrawn");
@@ -127,7 +142,8 @@ class SimulatedMachine implements Machine {
   readonly name: string;
   /** The member, or a command that uses its data. */
   process: Process | undefined;
-  hasWrongCa = false;
+  hasBadCertificate = false;
+  linkedSince: number | undefined;
   readonly #site: SimulatedSite;
   readonly #pod: Pod;
   #lastWords = "";
@@ -149,16 +165,36 @@ class SimulatedMachine implements Machine {
     return this.#lastWords;
   }
 
-  start(changes?: Flags): void {
-    this.#launch(this.#site.configOf(this.name, changes));
+  get identity(): Flags {
+    const { name } = this;
+    return { name, "initial-advertise-peer-urls": this.#pod.url, "advertise-client-urls": `http://${name}:2379` };
   }
 
-  async run({ command, flags }: Command, onLosses: (losses: readonly string[]) => void): Promise<boolean> {
+  start(changes: Flags = {}): void {
+    const config = this.#configOf(changes);
+    if (config === undefined) return;
+    this.#launch(config);
+    if (!this.hasBadCertificate && config.name === this.name) this.linkedSince = this.#site.now();
+  }
+
+  #configOf(changes: Flags | undefined): Config | undefined {
+    try {
+      return this.#site.configOf(this.name, changes);
+    } catch (error) {
+      this.#exits(error);
+      return undefined;
+    }
+  }
+
+  async run(given: Command, onLosses: (losses: readonly string[]) => void): Promise<boolean> {
+    const { command, changes, limitMs } = given;
     const site = this.#site;
     const ask: AskOnce = async (losses) => onLosses(losses.map(({ text }) => text));
     const say = (line: string): void => site.note(`${command} on ${this.name} says: ${line}`);
-    const config = site.configOf(this.name);
-    if (command === "force-new-cluster") return await this.#forceNewCluster(config, flags, say, ask);
+    const config = this.#configOf(changes);
+    if (config === undefined) return false;
+    if (given.source) throw new Failure("unsupported", "only real processes restore a named source");
+    if (command === "force-new-cluster") return await this.#forceNewCluster(config, given, say, ask);
     let hasSucceeded = false;
     this.#launch(config, async (_, host) => {
       const operator = { discardsOwnData: false, say, ask, addLearner: site.addLearner };
@@ -166,29 +202,36 @@ class SimulatedMachine implements Machine {
       else await restore(config, host, say, ask);
       hasSucceeded = true;
     });
+    const { process } = this;
+    if (limitMs !== undefined) void site.sleep(limitMs).then(() => process?.end("kill"));
     await this.#ended;
     return hasSucceeded;
   }
 
   /** The command runs beside the member. */
-  async #forceNewCluster(config: Config, flags: Command["flags"], say: Say, askOnce: AskOnce): Promise<boolean> {
+  async #forceNewCluster(config: Config, { flags, limitMs }: Command, say: Say, askOnce: AskOnce): Promise<boolean> {
     const { world, network, archive, random } = this.#site.stage;
+    // The command line refuses these settings.
+    if (config.join === undefined) return false;
     const owner = { name: "command", dead: false, heldUntil: 0 };
     const env = createSimEnv(world, owner, this.#pod.clock, random);
     const askPeer: Host["askPeer"] = (...request) => network.ask(this.#pod.number, owner, ...request);
     try {
-      await recover({
+      const work = recover({
         ...{ env, say, askOnce, isLossConfirmed: false },
         voters: flags?.[0]?.replace("--voters=", "").split(","),
         channel: new Channel({ env, askPeer, joinToken: JOIN_TOKEN }, () => undefined),
-        urls: [...must(config.join, "a member with --join").founders, ...config.advertisePeerUrls],
+        urls: [...config.join.founders, ...config.advertisePeerUrls],
         archive: config.archive && archive.seenBy(owner),
         archiveIntervalMs: config.archive?.intervalMs,
       });
-      return true;
+      const interruption = limitMs === undefined ? [] : [this.#site.sleep(limitMs).then(() => false)];
+      return await Promise.race([work.then(() => true), ...interruption]);
     } catch (error) {
       this.#exits(error);
       return false;
+    } finally {
+      owner.dead = true;
     }
   }
 
@@ -212,6 +255,7 @@ class SimulatedMachine implements Machine {
         onFatal: (error: unknown) => this.#exits(error),
         onEnded: () => {
           this.process = undefined;
+          this.linkedSince = undefined;
           resolve();
         },
       };
@@ -244,15 +288,19 @@ class SimulatedMachine implements Machine {
     this.#pod.disk = disk.crash((changes) => changes);
   }
 
-  setCa(ca: "right" | "wrong"): void {
-    const { network, fleet } = this.#site.stage;
+  setCertificate(certificate: Certificate): void {
+    const { network } = this.#site.stage;
     const { number: own } = this.#pod;
-    this.hasWrongCa = ca === "wrong";
-    for (const { number: other } of fleet.members.filter((pod) => pod !== this.#pod)) {
-      const change = this.hasWrongCa ? "cut" : "mend";
-      network[change](own, other);
-      network[change](other, own);
+    this.hasBadCertificate = certificate !== "right";
+    for (const other of this.#site.machines.filter((machine) => machine !== this)) {
+      const change = this.hasBadCertificate || other.hasBadCertificate ? "cut" : "mend";
+      network[change](own, other.#pod.number);
+      network[change](other.#pod.number, own);
     }
+  }
+
+  moveToNewAddress(): void {
+    this.#pod.url = peerUrl(this.#pod.number, 1);
   }
 
   /** Returns undefined if the member does not serve, refuses the call, or does not answer in time. */
@@ -297,6 +345,14 @@ class SimulatedMachine implements Machine {
         isProtected: auth.isEnabled,
       };
     });
+  }
+
+  async saveSnapshot(): Promise<void> {
+    const file = await must(this.process?.server, "a member that serves").openDatabase(PATIENT.signal);
+    const pieces: Buffer[] = [];
+    for (let piece = await file.next(); piece; piece = await file.next()) pieces.push(Buffer.from(piece.bytes));
+    await file.close();
+    this.#site.snapshot = Buffer.concat(pieces);
   }
 
   async enableAuthentication(): Promise<void> {

@@ -2,23 +2,15 @@
 import { must } from "../../../raft/assert.ts";
 import { damageLog, damageStore, type Files, hasWholeLog, partOf } from "./damage.ts";
 import { type Disaster, hasOtherTimeline, missesWrites, type Victim } from "./disaster.ts";
+import { ARCHIVE, type Ledger, type Write } from "./ledger.ts";
 import { type Flags, hasArchivedAll, type Machine, type Site, until } from "./machines.ts";
 
-/** An acknowledged write. Later writes have higher numbers, and the value begins with the number. */
-export interface Write {
-  readonly key: string;
-  readonly number: number;
-}
-
-export interface Facts {
+/** Copies of all disks after the first writes. They are only made for an operator who rolls the disks back. */
+export interface Backup {
+  readonly disks: ReadonlyMap<string, Files>;
   readonly writes: readonly Write[];
-  /** The highest revision that a client has seen. */
-  readonly revision: number;
-  /** The writes that each machine or the archive certainly has. It may have more. */
-  readonly sources: ReadonlyMap<string, readonly Write[]>;
 }
 
-export const ARCHIVE = "archive";
 const WRITES_IN_A_ROW = 6;
 /** Every third write goes to this key, so that its value is only in the newest files. */
 const BUSY_KEY = "busy";
@@ -26,22 +18,23 @@ const PADDING = ".".repeat(400);
 
 type Member = Victim & { readonly machine: Machine };
 
-export function strike(site: Site, disaster: Disaster): Promise<Facts> {
-  return new Strike(site, disaster).run();
+export function strike(site: Site, disaster: Disaster, ledger: Ledger): Promise<Backup> {
+  return new Strike(site, disaster, ledger).run();
 }
 
 class Strike {
   readonly #site: Site;
   readonly #disaster: Disaster;
   readonly #members: readonly Member[];
-  readonly #writes: Write[] = [];
-  readonly #sources = new Map<string, readonly Write[]>();
+  readonly #ledger: Ledger;
+  readonly #writes: Write[];
   /** For each member that is being copied: the files so far, and the writes in the copy of its log. */
   readonly #copies = new Map<Member, { files: Files; logged: readonly Write[] }>();
-  #revision = 0;
-  #number = 0;
+  #backup: Backup = { disks: new Map(), writes: [] };
 
-  constructor(site: Site, disaster: Disaster) {
+  constructor(site: Site, disaster: Disaster, ledger: Ledger) {
+    this.#ledger = ledger;
+    this.#writes = ledger.original;
     this.#site = site;
     this.#disaster = disaster;
     this.#members = disaster.members.map((victim, at) => ({
@@ -50,7 +43,7 @@ class Strike {
     }));
   }
 
-  async run(): Promise<Facts> {
+  async run(): Promise<Backup> {
     await this.#live();
     this.#site.note("the disaster strikes");
     await this.#endProcesses();
@@ -58,7 +51,7 @@ class Strike {
     for (const { machine, condition } of this.#members) {
       if (!machine.isBusy && condition !== "stopped" && condition !== "lost") machine.start();
     }
-    return { writes: this.#writes, revision: this.#revision, sources: this.#sources };
+    return this.#backup;
   }
 
   get #running(): Member[] {
@@ -72,9 +65,10 @@ class Strike {
     await this.#syncAll();
     if (protection === "early") await writer.enableAuthentication();
     await this.#writeRow(writer);
+    await this.#backUp(writer);
     for (const { name, machine } of this.#members.filter(missesWrites)) {
       await machine.stop();
-      this.#sources.set(name, [...this.#writes]);
+      this.#ledger.has(name, this.#writes);
     }
     await this.#syncAll();
     if (protection === "late") await writer.enableAuthentication();
@@ -84,9 +78,23 @@ class Strike {
     await this.#copyPart(1);
     if (archives) {
       await until(this.#site, "the archive has all writes", () => hasArchivedAll(this.#site.machines));
-      this.#sources.set(ARCHIVE, [...this.#writes]);
+      this.#ledger.has(ARCHIVE, this.#writes);
     }
     await this.#writeRow(writer);
+  }
+
+  async #backUp(writer: Machine): Promise<void> {
+    const { mistakes } = this.#disaster;
+    if (mistakes.some((mistake) => mistake.kind === "command" && mistake.source === "file"))
+      await writer.saveSnapshot();
+    if (!mistakes.some(({ kind }) => kind === "rollback")) return;
+    const { machines } = this.#site;
+    await Promise.all(machines.map((machine) => machine.stop()));
+    const disks = new Map<string, Files>();
+    for (const machine of machines) disks.set(machine.name, await machine.readFiles());
+    this.#backup = { disks, writes: [...this.#writes] };
+    for (const machine of machines) machine.start();
+    await this.#syncAll();
   }
 
   /** Returns when all running members have the writes. */
@@ -98,13 +106,13 @@ class Strike {
   }
 
   async #write(machine: Machine, key: string): Promise<Write> {
-    const number = ++this.#number;
+    const number = this.#ledger.nextNumber();
+    let revision: number | undefined;
     await until(this.#site, `${machine.name} accepts a write`, async () => {
-      const revision = await machine.put(key, `${number} ${PADDING}`);
-      this.#revision = Math.max(this.#revision, revision ?? 0);
+      revision = await machine.put(key, `${number} ${PADDING}`);
       return revision !== undefined;
     });
-    return { key, number };
+    return { key, number, revision: must(revision, "a revision"), at: this.#site.now() };
   }
 
   /** The commit index reaches a disk only with the next entry, so each member writes twice. */
@@ -145,11 +153,16 @@ class Strike {
     switch (condition) {
       case "sound":
       case "stopped":
-        this.#sources.set(name, all);
+        this.#ledger.has(name, all);
         break;
       case "wrong CA":
-        machine.setCa("wrong");
-        this.#sources.set(name, all);
+      case "expired":
+        machine.setCertificate(condition);
+        this.#ledger.has(name, all);
+        break;
+      case "moved":
+        machine.moveToNewAddress();
+        this.#ledger.has(name, all);
         break;
       case "lost":
       case "empty":
@@ -158,19 +171,19 @@ class Strike {
         break;
       case "damaged log":
         await machine.replaceFiles(damageLog(await machine.readFiles(), member.logDamage));
-        this.#sources.set(name, all);
+        this.#ledger.has(name, all);
         break;
       case "damaged store": {
         const files = await machine.readFiles();
         await machine.replaceFiles(damageStore(files, member.storeDamage));
-        if (hasWholeLog(member, files)) this.#sources.set(name, all);
+        if (hasWholeLog(member, files)) this.#ledger.has(name, all);
         break;
       }
       case "copied": {
         const last = must(member.copyOrder.at(-1), "a part");
         const { files, logged } = await this.#copy(member, last);
         await machine.replaceFiles(files);
-        if (last === "store" || hasWholeLog(member, files)) this.#sources.set(name, last === "store" ? all : logged);
+        if (last === "store" || hasWholeLog(member, files)) this.#ledger.has(name, last === "store" ? all : logged);
         break;
       }
       case "stale":
@@ -190,6 +203,6 @@ class Strike {
     machine.start({ ...flags, "force-new-cluster": condition === "forced" });
     const write = await this.#write(machine, `only-at-${name}`);
     await machine.stop();
-    this.#sources.set(name, [...(this.#sources.get(name) ?? []), write]);
+    this.#ledger.has(name, [write]);
   }
 }

@@ -1,24 +1,16 @@
 import { expect, test } from "vitest";
-import { CONDITIONS, type Disaster, drawDisaster } from "./disaster.ts";
+import { CONDITIONS, drawDisaster } from "./disaster.ts";
+import { ARCHIVE, Ledger, type Write } from "./ledger.ts";
 import type { Reading } from "./machines.ts";
-import type { NamedLoss } from "./operator.ts";
-import { isWhole, judgeState } from "./verdict.ts";
+import { MISTAKE_NAMES, namesOf } from "./mistakes.ts";
+import { disasterOf } from "./scenarios.ts";
+import type { NamedLoss } from "./shell.ts";
+import { isWhole, judgeState, judgeVisit, NOTICE_MS, type Story, type Visit } from "./verdict.ts";
 
-const disasters = Array.from({ length: 200 }, (_, i) => drawDisaster(`${i}`));
-const three = disasters.find(({ members }) => members.map(({ name }) => name).join() === "m1,m2,m3") as Disaster;
+const three = disasterOf({ m1: "damaged log", m2: "stale", m3: "empty" });
 
-const [early, late] = [
-  { key: "key", number: 1 },
-  { key: "key", number: 2 },
-];
-const facts = {
-  writes: [early, late],
-  revision: 3,
-  sources: new Map([
-    ["m1", [early, late]],
-    ["m2", [early]],
-  ]),
-};
+const early = { key: "key", number: 1, revision: 2, at: 1 };
+const late = { key: "key", number: 2, revision: 3, at: 2 };
 const current: Reading = {
   clusterId: 1n,
   revision: 3,
@@ -26,13 +18,25 @@ const current: Reading = {
   members: ["m1", "m2", "m3"],
   isProtected: true,
 };
-const stale: Reading = { ...current, revision: 1_000, values: new Map([["key", "1 ..."]]) };
-const verdict = (readings: readonly Reading[], ...losses: NamedLoss[]): number =>
-  judgeState({ ...three, protection: "early" }, facts, losses, readings);
+const stale: Reading = { ...current, revision: 6e12, values: new Map([["key", "1 ..."]]) };
+const named: NamedLoss = { machine: "m2", command: "restore", text: "m1 may have later writes", at: 10 };
 
-test("the generator draws each condition, and the same disaster for the same seed", () => {
-  const drawn = disasters.flatMap(({ members }) => members.map(({ condition }) => condition));
-  expect(new Set(drawn)).toEqual(new Set(CONDITIONS));
+function ledgerWith(holderOfLate: string | undefined): Ledger {
+  const ledger = new Ledger();
+  ledger.original.push(early, late);
+  ledger.has("m2", [early]);
+  if (holderOfLate !== undefined) ledger.has(holderOfLate, [early, late]);
+  return ledger;
+}
+
+const verdict = (readings: readonly Reading[], story: Partial<Story> = {}): number =>
+  judgeState(three, { ledger: ledgerWith("m1"), losses: [], hasChosen: false, ...story }, readings);
+
+test("the generator draws each condition and each mistake, and the same disaster for the same seed", () => {
+  const disasters = Array.from({ length: 200 }, (_, i) => drawDisaster(`${i}`));
+  const conditions = disasters.flatMap(({ members }) => members.map(({ condition }) => condition));
+  expect(new Set(conditions)).toEqual(new Set(CONDITIONS));
+  expect(new Set(disasters.flatMap(({ mistakes }) => mistakes.flatMap(namesOf)))).toEqual(new Set(MISTAKE_NAMES));
   expect(drawDisaster("7")).toEqual(disasters[7]);
 });
 
@@ -43,23 +47,67 @@ test("a cluster is whole only if all machines serve as voters of one cluster", (
   expect(isWhole(three, [{ ...current, members: ["m1", "m2", "m3 (learner)"] }, current, current])).toBe(false);
 });
 
-test("a write that a source had may be lost only if a plan has named that source", () => {
+test("a write that a source had may be lost only if a plan has named that source since", () => {
   expect(verdict([current])).toBe(0);
+  expect(verdict([stale], { losses: [named] })).toBe(1);
   expect(() => verdict([stale])).toThrow("write 2 to key is lost. m1 had it");
-  expect(() => verdict([stale], { machine: "m2", command: "restore", text: "m3 may have later writes" })).toThrow(
-    "no plan has named",
-  );
-  expect(verdict([stale], { machine: "m2", command: "restore", text: "m1 may have later writes" })).toBe(1);
-  expect(() => verdict([stale], { machine: "m1", command: "heal", text: "m1 gives up its data" })).toThrow("no plan");
+  for (const change of [{ text: "m3 may have later writes" }, { at: 1 }, { command: "heal" }] as const)
+    expect(() => verdict([stale], { losses: [{ ...named, ...change }] })).toThrow("no plan has named");
 });
 
-test("the revision never falls, and rises if a write is lost", () => {
-  const loss = { machine: "m2", command: "restore", text: "m1 may have later writes" } as const;
-  expect(() => verdict([{ ...current, revision: 2 }])).toThrow("after clients have seen 3");
-  expect(() => verdict([{ ...stale, revision: 3 }], loss)).toThrow("after clients have seen 3");
+test("the question of heal is in time if the operator has chosen other data", () => {
+  expect(verdict([stale], { losses: [{ ...named, command: "heal" }], hasChosen: true })).toBe(1);
+  expect(() => verdict([stale], { hasChosen: true })).toThrow("no plan has named");
+});
+
+test("the doctor's steps keep the writes of a whole source, even if they name the loss", () => {
+  const story = { ledger: ledgerWith(ARCHIVE), losses: [{ ...named, text: "the archive has later writes" }] };
+  expect(() => verdict([stale], story)).toThrow("the first command that was printed did not keep it");
+  expect(verdict([stale], { ...story, hasChosen: true })).toBe(1);
+});
+
+test("the revision falls only if no source knew a higher one, and is raised if a known write is lost", () => {
+  expect(() => verdict([{ ...current, revision: 2 }])).toThrow("a source knew 3");
+  expect(() => verdict([{ ...stale, revision: 50 }], { losses: [named] })).toThrow("a source knew 3");
+  const ledger = ledgerWith(undefined);
+  expect(verdict([{ ...stale, revision: 2 }], { ledger })).toBe(1);
+  ledger.hasRecovered("m3");
+  expect(() => verdict([{ ...stale, revision: 2 }], { ledger })).toThrow("a source knew 3");
 });
 
 test("all members must agree, and must still require a login", () => {
   expect(() => verdict([current, stale])).toThrow("different keys");
   expect(() => verdict([current, { ...current, isProtected: false }])).toThrow("without a login");
+});
+
+/** Each word is the machine and the cluster of one write, such as "m1:a". Returns the first checker that fails. */
+function checkerOf(words: string, changes: Partial<Visit> = {}): string | undefined {
+  const visits: Visit[] = [];
+  const clusters = new Map<string, Write[]>();
+  for (const [number, word] of words.split(" ").entries()) {
+    const [machine = "", cluster = ""] = word.split(":");
+    const began = NOTICE_MS + 10 * number;
+    const write = { key: word, number, revision: 10 + number, at: began + 1 };
+    clusters.set(cluster, [...(clusters.get(cluster) ?? []), write]);
+    const seen = new Set(clusters.get(cluster));
+    const visit = { machine, linkedSince: 0, began, known: new Map(), write, seen, ...changes };
+    const violation = judgeVisit(visit, visits);
+    if (violation !== undefined) return violation.checker;
+    visits.push(visit);
+  }
+  return undefined;
+}
+
+test("two clusters may not take writes in turn, once their members have had time to notice each other", () => {
+  expect(checkerOf("m1:a m2:b m1:a")).toBe("split brain");
+  expect(checkerOf("m1:a m2:b m3:a")).toBe("split brain");
+  expect(checkerOf("m1:a m2:a m1:a")).toBeUndefined();
+  expect(checkerOf("m1:a m2:b m1:b m2:b")).toBeUndefined();
+  expect(checkerOf("m1:a m2:b m1:a", { linkedSince: 5 })).toBeUndefined();
+  expect(checkerOf("m1:a m2:b m1:a", { linkedSince: undefined })).toBeUndefined();
+});
+
+test("a write gets a revision above all that its member could learn", () => {
+  expect(checkerOf("m1:a", { known: new Map([[ARCHIVE, 9]]) })).toBeUndefined();
+  expect(checkerOf("m1:a", { known: new Map([[ARCHIVE, 10]]) })).toBe("revisions");
 });

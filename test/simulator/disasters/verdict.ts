@@ -1,9 +1,49 @@
-/** What must hold at the end of a recovery. */
+/** What must hold during a recovery, and at its end. */
 import { isDeepStrictEqual } from "node:util";
-import type { Disaster } from "./disaster.ts";
+import { LEAST_RAISE } from "../../../src/server/datadir/timeline/raised-revision.ts";
+import { type Disaster, isIntact } from "./disaster.ts";
+import { ARCHIVE, type Ledger, type Write } from "./ledger.ts";
 import { Failure, type Reading } from "./machines.ts";
-import type { NamedLoss } from "./operator.ts";
-import type { Facts, Write } from "./strike.ts";
+import type { NamedLoss } from "./shell.ts";
+
+/** Members that can reach each other have this long to notice each other. */
+export const NOTICE_MS = 10_000;
+
+/** An acknowledged write at one machine, and the read after it. */
+export interface Visit {
+  readonly machine: string;
+  readonly linkedSince: number | undefined;
+  readonly began: number;
+  /** The highest revisions of the sources that the member could ask, when the write began. */
+  readonly known: ReadonlyMap<string, number>;
+  readonly write: Write;
+  /** The writes of other visits that the member has. Undefined if the read has failed. */
+  readonly seen: ReadonlySet<Write> | undefined;
+}
+
+export function judgeVisit(visit: Visit, earlier: readonly Visit[]): Pick<Failure, "checker" | "message"> | undefined {
+  const { machine, write } = visit;
+  const rival = earlier.find((other) => isOfSecondCluster(other, visit, earlier));
+  if (rival !== undefined)
+    return {
+      checker: "split brain",
+      message: `${machine} and ${rival.machine} reach each other, and take writes as two clusters`,
+    };
+  const [source, revision] = [...visit.known].find(([, known]) => known >= write.revision) ?? [];
+  if (source === undefined) return undefined;
+  return {
+    checker: "revisions",
+    message: `${machine} has given a write revision ${write.revision}, although ${source} knew ${revision}`,
+  };
+}
+
+/** A recovery changes the cluster that serves. Only three writes in turn show that two clusters serve at the same time. */
+function isOfSecondCluster(between: Visit, last: Visit, earlier: readonly Visit[]): boolean {
+  const misses = ({ seen, began }: Visit, { write }: Visit): boolean => seen?.has(write) === false && write.at <= began;
+  if (!misses(last, between)) return false;
+  const noticedAt = Math.max(last.linkedSince ?? Infinity, between.linkedSince ?? Infinity) + NOTICE_MS;
+  return earlier.some((first) => first.began >= noticedAt && last.seen?.has(first.write) && misses(between, first));
+}
 
 /** Whether all machines serve in one cluster. The voters must be voters again, unless a replica has taken their place. */
 export function isWhole({ members }: Disaster, readings: readonly (Reading | undefined)[]): readings is Reading[] {
@@ -24,36 +64,49 @@ export function lacks({ values }: Reading, { key, number }: Write): boolean {
   return !(Number.parseInt(values.get(key) ?? "", 10) >= number);
 }
 
-/** Judges the readings of a whole cluster. Returns the number of the clients' writes that it lacks. Throws Failure. */
-export function judgeState(
-  { protection }: Disaster,
-  facts: Facts,
-  losses: readonly NamedLoss[],
-  [reading, ...others]: readonly Reading[],
-): number {
+export interface Story {
+  readonly ledger: Ledger;
+  readonly losses: readonly NamedLoss[];
+  /** Whether the operator has chosen data without the doctor, by a command or by --force-new-cluster. */
+  readonly hasChosen: boolean;
+}
+
+/** Judges the readings of a whole cluster. Returns the number of the writes before the disaster that it lacks. Throws Failure. */
+export function judgeState(disaster: Disaster, story: Story, [reading, ...others]: readonly Reading[]): number {
   if (reading === undefined) throw new Error("a cluster without members");
   const { revision, values } = reading;
   if (others.some((other) => other.revision !== revision || !isDeepStrictEqual(other.values, values)))
     throw new Failure("split brain", "the members have different keys or revisions");
-  if (protection !== "none" && [reading, ...others].some(({ isProtected }) => !isProtected))
+  const { ledger, hasChosen } = story;
+  const lost = ledger.original.filter((write) => lacks(reading, write));
+  // The operator may have chosen the data of a foreign cluster.
+  const isForeign = hasChosen && lost.length === ledger.original.length;
+  if (disaster.protection !== "none" && !isForeign && [reading, ...others].some(({ isProtected }) => !isProtected))
     throw new Failure("protection", "the cluster had authentication, and now serves clients without a login");
 
-  const isMissing = (write: Write): boolean => lacks(reading, write);
-  for (const write of new Set([...facts.sources.values()].flat().filter(isMissing))) {
-    const holders = [...facts.sources].flatMap(([name, writes]) => (writes.includes(write) ? name : []));
-    // When `heal` asks, the cluster has already continued without the write. That is in time only for a write of another timeline.
-    const inTime = losses.filter(({ command }) => command !== "heal" || !facts.writes.includes(write));
-    if (holders.some((holder) => inTime.some((loss) => isAbout(loss, holder)))) continue;
-    const message = `write ${write.number} to ${write.key} is lost. ${holders.join(", ")} had it, and no plan has named that`;
-    throw new Failure("durability", message);
-  }
+  for (const write of new Set([...ledger.sources.values()].flatMap((writes) => [...writes])))
+    if (lacks(reading, write)) judgeLoss(disaster, story, write);
 
-  const lost = facts.writes.filter(isMissing).length;
-  if (revision < facts.revision || (lost > 0 && revision === facts.revision)) {
-    const message = `the cluster has revision ${revision} and lacks ${lost} writes, after clients have seen ${facts.revision}`;
+  const highest = Math.max(0, ...ledger.known.values());
+  const isRaiseDue = lost.some((write) => ledger.isKnown(write));
+  if (revision < highest || (isRaiseDue && revision < LEAST_RAISE)) {
+    const message = `the cluster has revision ${revision} and lacks ${lost.length} writes, although a source knew ${highest}`;
     throw new Failure("revisions", message);
   }
-  return lost;
+  return lost.length;
+}
+
+function judgeLoss({ members }: Disaster, { ledger, losses, hasChosen }: Story, write: Write): void {
+  const holders = [...ledger.sources].flatMap(([name, writes]) => (writes.has(write) ? name : []));
+  const lost = `write ${write.number} to ${write.key} is lost. ${holders.join(", ")} had it`;
+  const isOwed = ledger.original.includes(write) && !hasChosen;
+  // When `heal` asks, the cluster has already continued without the write. That is too late if the doctor has led there.
+  const inTime = losses.filter(({ command, at }) => at >= write.at && !(isOwed && command === "heal"));
+  if (!holders.some((holder) => inTime.some((loss) => isAbout(loss, holder))))
+    throw new Failure("durability", `${lost}, and no plan has named that`);
+  const intact = [ARCHIVE, ...members.filter(isIntact).map(({ name }) => name)];
+  if (isOwed && holders.some((holder) => intact.includes(holder)))
+    throw new Failure("advice", `${lost}, and the first command that was printed did not keep it`);
 }
 
 /** A loss covers a source if it names that source. A command may also name the data directory of its own machine. */

@@ -1,0 +1,59 @@
+/** Written disasters, for the simulator and for real processes. */
+import type { Condition, Disaster, Victim } from "./disaster.ts";
+
+/** A member whose name begins with r is a replica. */
+export function disasterOf(
+  members: Record<string, Condition | Partial<Victim>>,
+  settings: Partial<Disaster> = {},
+): Disaster {
+  const usual = {
+    logDamage: "emptied",
+    storeDamage: "without table",
+    copyOrder: ["log", "segments", "table"],
+  } as const;
+  const isForced = Object.values(members).includes("forced");
+  return {
+    ...{
+      joins: true,
+      archives: false,
+      restoresArchive: false,
+      protection: isForced ? "early" : "late",
+      cutsLog: false,
+    },
+    ...{ isPowerCut: true, thinkMs: 1_000, clientPauseMs: 1_000, mistakes: [], ...settings },
+    members: Object.entries(members).map(([name, given]) => ({
+      ...{ name, isReplica: name.startsWith("r"), condition: "sound" as Condition, ...usual },
+      ...(typeof given === "string" ? { condition: given } : given),
+    })),
+  };
+}
+
+const ALL = ["m1", "m2", "m3"];
+const STOPPED = { m1: "stopped", m2: "stopped", m3: "stopped" } as const;
+
+export const FILE_ON_NEW_DISK = disasterOf(
+  { m1: "stopped" },
+  {
+    joins: false,
+    protection: "none",
+    mistakes: [{ kind: "command", command: "restore", source: "file", machines: ["m1"], emptiesDisks: true }],
+  },
+);
+
+export const FORGOTTEN_FLAG = disasterOf(
+  { m1: "stopped", m2: "lost", m3: "lost" },
+  { joins: false, protection: "none", mistakes: [{ kind: "flag", machines: ["m1"], stopsAll: true }] },
+);
+
+export const RESTORE_ON_EACH_MACHINE = disasterOf(STOPPED, {
+  archives: true,
+  protection: "none",
+  thinkMs: 8_000,
+  mistakes: [{ kind: "command", command: "restore", source: "archive", machines: ALL, startOrder: ["m3", "m1", "m2"] }],
+});
+
+export const ROLLBACK_BEHIND_ARCHIVE = disasterOf(STOPPED, {
+  archives: true,
+  protection: "none",
+  mistakes: [{ kind: "rollback", startOrder: ALL }],
+});
