@@ -54,11 +54,15 @@ test("each listener refuses foreign origins, and accepts the member's own", asyn
   expect(refused).toMatchObject({ "grpc-status": "7", "grpc-message": expect.stringContaining("--cors") });
 });
 
-test("the peer port serves members that use a host name", async () => {
+test("the peer port serves members and Patroni, which use a host name", async () => {
   const member = await start(() => []);
-  // The second request has the header of Go's client.
-  for (const headers of [{}, { "accept-encoding": "gzip" }]) {
-    const request = get(`${member.peerUrl}/members`, { headers: { ...headers, host: "one.example:2380" } });
+  // These are the headers of Quorate, of Go's client, and of Python's.
+  for (const [path, headers] of [
+    ["/raft/probing", {}],
+    ["/raft/probing", { "accept-encoding": "gzip" }],
+    ["/members", { "accept-encoding": "identity" }],
+  ] as const) {
+    const request = get(member.peerUrl + path, { headers: { ...headers, host: "one.example:2380" } });
     const [response] = await once(request, "response");
     expect(response.resume().statusCode).toBe(200);
   }

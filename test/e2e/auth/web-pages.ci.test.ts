@@ -79,12 +79,13 @@ test("by default, no page reads or writes keys", async () => {
   expect(await isWritten(member)).toBe(false);
 });
 
-test("the peer port serves no page, whatever --cors allows", async () => {
+test("the peer port keeps pages from Raft, whatever --cors allows", async () => {
   const member = (await startForTest(1, ["--cors=*"])).member(0);
   expect(await post(await open(`${member.peerUrl}/version`), "/members/promote/1")).toBe(403);
   const rebound = await open(`http://${REBOUND}:${member.peerPort}/version`);
+  const statusOf = async (headers: Record<string, string>) => (await fetch("/raft/probing", { headers })).status;
   for (const headers of [{}, { "accept-language": "", "accept-encoding": "gzip" }, { range: "bytes=0-" }]) {
-    expect(await rebound.evaluate(async (headers) => (await fetch("/members", { headers })).status, headers)).toBe(403);
+    expect(await rebound.evaluate(statusOf, headers)).toBe(403);
   }
 });
 
