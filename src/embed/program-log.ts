@@ -2,6 +2,7 @@ import { inspect, types } from "node:util";
 import type { Logger } from "../platform/logging/log.ts";
 import { printable } from "../platform/logging/log-fields.ts";
 import type { LogLevel } from "../platform/logging/log-writer.ts";
+import { fieldsWithoutCredentials, withoutCredentials } from "../platform/logging/url-credentials.ts";
 
 /** Flags that say where and how a process logs. A member within a program leaves that to the logger of the program. */
 export const LOG_FLAGS: ReadonlySet<string> = new Set([
@@ -36,9 +37,10 @@ export function programLog(logger: Logger | undefined, level: LogLevel, common: 
   const at = (name: Exclude<LogLevel, "fatal">): Logger["info"] =>
     logger === undefined || LEVELS.indexOf(name) < LEVELS.indexOf(level)
       ? nothing
-      : (fields, msg) => {
+      : (fields, text) => {
           try {
-            const all = printable({ ...common, ...fields });
+            const all = fieldsWithoutCredentials(printable({ ...common, ...fields }));
+            const msg = withoutCredentials(text);
             const result: unknown = isWinston(logger) ? logger.log(name, msg, all) : logger[name](all, msg);
             if (types.isPromise(result)) result.catch(failed);
           } catch (error) {

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EmbeddedMember, type MemberOptions, startMember } from "../../src/embed/member.ts";
 import { configOf } from "../../src/embed/member-options.ts";
+import { programLog } from "../../src/embed/program-log.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { memberOptions } from "./fixtures.ts";
 
@@ -85,6 +86,19 @@ test("one member serves its program, and starts again with its data", async () =
   const again = await start(options);
   await using db = again.connect();
   expect((await db.get("greeting"))?.value).toBe("hello");
+});
+
+test("the logger of the program gets no credentials of URLs", () => {
+  const write = vi.fn();
+  const log = programLog({ debug: write, info: write, warn: write, error: write }, "info");
+  const [url, shown] = ["http://ann:secret@one.example", "http://(hidden)@one.example"];
+  log.warn({ url, members: [{ urls: [url], index: 7 }], error: new Error(url), none: null }, `cannot reach ${url}`);
+  expect(write.mock.calls).toEqual([
+    [
+      { url: shown, members: [{ urls: [shown], index: 7 }], error: `Error: ${shown}`, none: null },
+      `cannot reach ${shown}`,
+    ],
+  ]);
 });
 
 test("three members in one process form a cluster, from which one can be removed", async () => {
