@@ -1,5 +1,5 @@
 /** What the Live and Permissions pages read, without a browser: large amounts, and answers against real requests. */
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Connection } from "../../../src/client/connection.ts";
@@ -52,6 +52,31 @@ describePrograms("changes, leases and permissions", (binary) => {
       }
     };
     await expect(read()).rejects.toThrow("gone back to an earlier revision");
+  });
+
+  test("an election is reported only when its winner is known", async () => {
+    const { member } = site;
+    const own = connectAs("root");
+    const call = own.call.bind(own);
+    // First a member answers that is still voting, and then one that has not noticed the election.
+    const early = [{ leader: 0n }, { leader: 1n, raftTerm: 1 }];
+    vi.spyOn(own, "call").mockImplementation(async (rpc, ...rest) => ({
+      ...((await call(rpc, ...rest)) as object),
+      ...(rpc.path === rpcs.MaintenanceStatus.path && early.shift()),
+    }));
+    let isRestarted = false;
+    const request = { text: "", limit: 1, isPage: false };
+    for await (const { notices } of batches(own, ALL_KEYS, request, AbortSignal.timeout(60_000))) {
+      const elected = notices.filter(({ kind }) => kind === "elected");
+      if (elected.length > 0) return expect(elected).toMatchObject([{ leader: member.name }]);
+      if (isRestarted) continue;
+      isRestarted = true;
+      await member.kill();
+      member.start();
+      // A watch gets responses about its progress only after its first revision.
+      await client.put("elected", "", { repeat: true });
+    }
+    expect.unreachable();
   });
 
   test("a flood is counted exactly, and can be read in pages, also within one revision of several fragments", async () => {

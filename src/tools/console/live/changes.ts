@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import { rpcs } from "../../../../proto/generated/services.ts";
-import type { Connection } from "../../../client/connection.ts";
+import type { CallKind, Connection } from "../../../client/connection.ts";
 import { keyBytes, type WireRange } from "../../../client/key-range.ts";
 import { RequestError } from "../../../client/request-error.ts";
 import type { WatchPosition } from "../../../client/watch.ts";
@@ -175,10 +175,20 @@ class Feed {
       if (this.#lost !== undefined) this.#notify({ kind: "moved", ...this.#lost, to: this.#member });
       this.#lost = undefined;
     }
-    if (step.kind === "response" && step.term > this.#term) {
-      if (this.#term > 0) this.#notify({ kind: "elected", leader: await this.#nameOf("leader") });
-      this.#term = step.term;
+    if (step.kind === "response" && step.term > this.#term) await this.#noteTerm(step.term);
+  }
+
+  /**
+   * A term begins before it has a leader, and the member that is asked may still name the old leader. In both cases, the notice
+   * waits for the next response of the watch.
+   */
+  async #noteTerm(term: number): Promise<void> {
+    if (this.#term > 0) {
+      const status = await this.#ask((options) => this.#connection.call(rpcs.MaintenanceStatus, {}, options));
+      if (status !== undefined && (status.leader === 0n || status.raftTerm < term)) return;
+      this.#notify({ kind: "elected", leader: status && (await this.#nameOf(status.leader)) });
     }
+    this.#term = term;
   }
 
   #notify(notice: ClusterEvent): void {
@@ -186,14 +196,15 @@ class Feed {
     this.#notices = [...this.#notices, full].slice(-MAX_NOTICES);
   }
 
-  /** Returns undefined if the cluster does not tell it in time, or not to this user. The changes matter more. */
-  async #nameOf(member: bigint | "leader"): Promise<string | undefined> {
-    const options = { signal: this.#signal, timeoutMs: NAME_TIMEOUT_MS, isRepeatable: true, needsNoLeader: true };
+  async #nameOf(id: bigint): Promise<string | undefined> {
+    const list = await this.#ask((options) => this.#connection.call(rpcs.ClusterMemberList, {}, options));
+    return list?.members.find(({ ID }) => ID === id)?.name;
+  }
+
+  /** Returns undefined if the cluster does not answer in time, or not to this user. The changes matter more. */
+  async #ask<Response>(call: (options: CallKind) => Promise<Response>): Promise<Response | undefined> {
     try {
-      const id =
-        member === "leader" ? (await this.#connection.call(rpcs.MaintenanceStatus, {}, options)).leader : member;
-      const { members } = await this.#connection.call(rpcs.ClusterMemberList, {}, options);
-      return members.find(({ ID }) => ID === id)?.name;
+      return await call({ signal: this.#signal, timeoutMs: NAME_TIMEOUT_MS, isRepeatable: true, needsNoLeader: true });
     } catch (error) {
       if (error instanceof RequestError) return undefined;
       throw error;
