@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sizeFlags, thisEngine } from "../../../src/platform/process/engine-flags.ts";
+import { runningProcesses } from "../../../src/tools/cli/leases/job/process-table.ts";
 import { type Cluster, createCluster, quorate, root, startCluster } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
@@ -165,6 +166,17 @@ describe.runIf(process.platform === "linux")("the program", () => {
       grpc_method: "Snapshot",
     });
     expect([code, snapshots]).toEqual([0, 1]);
+  });
+
+  test("the executable is its own watchdog, which ends the job of a lock after the command is killed", async () => {
+    cluster = await startCluster(1);
+    const words = ["lock", "job", `--endpoints=${cluster.endpoints}`, "--", "sh", "-c", "echo $$; exec sleep 600"];
+    const child = spawn(join(built, "quorate"), words, { stdio: ["ignore", "pipe", "inherit"] });
+    const job = Number(String(await once(child.stdout, "data")));
+    const isRunning = () => runningProcesses().some(({ pid }) => pid === job);
+    expect(isRunning()).toBe(true);
+    child.kill("SIGKILL");
+    await until("the job has ended", () => !isRunning());
   });
 
   test("a command for data has the heap of a member, and keeps the extra certificates", async () => {

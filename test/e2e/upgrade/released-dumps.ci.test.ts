@@ -22,7 +22,6 @@ test.each([
     const { kvs } = await cluster.client().range({ key: "\0", rangeEnd: "\0" });
     return kvs.map((bytes) => decode(KeyValue, bytes)).map(({ key, value }) => ({ key, value: Buffer.from(value) }));
   };
-  // The releases themselves refuse a JSON file without keys.
-  if (format === "yaml") expect(await apply("empty")).toEqual([]);
+  expect(await apply("empty")).toEqual([]);
   expect(await apply("keys")).toEqual(DUMPED);
 });
