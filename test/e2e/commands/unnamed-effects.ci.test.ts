@@ -3,9 +3,10 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createAuthority } from "../../support/certificates.ts";
-import { quorate } from "../../support/cluster.ts";
+import { type Place, quorate } from "../../support/cluster.ts";
 import { CommandSession, run } from "../../support/etcdctl.ts";
 import { directoryForTest, startForTest } from "../../support/fixtures.ts";
+import { freePort } from "../../support/ports.ts";
 import { typed } from "../../tools/cli/terminal.ts";
 import { oneMember } from "../../tools/console/servers.ts";
 
@@ -144,6 +145,25 @@ test("the program of a watch gets the revision of its change", async () => {
   await site.client.put("later", "1");
   const watch = ["watch", "watched", `--rev=${revision}`, "--", "sh", "-c", "echo $ETCD_WATCH_REVISION; false"];
   expect((await run(quorate, watch)).stdout).toBe(`PUT\nwatched\n1\n${revision}\n`);
+});
+
+test("keep-alive fails when its lease has ended, except under the name etcdctl", async () => {
+  const ended = "lease 0000000000000abc expired or revoked";
+  expect(await type("lease keep-alive abc")).toEqual({ code: 1, out: "", err: `Error: ${ended}\n` });
+  expect(await type("lease keep-alive abc", "etcdctl")).toEqual({ code: 0, out: `${ended}.\n`, err: "" });
+});
+
+test("--cluster sends no login of a user with TLS to a member that advertises plain text", async () => {
+  const secure = `https://127.0.0.1:${await freePort()}`;
+  const listen = ({ client }: Place) => ["--auto-tls", `--listen-client-urls=http://127.0.0.1:${client},${secure}`];
+  const cluster = await startForTest(1, listen);
+  const line = `endpoint status --cluster --endpoints=${secure} --insecure-skip-tls-verify`;
+  const refusal = `a member advertises http://${cluster.endpoints}, which would get your login without TLS`;
+  for (const login of ["--user=root:pw", "--auth-jwt-token=abc"]) {
+    expect(await type(`${line} ${login}`)).toEqual({ code: 1, out: "", err: expect.stringContaining(refusal) });
+  }
+  expect(await type(line)).toMatchObject({ code: 0 });
+  expect(await type(`${line} --user=root:pw`, "etcdctl")).toMatchObject({ code: 0 });
 });
 
 test("a password is the whole line, and never empty", async () => {

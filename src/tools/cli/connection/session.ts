@@ -97,15 +97,19 @@ export class Session {
     if (!this.#flags.bool("cluster")) return await this.addresses;
     const urls = await this.#advertisedUrls();
     const plain = urls.find((url) => !isSecureUrl(url));
-    if (plain === undefined || !this.#guardsTls) return urls;
-    const given = await Promise.all((await this.addresses).map((address) => this.reach(address)));
-    if (!given.every(({ url, access }) => isSecureUrl(url) && access.user !== undefined)) return urls;
+    if (plain === undefined || !this.#guardsTls || !(await this.logsInOverTls())) return urls;
     const advice = "Name the members in --endpoints instead of using --cluster.";
     throw new CommandFailure(
       Exit.failed,
       `a member advertises ${plain}, which would get your login without TLS`,
       advice,
     );
+  }
+
+  /** Whether there is a login, and all of the user's addresses have TLS. No other address may then get it without TLS. */
+  async logsInOverTls(): Promise<boolean> {
+    const given = await Promise.all((await this.addresses).map((address) => this.reach(address)));
+    return given.every(({ url, access }) => isSecureUrl(url) && access.user !== undefined);
   }
 
   async #advertisedUrls(): Promise<readonly string[]> {

@@ -124,9 +124,10 @@ export const list: Command = {
 export const keepAlive: Command = {
   args: "LEASE",
   about: "renew a lease until it is revoked or expires",
+  notes: ["It fails when the lease has ended. Under the name etcdctl, it exits with 0."],
   flags: [flag("once", "renew it once")],
   examples: ["694d9b7a3c51e204"],
-  run: onCluster(async ({ args, flags, session, printer }) => {
+  run: onCluster(async ({ program, args, flags, session, printer }) => {
     const timeoutMs = flags.bool("once") ? session.timeoutMs : NO_LIMIT.timeoutMs;
     const id = await idIn(args, session, "lease keep-alive command needs lease ID as argument", timeoutMs).catch(
       asNoConnection,
@@ -149,6 +150,7 @@ export const keepAlive: Command = {
       showRenewal(response);
       await setTimeout((response.TTL * 1_000) / 3);
     }
+    if (program === "quorate") throw new CommandFailure(Exit.failed, `lease ${leaseText(id)} expired or revoked`);
     if (printer.format === "simple") printer.lines([`lease ${leaseText(id)} expired or revoked.`]);
   }),
 };

@@ -23,7 +23,7 @@ export async function usageReader(session: Session, isWholeCluster: boolean): Pr
   const { header, members } = await connection.call(rpcs.ClusterMemberList, {}, kind);
   const reached = await Promise.all((await session.addresses).map((address) => session.reach(address)));
   const given = reached.map(({ url }) => url);
-  const needsTls = reached.every(({ url, access }) => isSecureUrl(url) && access.user !== undefined);
+  const needsTls = await session.logsInOverTls();
   const urlsOf = ({ clientURLs }: Member): string[] =>
     clientURLs.map((url) => given.find((own) => isSamePlace(own, url)) ?? url);
   const urls = [...new Set([...given, ...(isWholeCluster ? members.flatMap(urlsOf) : [])])];
