@@ -164,6 +164,12 @@ test("--cluster sends no login of a user with TLS to a member that advertises pl
   }
   expect(await type(line)).toMatchObject({ code: 0 });
   expect(await type(`${line} --user=root:pw`, "etcdctl")).toMatchObject({ code: 0 });
+
+  const authority = join(cluster.member(0).dataDir, "fixtures/client/cert.pem");
+  const check = await type(
+    `adopt --check ${cluster.directory} --endpoints=${secure} --cacert=${authority} --user=root:pw`,
+  );
+  expect(check.out).toContain(`(http://${cluster.endpoints}): it would get your login without TLS`);
 });
 
 test("a password is the whole line, and never empty", async () => {

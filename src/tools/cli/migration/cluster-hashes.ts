@@ -3,6 +3,7 @@
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { Endpoint } from "../../../client/endpoint.ts";
+import { isSecureUrl } from "../../../platform/network/address.ts";
 import { loginAdvice } from "../connection/cluster-access.ts";
 import type { Access, Session } from "../connection/session.ts";
 import { messageOf } from "../failure.ts";
@@ -43,8 +44,9 @@ interface Target {
  */
 export async function hashesOfCluster(cluster: ClusterAccess, latest: number): Promise<ClusterHashes> {
   const { session, access } = cluster;
-  const { clusterId, members } = await firstAnswer(cluster);
-  const failures: string[] = [];
+  const { clusterId, members, isSecure } = await firstAnswer(cluster);
+  const exposed = members.filter(({ url }) => isSecure && access.user !== undefined && !isSecureUrl(url));
+  const failures = exposed.map(({ name, url }) => `${name} (${url}): it would get your login without TLS`);
   /** Leaves out the members that fail. */
   const askEach = async <Answer>(targets: readonly Target[], ask: (target: Target) => Promise<Answer>) => {
     const answers = targets.map(async (target) => {
@@ -58,7 +60,9 @@ export async function hashesOfCluster(cluster: ClusterAccess, latest: number): P
     return (await Promise.all(answers)).flat();
   };
   const started = await Promise.all(
-    members.map(async ({ name, url }) => ({ member: `${name} (${url})`, ...(await session.openMember(url, access)) })),
+    members
+      .filter((member) => !exposed.includes(member))
+      .map(async ({ name, url }) => ({ member: `${name} (${url})`, ...(await session.openMember(url, access)) })),
   );
   const running = await askEach(started, ({ connection, endpoint }) =>
     connection.callAt(endpoint, rpcs.MaintenanceStatus, {}),
@@ -83,7 +87,7 @@ async function firstAnswer({ endpoints, session, access }: ClusterAccess) {
         const url = clientURLs.find(isOwn) ?? clientURLs[0];
         return url === undefined ? [] : [{ name, url }];
       });
-      return { clusterId: header?.clusterId ?? 0n, members: started };
+      return { clusterId: header?.clusterId ?? 0n, members: started, isSecure: isSecureUrl(endpoint.address) };
     } catch (error) {
       failures.push(`${address}: ${messageOf(error)}`);
     }
