@@ -9,6 +9,7 @@ import { type MemberRecord, parseMemberJson } from "../../../../storage/stored-j
 import type { DataDirs } from "../../datadir/files/state-files.ts";
 import { storedPoint } from "../../state/open-machine.ts";
 import { isRaisedBetween, pointOf, revisionOf } from "./base.ts";
+import { findLogTail } from "./log-tail.ts";
 import { type Remains, readRemains } from "./remains.ts";
 
 const SLICE_ROWS = 1_000;
@@ -58,10 +59,13 @@ export async function appraise(place: DataDirs, { disk, signal }: AppraisalDeps)
     const { log, store, olderStore } = remains;
     if (remains.isEmpty) return undefined;
     const stored = olderStore ? await storedInOlder(olderStore) : store ? await storedIn(store) : NOTHING;
+    const extent = remains.hasState
+      ? extentOf(remains, stored)
+      : { revision: 0, term: 0, index: 0, unapplied: 0, lacks: ["all keys"] };
+    const tail = extent.lacks.length > 0 ? await findLogTail(remains, () => signal?.throwIfAborted()) : undefined;
     return {
-      ...(remains.hasState
-        ? extentOf(remains, stored)
-        : { revision: 0, term: 0, index: 0, unapplied: 0, lacks: ["all keys"] }),
+      ...extent,
+      unapplied: Math.max(extent.unapplied, tail ? tail.lastIndex - tail.index : 0),
       ...(stored.members && { members: stored.members, hasAuth: stored.hasAuth }),
       ...(log.clusterId !== undefined && { clusterId: log.clusterId }),
     };

@@ -72,6 +72,13 @@ export function doubtfulBelow(
 export const isEmptied = ({ mod }: KeyVersion, { emptied }: Holes): boolean =>
   emptied.has(revisionKey(mod.main, mod.sub));
 
+export function showsAuth({ type, data }: Entry): boolean {
+  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  if (decoded?.kind !== "command") return false;
+  const { authEnable, authenticate, header } = decoded.request;
+  return authEnable !== undefined || authenticate !== undefined || (header?.username ?? "") !== "";
+}
+
 /** Decides whether an entry has the same effect on the copy as it had on the whole state. */
 export class ReplayGuard {
   readonly #mvcc: Mvcc;

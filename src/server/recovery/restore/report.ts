@@ -100,19 +100,34 @@ function keyLosses({ lostKeys, doubtfulKeys, lostWrites, holes, newLeases, listP
   return lines;
 }
 
-function laterLosses({ remains, revision, appliedRevision, appliedIndex }: Outcome): string[] {
+function laterLosses(outcome: Outcome): string[] {
+  const { remains, revision, appliedRevision, appliedIndex } = outcome;
   const entries = remains.lastKnownIndex - appliedIndex;
   if (revision === appliedRevision) {
     const extent = entries > 0 ? `at least ${counted(entries, "log entry", "log entries")}` : "if there were any";
     return [`lost: the writes after revision ${revision}, including changes of leases, users and roles (${extent})`];
   }
   return [
-    remains.wholeRevision === undefined
-      ? `lost: the writes after revision ${revision}, if there were any. That revision may lack a part of its request`
-      : `lost: the writes after revision ${revision}`,
+    ...endOfKeys(outcome),
     appliedRevision > 1
       ? `lost: the changes of leases, users and roles after revision ${appliedRevision}`
       : "lost: leases, users and roles, or their latest changes",
+  ];
+}
+
+/** For a state whose last keys come from the segments, or from the log after them. */
+function endOfKeys({ remains: { log, wholeRevision }, revision, tail }: Outcome): string[] {
+  const lost = `lost: the writes after revision ${revision}`;
+  if (tail === undefined)
+    return [
+      wholeRevision === undefined ? `${lost}, if there were any. That revision may lack a part of its request` : lost,
+    ];
+  const isWhole = tail.lastIndex === log.lastKnown && !log.isEndDamaged;
+  return [
+    isWhole
+      ? `note: the state ends with revision ${revision}, and the log shows no later write`
+      : `${lost}, if there were any`,
+    ...(tail.mayBePartial ? [`warning: revision ${tail.revision} may lack a part of its request`] : []),
   ];
 }
 

@@ -4,7 +4,9 @@
  * 1. The base is the state store, the store after an earlier flush, or an empty state (base.ts).
  * 2. The entries of the log follow, up to the first that is lost or depends on a lost row.
  * 3. If the segments have still later revisions, their rows follow. They have only keys, and no leases or users.
+ * 4. The entries of the log after those revisions follow, if the place can be found (log-tail.ts).
  */
+import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
 import type { Backend, RowSource } from "../../../../storage/backend.ts";
 import { closing } from "../../../../storage/disk/files.ts";
@@ -15,10 +17,10 @@ import type { Config } from "../../config/config.ts";
 import { applyWhole, finishCompaction } from "../../datadir/start/apply-whole.ts";
 import { restoreMachine } from "../../datadir/start/restored-machine.ts";
 import { ROOT } from "../../state/auth/auth-state.ts";
-import { decodeCommand } from "../../state/entry.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { isRaisedBetween, pointOf } from "./base.ts";
-import { doubtfulBelow, isOnlyHistory, ReplayGuard } from "./doubts.ts";
+import { doubtfulBelow, isOnlyHistory, ReplayGuard, showsAuth } from "./doubts.ts";
+import { findLogTail, isAboutKeys, type LogTail, TailGuard } from "./log-tail.ts";
 import { hasLaterRows, indexLimit, type Remains, type SalvageDeps } from "./remains.ts";
 
 const MEMBER_ROWS = "members/";
@@ -41,6 +43,8 @@ export interface Salvaged {
   readonly doubtfulBelow: number;
   /** The index of the keys, unless step 3 has added rows or a key has a lease that does not exist. */
   readonly mvcc: Mvcc | undefined;
+  /** Defined if step 4 has applied entries. `lastIndex` is the last of them. */
+  readonly tail?: LogTail;
 }
 
 export async function salvage(
@@ -68,12 +72,46 @@ export async function salvage(
   const ranges = holes.ranges
     .filter(({ to }) => to > base.appliedRevision && to <= last)
     .map(({ from, to }) => ({ from: Math.max(from, base.appliedRevision + 1), to }));
-  return {
+  const copied = {
     ...base,
     holes: [...base.holes, holes],
     lostWrites: [...base.lostWrites, ...ranges],
     doubtfulBelow: Math.max(base.doubtfulBelow, holes.compactedBelow, (ranges.at(-1)?.to ?? -1) + 1),
   };
+  const tail = await replayTail(remains, copied, backend, config, deps);
+  return tail === undefined ? copied : { ...copied, tail };
+}
+
+/** Step 4. */
+async function replayTail(
+  remains: Remains,
+  { holes, doubtfulBelow }: Salvaged,
+  backend: Backend,
+  config: Config,
+  deps: SalvageDeps,
+): Promise<LogTail | undefined> {
+  if (holes.some(({ missingRows, emptied }) => missingRows + emptied.size > 0)) return undefined;
+  const tail = await findLogTail(remains, () => deps.signal.throwIfAborted());
+  if (tail === undefined || tail.index === tail.lastIndex) return undefined;
+  await backend.flush();
+  const checkIndex = indexLimit();
+  const machine = await restoreMachine(backend, config, deps.progress.log, checkIndex);
+  const { mvcc, auth, alarms } = machine;
+  // An outdated table may refuse what the member has accepted.
+  if (mvcc.currentRevision !== tail.revision || auth.isEnabled || alarms.list(AlarmType.NONE).length > 0)
+    return undefined;
+  const guards = [new TailGuard(), new ReplayGuard(mvcc, new Holes(), doubtfulBelow || undefined)];
+  let lastIndex = tail.index;
+  for await (const entry of remains.log.entriesAfter(tail.index)) {
+    deps.signal.throwIfAborted();
+    if (entry.index > tail.lastIndex || !guards.every((guard) => guard.admits(entry))) break;
+    // The state has an earlier index, which the new cluster does not keep.
+    const next = { ...entry, index: machine.appliedIndex + 1 };
+    if (isAboutKeys(entry)) await applyWhole({ machine, backend }, next, config.limits);
+    checkIndex(mvcc.heapBytes);
+    lastIndex = entry.index;
+  }
+  return lastIndex > tail.index ? { ...tail, lastIndex } : undefined;
 }
 
 /** Steps 1 and 2. */
@@ -166,13 +204,6 @@ function isNext({ index }: Entry, machine: StateMachine, remains: Remains, unmix
   return (
     index <= unmixedReach && !(remains.log.mayBeReplaced(index) && hasLaterRows(remains, machine.mvcc.currentRevision))
   );
-}
-
-function showsAuth({ type, data }: Entry): boolean {
-  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  if (decoded?.kind !== "command") return false;
-  const { authEnable, authenticate, header } = decoded.request;
-  return authEnable !== undefined || authenticate !== undefined || (header?.username ?? "") !== "";
 }
 
 function report({ progress, signal }: SalvageDeps, what: string, bytes: number): void {

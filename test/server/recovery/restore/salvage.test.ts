@@ -9,6 +9,7 @@ import * as pb from "../../../../proto/generated/etcdserverpb.ts";
 import { isDamage, isRestorable } from "../../../../src/server/datadir/files/damaged-data.ts";
 import { writeTimelineFile } from "../../../../src/server/datadir/timeline/timeline-file.ts";
 import { plainBcrypt } from "../../../../src/server/member/auth/bcrypt.ts";
+import type { Command } from "../../../../src/server/state/command.ts";
 import { CONF_STATE } from "../../../../storage/schema.ts";
 import { noise } from "../../../storage/store-fixtures.ts";
 import { root as project } from "../../../support/cluster.ts";
@@ -249,6 +250,56 @@ describe("a lost table", () => {
     const { err } = await restore(source, target, "--yes", "--without-auth");
     expect(err).toContain("warning: the damage hides whether the cluster of this data has other members");
     expect(await valuesIn(target)).toEqual({ a: "1" });
+  });
+
+  /** The log has lost its start, and only the log has `unflushed`. */
+  async function restoreWithTail(flushed: readonly Command[], unflushed: readonly Command[], table = "lost") {
+    const member = await LivedMember.found(source);
+    await member.write(grant(1n), put("a", "1"));
+    const cutTable = await markTable(member);
+    for (let i = 0; i < 16; i++) await member.write(put("large", Buffer.from(noise(random, LARGE))));
+    await member.write(...flushed);
+    await member.cutLog();
+    await member.write(...unflushed);
+    await member.stop();
+    if (table === "lost") rmSync(inState("table"), { recursive: true });
+    else cutTable();
+    const { err } = await restore(source, target, "--yes", "--without-auth");
+    const { large: _, ...values } = await valuesIn(target);
+    return { err, values };
+  }
+  const grant = (ID: bigint): Command => ({ leaseGrant: pb.LeaseGrantRequest.create({ ID, TTL: 100 }) });
+
+  test.each(["lost", "outdated"])("keeps the writes that only the end of the log has (%s)", async (table) => {
+    const targetUnion = { kind: "version", value: 1 } as const;
+    const compare = [pb.Compare.create({ key: "b", target: pb.CompareCompareTarget.VERSION, targetUnion })];
+    const success = [
+      { request: { kind: "requestDeleteRange", value: pb.DeleteRangeRequest.create({ key: "a" }) } } as const,
+    ];
+    const unflushed = [{ txn: pb.TxnRequest.create({ compare, success }) }, grant(2n), put("c", "3", 2n)];
+    const { err, values } = await restoreWithTail([put("b", "2")], unflushed, table);
+    expect(values).toEqual({ b: "2", c: "3" });
+    expect(err).toContain("the state ends with revision 21, and the log shows no later write");
+    expect((await contentOf(target)).leases).toContain(2n);
+  });
+
+  test.each<[string, Command]>([
+    ["a lease that may not exist", put("unsure", "1", 1n)],
+    [
+      "an alarm",
+      { alarm: pb.AlarmRequest.create({ action: pb.AlarmRequestAlarmAction.ACTIVATE, alarm: pb.AlarmType.NOSPACE }) },
+    ],
+  ])("ends the log before %s, and names the loss", async (_, command) => {
+    const { err, values } = await restoreWithTail([], [put("b", "2"), command, put("c", "3")]);
+    expect(values).toEqual({ a: "1", b: "2" });
+    expect(err).toContain("lost: the writes after revision 19");
+  });
+
+  test("does not guess which of several equal entries the segments end with", async () => {
+    const same = put("b", "2");
+    const { err, values } = await restoreWithTail([same, same], [same, put("c", "3")]);
+    expect(values).toEqual({ a: "1", b: "2" });
+    expect(err).toContain("lost: the writes after revision 20");
   });
 
   test("still shows other members in its readable rows", async () => {
