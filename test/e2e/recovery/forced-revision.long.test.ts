@@ -1,11 +1,13 @@
-/** `quorate force-new-cluster` next to members of other programs. */
+/** Forced clusters next to members of other programs. */
 import { expect, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { type MemberProcess, memberAt, type Place, quorate } from "../../support/cluster.ts";
 import { etcdBinary, run } from "../../support/etcdctl.ts";
+import { createForTest } from "../../support/fixtures.ts";
 import { LAST_RELEASE, releasedCommand } from "../../support/released-version.ts";
 import { PATIENCE } from "../../support/requests.ts";
 import { until } from "../../support/until.ts";
+import { succeed } from "../backup/data-moves.ts";
 import { joinCluster, loseDisk, peerUrlOf, readiness } from "../membership/join-cluster.ts";
 
 const FLAGS = ["--etcd-version=3.5"];
@@ -44,4 +46,42 @@ test("a member of the last release and an etcd get the raised revision", async (
     return (await cluster.client(member).unary(rpcs.MaintenanceHashKV, {}, PATIENCE)).hash;
   };
   expect(new Set(await Promise.all([survivor, lost, etcd].map(hashAt))).size).toBe(1);
+});
+
+/** Returns the only member that is left of two, which have run `program`. It is stopped. */
+async function survivorOf(program: string) {
+  const cluster = await createForTest(2);
+  const [survivor, lost] = [...cluster.members].map((each) => cluster.replace(each, each.variant([], program))) as [
+    MemberProcess,
+    MemberProcess,
+  ];
+  await cluster.start();
+  await cluster.client(survivor).put("key", "value");
+  await Promise.all([survivor.kill(), lost.kill()]);
+  cluster.exclude(lost);
+  let current = survivor;
+  /** Returns the revision of a write. */
+  const runWith = async (flags: string[], command: string): Promise<number> => {
+    current = cluster.replace(current, survivor.variant(flags, command));
+    await cluster.start([current]);
+    expect(await cluster.client(current).text("key")).toBe("value");
+    const { header } = await cluster.client(current).put("later", "value");
+    await current.kill("SIGTERM");
+    return header?.revision ?? 0;
+  };
+  return { dataDir: survivor.dataDir, runWith };
+}
+
+test("the flag raises the revision of an adopted etcd, which keeps it after the return", async () => {
+  const { dataDir, runWith } = await survivorOf(etcdBinary);
+  const raised = await runWith(["--adopt-etcd", "--force-new-cluster"], quorate);
+  expect(raised).toBeGreaterThan(2 ** 32);
+  await succeed(quorate, "adopt", "--back", dataDir);
+  expect(await runWith([], etcdBinary)).toBe(raised + 1);
+});
+
+test("a cluster that 0.7.0 has forced opens with its revision, also with the flag", async () => {
+  const { runWith } = await survivorOf(releasedCommand("87fa686a"));
+  expect(await runWith(["--force-new-cluster"], releasedCommand("87fa686a"))).toBe(3);
+  expect(await runWith(["--force-new-cluster"], quorate)).toBe(4);
 });
