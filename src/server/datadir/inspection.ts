@@ -1,6 +1,6 @@
-/** Reads the data directories of stopped members, and determines which has the most recent data. Changes nothing. */
+/** Reads the data directories of stopped members. Changes nothing. */
 
-import { ENTRY_CONF_CHANGE, type HardState, NONE } from "../../../raft/types.ts";
+import { ENTRY_CONF_CHANGE, type HardState } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { restoreMvcc } from "../../../storage/mvcc-walk.ts";
@@ -12,15 +12,14 @@ import type { ClusterMember } from "../state/machine.ts";
 import { storedPoint } from "../state/open-machine.ts";
 import { confStateOf } from "./etcd/adopted-cluster.ts";
 import { type EtcdData, findEtcdData } from "./etcd/etcd-data.ts";
-import { importAdvice } from "./etcd/etcd-refusal.ts";
 import { stateToOpen } from "./files/install.ts";
 import { type DataDirs, logFilesIn } from "./files/state-files.ts";
 import { lossBeforeReplay, type StoreEnd } from "./start/lost-entries.ts";
-import { membershipsOf, notOutdated, scratchCluster } from "./start/members-ahead.ts";
+import { membershipsOf, scratchCluster } from "./start/members-ahead.ts";
 import { rowsBesideKeys } from "./start/restored-machine.ts";
 import { readOwnTimeline, timelineAt } from "./timeline/own-timeline.ts";
 import type { Timeline } from "./timeline/timeline-file.ts";
-import { clientKeyCount, TIMELINE_ADVICE, timelineText } from "./timeline/timeline-text.ts";
+import { clientKeyCount } from "./timeline/timeline-text.ts";
 
 export interface InspectionDeps {
   readonly disk: Disk;
@@ -168,86 +167,4 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
   } finally {
     await backend?.close();
   }
-}
-
-export interface Judgement {
-  /** The member with the most recent data. */
-  readonly best: Inspected | undefined;
-  /** Whether a majority of the members is here and intact. Then nothing is lost. */
-  readonly hasQuorum: boolean;
-  /** The operator has to choose one. */
-  readonly hasSeveralHistories?: boolean;
-  readonly remarks: readonly string[];
-}
-
-/** Compares like Raft: first by the last term, then by the length. */
-function compareLogs(a: InspectedLog, b: InspectedLog): number {
-  return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
-}
-
-export function judge(inspected: readonly Inspected[]): Judgement {
-  const remarks: string[] = [];
-  const none = (...why: string[]): Judgement => ({ best: undefined, hasQuorum: false, remarks: [...remarks, ...why] });
-  for (const member of inspected) {
-    const { dataDir, isRunning, etcd } = member;
-    if (isRunning) remarks.push(`a member is running on ${dataDir}: stop it first, or inspect a copy of the directory`);
-    if (etcd !== undefined) remarks.push(importAdvice(etcd, member));
-  }
-  const clusters = new Set(inspected.flatMap(({ clusterId }) => (clusterId === undefined ? [] : [clusterId])));
-  if (clusters.size > 1) return none("these are members of different clusters: inspect one cluster at a time");
-  const timelines = timelinesOf(inspected);
-  if (timelines.length > 1) return { ...none(...timelines, TIMELINE_ADVICE), hasSeveralHistories: true };
-  const usable = inspected.filter(isUsable);
-  const [best] = [...usable].sort((a, b) => compareLogs(b.log, a.log));
-  for (const member of inspected) {
-    const { dataDir, log, damage } = member;
-    if (member.isRemoved) remarks.push(`${dataDir} is of a member that was removed from its cluster`);
-    if (best === undefined || log === undefined || damage.length === 0) continue;
-    if (compareLogs(log, best.log) > 0) {
-      remarks.push(
-        `${dataDir} has more recent data (entry ${log.lastIndex} of term ${log.lastTerm}), but is damaged: repair it before you give ` +
-          "up the data that only this member has",
-      );
-    }
-  }
-  if (best === undefined) return none();
-  const commit = Math.max(...usable.map((member) => member.log.commit));
-  // Within one timeline, the most recent log has all committed entries.
-  if (commit > best.log.lastIndex) {
-    const longer = usable.find((member) => member.log.commit === commit);
-    return none(
-      `${longer?.dataDir} has committed entries up to ${commit}, which ${best.dataDir} lacks despite its later term. One of them ` +
-        "was started anew, on an empty disk or with --force-new-cluster. Keep both, and inspect the members of one timeline at a time",
-    );
-  }
-  const hasQuorum = notOutdated(best.voters, commit).every(({ ids }) => {
-    const here = ids.filter((id) => usable.some(({ memberId }) => memberId === id));
-    return here.length > ids.length / 2;
-  });
-  return { best, hasQuorum, remarks };
-}
-
-/** Describes each timeline. Data without an id is one of its own if its member has run, but not in a timeline with an id. */
-function timelinesOf(inspected: readonly Inspected[]): string[] {
-  const hasRunIn = ({ members }: Inspected, { memberId }: Inspected): boolean =>
-    members.some(({ id, clientURLs }) => id === memberId && clientURLs.length > 0);
-  const named = inspected.filter(({ history }) => history !== undefined);
-  const witnesses = named.filter((each) => hasRunIn(each, each));
-  const strangers = inspected.filter(
-    (each) =>
-      !named.includes(each) &&
-      witnesses.length > 0 &&
-      hasRunIn(each, each) &&
-      !witnesses.some((other) => hasRunIn(other, each)),
-  );
-  const newestFirst = [...named, ...strangers].sort((a, b) => (b.state?.revision ?? 0) - (a.state?.revision ?? 0));
-  return [...new Set(newestFirst.map(({ history }) => history?.id))].map((id) => {
-    const side = newestFirst.filter(({ history }) => history?.id === id);
-    return `${side.map(({ dataDir }) => dataDir).join(", ")}: ${timelineText({ history: side[0]?.history, ...side[0]?.state })}`;
-  });
-}
-
-function isUsable(member: Inspected): member is Inspected & { readonly log: InspectedLog } {
-  const { memberId, members, log, damage } = member;
-  return damage.length === 0 && memberId !== NONE && log !== undefined && members.some(({ id }) => id === memberId);
 }

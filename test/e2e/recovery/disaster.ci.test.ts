@@ -36,7 +36,7 @@ describe("a lost quorum", () => {
 
     const told1 = await inspect([survivor]);
     expect([told1.code, told1.stderr]).toEqual([0, ""]);
-    expect(told1.stdout.replaceAll(/\s+/g, " ")).toContain("start this one with --force-new-cluster");
+    expect(told1.stdout.replaceAll(/\s+/g, " ")).toContain("run `quorate restore` with the settings of this one");
     const json = JSON.parse((await inspect([survivor], "--json")).stdout);
     expect(json).toMatchObject({ best: survivor.dataDir, hasQuorum: false });
     expect(json.members[0].members).toHaveLength(3);

@@ -77,7 +77,8 @@ test.each([true, false])(
     ]);
     expect([read.code, read.stdout]).toEqual([1, ""]);
     await stop(cluster.members);
-    expectBoth((await run(quorate, ["inspect", ...cluster.members.map(({ dataDir }) => dataDir)])).stdout);
+    const inspected = await run(quorate, ["inspect", ...cluster.members.map(({ dataDir }) => dataDir)]);
+    expectBoth(inspected.stdout, hasId ? `${old.dataDir} has the most recent data` : "Choose one timeline");
 
     await cluster.start(emptied);
     const aside = `${old.dataDir}.old`;

@@ -1,12 +1,15 @@
+import type { Disk } from "../../../../storage/disk/disk.ts";
 import { withRoleFlags } from "../../../../storage/member-role.ts";
 import { inspectLevelBackend } from "../../../../storage/store/level-backend.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { EtcdData } from "../../../server/datadir/etcd/etcd-data.ts";
-import { type Inspected, inspectMember, type Judgement, judge } from "../../../server/datadir/inspection.ts";
+import { type Inspected, inspectMember } from "../../../server/datadir/inspection.ts";
+import { appraise } from "../../../server/recovery/restore/appraise.ts";
 import type { RunWithStores } from "../command.ts";
 import { processOf, userOf } from "../data/stopped-member.ts";
 import { UsageError } from "../failure.ts";
 import { wantsJson } from "../shared-flags.ts";
+import { type Appraised, isUsable, type Verdict, verdictOn } from "./verdict.ts";
 
 const WIDTH = 80;
 const LABEL = 14;
@@ -25,12 +28,22 @@ export const inspect: RunWithStores = async ({ args, flags, deps }) => {
       ),
     );
   }
-  const verdict = judge(inspected);
+  const verdict = verdictOn(await withReadable(inspected, disk));
   deps.out(json ? `${jsonOf(inspected, verdict)}\n` : textOf(inspected, verdict));
-  return verdict.best === undefined ? 1 : 0;
+  return verdict.best === undefined || verdict.hasSeveralTimelines || !inspected.some(isUsable) ? 1 : 0;
 };
 
-function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: Judgement): string {
+/** Damaged data is read a second time only if there is a choice between members. */
+async function withReadable(inspected: readonly Inspected[], disk: Disk): Promise<Appraised[]> {
+  const all: Appraised[] = [];
+  for (const member of inspected) {
+    const isCandidate = inspected.length > 1 && member.damage.length > 0 && member.etcd === undefined;
+    all.push({ ...member, readable: isCandidate ? await appraise(member, { disk }) : undefined });
+  }
+  return all;
+}
+
+function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: Verdict): string {
   const members = inspected.map(({ log, ...member }) => ({
     ...member,
     members: member.members.map(withRoleFlags),
@@ -40,10 +53,10 @@ function jsonOf(inspected: readonly Inspected[], { best, hasQuorum, remarks }: J
   return JSON.stringify(plain, (_, value) => (typeof value === "bigint" ? hexId(value) : value), 2);
 }
 
-function textOf(inspected: readonly Inspected[], verdict: Judgement): string {
+function textOf(inspected: readonly Inspected[], verdict: Verdict): string {
   const lines = inspected.flatMap((member) => [...linesOf(member), ""]);
   // The data of a running member may be more recent.
-  if (!inspected.some(({ isRunning }) => isRunning)) lines.push(...wrapped("", verdictOf(verdict)));
+  if (!inspected.some(({ isRunning }) => isRunning)) lines.push(...wrapped("", verdictText(verdict)));
   for (const remark of verdict.remarks) lines.push(...wrapped("Note:", remark, 6));
   return `${lines.join("\n")}\n`;
 }
@@ -91,23 +104,25 @@ function etcdText({ database, log, hasState }: EtcdData): string {
   return parts.join("; ");
 }
 
-function verdictOf({ best, hasQuorum, hasSeveralHistories }: Judgement): string {
-  if (hasSeveralHistories) return "These members have different timelines, so they do not work together.";
+function verdictText({ best, hasQuorum, hasSeveralTimelines }: Verdict): string {
+  const several = hasSeveralTimelines ? "These members have different timelines, so they do not work together. " : "";
   if (best === undefined) {
+    if (hasSeveralTimelines) return `${several}Choose one timeline.`;
     return "No member can be started with this data as it is. If other members run, `quorate heal` repairs it.";
   }
   const { dataDir, log } = best;
-  const most = `${dataDir} has the most recent data (entry ${log?.lastIndex} of term ${log?.lastTerm}).`;
+  const extent = isUsable(best) ? ` (entry ${log?.lastIndex} of term ${log?.lastTerm})` : ", but is damaged";
+  const most = `${several}${dataDir} has the most recent data${extent}.`;
   if (hasQuorum) {
     return (
       `${most} A majority of the members is here and intact, so nothing is lost: start all of them as usual, without ` +
       "--force-new-cluster."
     );
   }
-  if (best.members.some(({ role }) => role === "replica")) {
+  if (isUsable(best) && best.members.some(({ role }) => role === "replica")) {
     return `${most} If no quorum of the voters can be recovered, start the remaining members as usual, and run \`quorate force-new-cluster\`.`;
   }
-  return `${most} If no other members can be recovered, start this one with --force-new-cluster, and add new members to it.`;
+  return `${most} If no other members can be recovered, run \`quorate restore\` with the settings of this one. That command also looks at the archive.`;
 }
 
 /** Splits the text into lines of at most WIDTH characters, with the label before the first. Words are not split. */

@@ -6,10 +6,11 @@ import { encode } from "../../../../proto/codec.ts";
 import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { markDamagedLog } from "../../../../src/server/datadir/files/markers.ts";
 import { stateFiles } from "../../../../src/server/datadir/files/state-files.ts";
-import { type Inspected, type InspectedLog, inspectMember, judge } from "../../../../src/server/datadir/inspection.ts";
+import { type Inspected, type InspectedLog, inspectMember } from "../../../../src/server/datadir/inspection.ts";
 import { release } from "../../../../src/server/datadir/start/member-data.ts";
 import { type RebuildDeps, rebuildState, type StateSource } from "../../../../src/server/recovery/heal/rebuild.ts";
 import { storedPoint } from "../../../../src/server/state/open-machine.ts";
+import { verdictOn } from "../../../../src/tools/cli/repair/verdict.ts";
 import type { Backend } from "../../../../storage/backend.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { closing } from "../../../../storage/disk/files.ts";
@@ -405,12 +406,12 @@ describe("quorate inspect", () => {
       damage: [],
     });
     expect(a.members.map(({ id }) => id)).toEqual([OTHER, 8n, OWN]);
-    const verdict = judge([a, await look("b")]);
+    const verdict = verdictOn([a, await look("b")]);
     expect([verdict.best?.dataDir, verdict.hasQuorum, verdict.remarks]).toEqual([join(root, "b"), false, []]);
     expect(readdirSync(root, { recursive: true }).sort()).toEqual(before);
   });
 
-  test("reports file and offset of damage, and does not recommend a damaged member", async () => {
+  test("reports file and offset of damage, and chooses damaged data only if its state is later and whole", async () => {
     await withStore(await logOf("a", 20, 12), 10);
     const memberDir = await logOf("b", 60, 12);
     await withStore(memberDir, 10);
@@ -422,11 +423,16 @@ describe("quorate inspect", () => {
     const b = await look("b");
     expect(b.damage).toEqual([expect.stringMatching(new RegExp(`${segment} is damaged at offset \\d+`))]);
     expect(b.log?.lastIndex).toBeGreaterThan(20);
-    const verdict = judge([await look("a"), b]);
+    const readable = { revision: 1, term: 3, index: 40, unapplied: 30, lacks: [] };
+    expect(verdictOn([await look("a"), { ...b, readable }]).best?.dataDir).toBe(b.dataDir);
+    const verdict = verdictOn([
+      await look("a"),
+      { ...b, readable: { ...readable, lacks: ["the values of some keys"] } },
+    ]);
     expect(verdict.best?.dataDir).toBe(join(root, "a"));
-    expect(verdict.remarks).toEqual([expect.stringContaining("has more recent data")]);
+    expect(verdict.remarks).toEqual([expect.stringContaining("keep its data")]);
 
-    const empty = judge([await look("nowhere")]);
+    const empty = verdictOn([await look("nowhere")]);
     expect([empty.best, (await look("nowhere")).damage]).toEqual([undefined, ["there is no data of a member here"]]);
     expect((await look("a/member/wal")).damage).toEqual([
       expect.stringMatching(/directory of a log: .*DATA-DIR,WAL-DIR/),
@@ -448,7 +454,7 @@ describe("quorate inspect", () => {
     const old = await look("a");
     const log = { firstIndex: 1, lastIndex: 7, lastTerm: 9, term: 9, vote: OTHER, commit: 7, tornBytes: 0 };
     const empty = [OTHER, 8n].map((memberId) => ({ ...old, dataDir: `new${memberId}`, memberId, log }));
-    expect(judge([...empty, old])).toEqual({
+    expect(verdictOn([...empty, old])).toEqual({
       best: undefined,
       hasQuorum: false,
       remarks: [expect.stringContaining(`${old.dataDir} has committed entries up to`)],
@@ -458,17 +464,17 @@ describe("quorate inspect", () => {
   test("reports that an intact majority does not need --force-new-cluster", async () => {
     const a = { ...(await withLog("a")), memberId: OWN };
     const b = { ...(await withLog("b")), memberId: OTHER };
-    expect(judge([a, b]).hasQuorum).toBe(true);
-    expect(judge([a, { ...b, clusterId: 1n }]).best).toBeUndefined();
-    expect(judge([a, { ...b, isRunning: true, log: undefined, memberId: undefined }]).remarks).toEqual([
+    expect(verdictOn([a, b]).hasQuorum).toBe(true);
+    expect(verdictOn([a, { ...b, clusterId: 1n }]).best).toBeUndefined();
+    expect(verdictOn([a, { ...b, isRunning: true, log: undefined, memberId: undefined }]).remarks).toEqual([
       `a member is running on ${b.dataDir}: stop it first, or inspect a copy of the directory`,
     ]);
 
     // A change that may not be committed counts both ways: the membership before it and the one after it.
     const alone = { ...a, voters: [...a.voters, { index: 20, ids: [OWN] }] };
-    expect([judge([alone, b]).hasQuorum, judge([alone]).hasQuorum]).toEqual([true, false]);
+    expect([verdictOn([alone, b]).hasQuorum, verdictOn([alone]).hasQuorum]).toEqual([true, false]);
     const known = { ...alone, log: { ...alone.log, commit: 20 } as InspectedLog };
-    expect(judge([known]).hasQuorum).toBe(true);
+    expect(verdictOn([known]).hasQuorum).toBe(true);
 
     async function withLog(name: string): Promise<Inspected> {
       await withStore(await logOf(name, 20, 12), 10);
