@@ -1,8 +1,9 @@
 /** Chooses the source from which a cluster continues. Pure. The commands, the doctor and the advice in the log all use it. */
 import { majority } from "../../../raft/quorum.ts";
 import type { Loss } from "../../platform/loss.ts";
+import { quoted } from "../datadir/etcd/etcd-refusal.ts";
 import { LEAST_RAISE } from "../datadir/timeline/raised-revision.ts";
-import { type Extent, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
+import { type Extent, highestRevisionIn, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
 
 export type Holder = Source & { readonly extent: Extent };
 
@@ -23,6 +24,11 @@ export interface Continuation extends Surveyed {
   readonly later: readonly Holder[];
   /** The sources of other timelines. */
   readonly rivals: readonly Holder[];
+  /**
+   * A timeline in the archive with a higher revision, after which the timeline of `source` was not in use. It is either the
+   * successor of this cluster at other addresses, or a copy for staging. Only the operator knows which.
+   */
+  readonly newer: Holder | undefined;
 }
 
 export interface Serving extends Surveyed {
@@ -30,6 +36,8 @@ export interface Serving extends Surveyed {
   readonly cluster: Source;
   /** These do not return to that cluster by themselves. */
   readonly leftOut: readonly Source[];
+  /** The best of `leftOut`, if clients have seen a higher revision there than the cluster has. */
+  readonly ahead: Holder | undefined;
 }
 
 /** A majority of the voters run with their data, but have no leader. */
@@ -55,7 +63,11 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
   const cluster = largest(withoutReplaced(processes.filter((source) => source.hasLeader && !isStray(source))));
   if (cluster !== undefined) {
     const leftOut = processes.filter((source) => isLeftOut(source, cluster));
-    return { kind: "serving", cluster, leftOut, silent: silentIn(cluster.members, processes) };
+    const [ahead] = leftOut
+      .filter(isHolder)
+      .filter((holder) => isAheadOf(holder, cluster))
+      .sort(byRevision);
+    return { kind: "serving", cluster, leftOut, ahead, silent: silentIn(cluster.members, processes) };
   }
 
   const usable = holders.filter((holder) => !holder.hasLostFiles && !isStray(holder));
@@ -82,6 +94,7 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
     command: canForce ? "force-new-cluster" : "restore",
     later: holders.filter((holder) => related(holder) && byExtent(holder, source) < 0),
     rivals: holders.filter((holder) => !related(holder) || isBranch(holder)),
+    newer: newerInArchive(source, holders),
     silent,
   };
 }
@@ -103,8 +116,38 @@ export function lossesOf({ source, later, rivals, silent }: Continuation): Loss[
   return [...texts, ...ofLater, ...ofRivals].flatMap((text) => (text ? { text, flag: "--confirm-lost" } : []));
 }
 
+/** `source` is the best of the members. A cluster that has run after the restore of a copy has an open timeline in the archive. */
+export function newerInArchive(source: Source, sources: readonly Source[]): Holder | undefined {
+  const archived = sources.filter(isHolder).filter((holder) => !isMember(holder));
+  if (archived.some((holder) => isSameTimeline(holder, source))) return undefined;
+  const isNewer = (holder: Holder) =>
+    holder.extent.revision > highestRevisionIn([source]) && !hasReplaced(source, holder);
+  return archived.filter(isNewer).sort(byRevision)[0];
+}
+
+/** The text of a refusal. The command that keeps the writes comes first. */
+export function newerAdvice(newer: Holder): string {
+  return [
+    `${sourceText(newer)}, which is higher than that of any member; nothing was changed.`,
+    "To keep its writes, stop the members, and run this for one of them, with its flags or its --config-file:",
+    `  quorate restore ${quoted(newer.name)} --timeline ${newer.timeline?.id}`,
+    "If that timeline is only a copy, such as for staging, run your command again with --skip-archived-writes",
+  ].join("\n");
+}
+
 const isHolder = (source: Source): source is Holder => source.extent !== undefined;
 const isMember = ({ kind }: Source): boolean => kind !== "archive";
+const byRevision = (a: Source, b: Source): number => (b.extent?.revision ?? 0) - (a.extent?.revision ?? 0);
+
+export const isRecovered = ({ timeline }: Source): boolean =>
+  timeline?.origin === "restored" || timeline?.origin === "forced";
+
+/** The revisions of a foreign cluster mean nothing here. Only a branch counts, or the result of another recovery. */
+function isAheadOf(holder: Holder, cluster: Source): boolean {
+  const isRelated = isSameTimeline(holder, cluster) || (isRecovered(holder) && isRecovered(cluster));
+  const isUsable = holder.extent.lacks.length === 0 && !holder.hasLostFiles && !holder.isSuperseded;
+  return isRelated && isUsable && byRevision(holder, cluster) < 0 && !hasReplaced(cluster, holder);
+}
 
 /** An unknown id fits any other. */
 export function isSameTimeline(one: Source, other: Source): boolean {
@@ -155,11 +198,11 @@ function withoutReplaced<T extends Source>(sources: readonly T[]): readonly T[] 
   return left.length > 0 ? left : sources;
 }
 
-/** Returns a member of the cluster that has most of these members. Among equal ones, the highest revision wins. */
+/** Returns a member of the cluster that has most of these members. Between two recovered clusters, the higher revision wins. */
 function largest(led: readonly Source[]): Source | undefined {
   const sizeOf = (source: Source): number => led.filter((other) => isSameTimeline(source, other)).length;
-  const revisionOf = ({ extent }: Source): number => extent?.revision ?? 0;
-  return led.toSorted((a, b) => sizeOf(b) - sizeOf(a) || revisionOf(b) - revisionOf(a))[0];
+  const [first] = led.toSorted((a, b) => sizeOf(b) - sizeOf(a) || byRevision(a, b));
+  return first && isRecovered(first) ? led.filter(isRecovered).sort(byRevision)[0] : first;
 }
 
 function isLeftOut(source: Source, cluster: Source): boolean {
@@ -198,7 +241,10 @@ function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
   const successors = holders.filter(
     (holder) => !isMember(holder) && (member === undefined || holder.replaced?.includes(member.timeline?.id ?? "")),
   );
-  const successor = newestOf(successors);
+  // The original of such a copy has run after the copy was made.
+  const isCopy = ({ hasOwnPeerUrls, timeline }: Holder): boolean =>
+    !hasOwnPeerUrls && successors.some((other) => other.hasOwnPeerUrls && other.timeline?.id === timeline?.parent);
+  const successor = newestOf(successors.filter((holder) => !isCopy(holder)));
   if (successor !== undefined) return [successor];
   return holders.filter((holder) => member !== undefined && isSameTimeline(holder, member));
 }

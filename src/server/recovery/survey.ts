@@ -129,8 +129,8 @@ export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSig
   };
 }
 
-/** Returns the timelines that no other has replaced, each with the name of its folder. */
-export function sourcesInArchive(url: string, { tips, records }: Overview, config: Config): Map<Source, string> {
+/** Returns the timelines that no other has replaced, each with the name of its folder. Without `config`, none counts as a successor. */
+export function sourcesInArchive(url: string, { tips, records }: Overview, config?: Config): Map<Source, string> {
   const open = openTimelines(tips, records);
   const openIds = open.map(({ history }) => timelineIdOf(history));
   const closed = tips.map(({ history }) => timelineIdOf(history)).filter((id) => !openIds.includes(id));
@@ -143,9 +143,9 @@ export function sourcesInArchive(url: string, { tips, records }: Overview, confi
     const timeline = { id: timelineIdOf(tip.history), origin: first?.event, parent };
     // A copy for staging claims to replace the same timelines as a recovery does.
     const replaced = closed.filter(
-      (id) => isSuccessor(records, tip.history, id, config) || (first?.event === "forced" && parent === id),
+      (id) => (config && isSuccessor(records, tip.history, id, config)) || (first?.event === "forced" && parent === id),
     );
-    const isOwn = hasOwnPeerUrls(records, tip.history, config);
+    const isOwn = config && hasOwnPeerUrls(records, tip.history, config);
     sources.set({ kind: "archive", name: url, extent, timeline, hasOwnPeerUrls: isOwn, replaced }, tip.history);
   }
   return sources;

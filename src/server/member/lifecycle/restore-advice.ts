@@ -19,7 +19,7 @@ const IN_CONTAINER =
 
 export interface RestoreAdvice {
   readonly advice: string;
-  /** Restores the data in its place. Only set if no member that has answered has better data. */
+  /** Restores the best source in the place of the data. Not set if that source is another member. */
   readonly command?: string;
   /** Scripts for 0.6 run this after `command`. Nothing is left to do. */
   readonly "next-command"?: "true";
@@ -62,26 +62,38 @@ export async function restoreAdvice(
     return {
       advice: advising(...first, `${lead} \`quorate ${plan.command}\` with the settings of ${plan.source.name}`),
     };
-  const best =
-    plan.source === own
-      ? [`${lead} \`command\``]
-      : [
-          `${lead} \`quorate restore\` with the settings of this member, which takes the archive`,
-          "To do without the archive, run `command`",
-        ];
-  if (own.extent === undefined && plan.source !== own) return { advice: advising(...first, ...best.slice(0, 1)) };
+  const archive = plan.source === own ? plan.newer : plan.source;
   const effect =
-    "It makes a new cluster of one member with all that is readable, says what is lost, and moves the damaged data aside. Then " +
-    "start this member as before";
-  return { advice: advising(...first, ...best, effect), command: commandFor(config), "next-command": "true" };
+    archive === undefined
+      ? "It makes a new cluster of one member with all that is readable, says what is lost, and moves the damaged data aside"
+      : "It makes a new cluster of one member from the archive, which has the highest revision, and moves the damaged data aside";
+  const otherwise =
+    archive !== undefined && own.extent !== undefined
+      ? [
+          "Only if you do not want that timeline, run `quorate restore --skip-archived-writes` with the settings of this member",
+        ]
+      : [];
+  return {
+    advice: advising(...first, `${lead} \`command\``, effect, "Then start this member as before", ...otherwise),
+    command: commandFor(config, archive),
+    "next-command": "true",
+  };
 }
 
 /** The other settings of the member may have secrets, so the command names only these. */
-function commandFor(config: Config): string {
+function commandFor(config: Config, archive: Source | undefined): string {
   const { name, advertisePeerUrls: urls } = config;
   const [dataDir, walDir] = [resolve(config.dataDir), resolve(config.walDir)];
+  const identityFile = config.archive?.identityFile;
+  const source = archive
+    ? [
+        archive.name,
+        `--timeline=${archive.timeline?.id}`,
+        ...(identityFile ? [`--archive-identity-file=${resolve(identityFile)}`] : []),
+      ]
+    : [dataDir];
   const words = [
-    ...["quorate", "restore", dataDir, `--data-dir=${dataDir}`],
+    ...["quorate", "restore", ...source, `--data-dir=${dataDir}`],
     ...(isLogApart(config) ? [`--wal-dir=${walDir}`] : []),
     `--name=${name}`,
     `--initial-advertise-peer-urls=${urls.join()}`,

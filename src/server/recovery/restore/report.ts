@@ -39,7 +39,8 @@ export function lostAuth(outcome: Outcome, hasRoot: boolean): "no" | "unknown" |
   return later === "lost" || remains.isTableDamaged ? "unknown" : "no";
 }
 
-export function reportOf(outcome: Outcome): Report {
+/** `isOutdated` says that another source has a higher revision. */
+export function reportOf(outcome: Outcome, isOutdated = false): Report {
   const { remains, revision, holes } = outcome;
   const later = laterEntries(outcome);
   const losses = [...keyLosses(outcome), ...(later === "lost" ? laterLosses(outcome) : [])];
@@ -59,7 +60,7 @@ export function reportOf(outcome: Outcome): Report {
         "its log. The data does not show whether there were any. If they have enabled authentication, enable it again",
     );
   } else if (later === "none") {
-    const verdict = losses.length === 0 ? "no current data is lost" : "note";
+    const verdict = losses.length === 0 && !isOutdated ? "no current data is lost" : "note";
     lines.push(`${verdict}: the state ends with revision ${revision}, and the data shows no later write`);
   }
   return { lines, losesCurrentData: losses.length > 0 };

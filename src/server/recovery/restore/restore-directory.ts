@@ -43,6 +43,8 @@ export interface DirectoryRequest {
   readonly rootHash?: string | undefined;
   /** The caller has surveyed the other members, and names their losses itself. */
   readonly hasSurveyed?: boolean;
+  /** The caller knows a source with a higher revision. */
+  readonly isOutdated?: boolean;
   /** The data directory to which the new data moves afterwards. */
   readonly finalDataDir?: string | undefined;
   /** Rejects if a member runs on the source. */
@@ -63,10 +65,8 @@ export async function restoreDirectory(request: DirectoryRequest, config: Config
     // A member that was started meanwhile has changed the files, which also looks like damage.
     const outcome = await copyState(place, backend, config, deps).finally(refuseRunning);
     knownRevision = Math.max(knownRevision, outcome.remains.lastKnownRevision);
-    const { lines, losesCurrentData } = reportOf({
-      ...outcome,
-      listPath: listIn(request.finalDataDir ?? config.dataDir),
-    });
+    const listPath = listIn(request.finalDataDir ?? config.dataDir);
+    const { lines, losesCurrentData } = reportOf({ ...outcome, listPath }, request.isOutdated);
     const betterSources = await betterSourcesOf(request, history, outcome, disk);
     for (const line of [...betterSources, ...lines]) progress.say(line);
     const isAuthUnknown = await protect(backend, outcome, rootHash);

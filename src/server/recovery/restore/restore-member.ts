@@ -10,8 +10,8 @@ import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { raisedByClock } from "../../datadir/timeline/raised-revision.ts";
 import { sleep } from "../../replication/timers.ts";
-import { type Continuation, lossesOf, type Plan, planRecovery } from "../plan.ts";
-import { type Source, sourceText } from "../source.ts";
+import { type Continuation, lossesOf, newerAdvice, type Plan, planRecovery } from "../plan.ts";
+import { highestRevisionIn, type Source, sourceText } from "../source.ts";
 import {
   configuredMembers,
   highestKnownRevision,
@@ -89,6 +89,7 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
         bump,
         // Without a member list, the cluster may have members that no setting names.
         hasSurveyed: [found, ...peers].some(({ members }) => members !== undefined),
+        isOutdated: sources.some((source) => (source.extent?.revision ?? 0) > highestRevisionIn([own])),
         finalDataDir: config.dataDir,
         refuseRunning,
         accept,
@@ -149,6 +150,7 @@ function continuationOf(plan: Plan, own: Source, peers: readonly Source[]): Cont
     throw refusal(
       `${unknown.name} runs, but does not tell what it has. ${heal}. To continue without it, stop it first`,
     );
+  if (plan.newer !== undefined) throw new RestoreError(newerAdvice(plan.newer));
   if (source === own || source.kind === "archive") return plan;
   const where = command === "restore" ? `Stop ${source.name}, and run` : "Start this member again, and run";
   throw refusal(`${source.name} has better data. ${where} \`quorate ${command}\` with the settings of ${source.name}`);

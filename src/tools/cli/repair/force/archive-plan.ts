@@ -10,6 +10,8 @@ import { timelineIdOf } from "../../../../server/archive/objects.ts";
 import { type Overview, openTimelines, readOverview, type Tip } from "../../../../server/archive/overview.ts";
 import type { TimelinePoint } from "../../../../server/datadir/timeline/descent.ts";
 import type { Running } from "../../../../server/member/lifecycle/joining/presences.ts";
+import type { Source } from "../../../../server/recovery/source.ts";
+import { sourcesInArchive } from "../../../../server/recovery/survey.ts";
 import { sleep } from "../../../../server/replication/timers.ts";
 
 const USUAL_ELECTION_MS = 1_000;
@@ -42,6 +44,8 @@ export interface ArchivePlan extends Writes {
   /** For the operator. */
   readonly life: string;
   readonly isAlive?: boolean;
+  /** The timelines that no other has replaced. */
+  readonly sources?: readonly Source[];
 }
 
 /** Without `watches`, it does not wait for signs of life. */
@@ -55,7 +59,8 @@ export async function planArchive(access: ArchiveAccess, chosen: Running, watche
       ? await watch(access, archive, first, chosen)
       : { overview: first, life: "not looked for" };
     const revision = highestRevision(overview.tips, overview.records);
-    return { revision, ...signs, ...(await laterWrites(access, archive, overview, chosen)) };
+    const sources = [...sourcesInArchive(archive.url, overview).keys()];
+    return { revision, sources, ...signs, ...(await laterWrites(access, archive, overview, chosen)) };
   } catch (error) {
     const writes = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
     return { revision: 0, writes, isLoss: true, life: `${CANNOT_LOOK} the archive cannot be read` };

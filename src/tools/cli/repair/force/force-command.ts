@@ -23,7 +23,13 @@ import {
   withdrawnAdvice,
 } from "../../../../server/member/lifecycle/joining/presences.ts";
 import type { ForceOrder } from "../../../../server/recovery/force/force-new-cluster.ts";
-import { type Continuation, lossesOf, planRecovery } from "../../../../server/recovery/plan.ts";
+import {
+  type Continuation,
+  lossesOf,
+  newerAdvice,
+  newerInArchive,
+  planRecovery,
+} from "../../../../server/recovery/plan.ts";
 import {
   CORRUPT_LACK,
   highestRevisionIn,
@@ -80,6 +86,8 @@ export async function recover(recovery: Recovery): Promise<void> {
   const { chosen, others, continuation } = chooseSurvivor(answers, recovery.voters, survey.idle);
   const { name, view } = chosen;
   const plan = await showPlan(recovery, survey, chosen, continuation);
+  const newer = newerInArchive(continuation.source, plan.sources ?? []);
+  if (newer !== undefined && !recovery.skipsArchived) throw new ConfigError(newerAdvice(newer));
   if (view.revision === undefined && !keepsRevision) {
     throw refusal(
       `${name} has the latest log, but runs a release that cannot raise the revision. Upgrade that member first. To continue ` +
