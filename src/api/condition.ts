@@ -32,6 +32,8 @@ export interface Condition {
   readonly hindrance?: NotServingReason | undefined;
   /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
   readonly stalledPeers?: readonly string[] | undefined;
+  /** The peer URLs in the member's settings, if the member list has none of them. */
+  readonly movedTo?: readonly string[] | undefined;
 }
 
 const troubles = optional(list(shape<Trouble>({ kind: text, text })));
@@ -43,4 +45,5 @@ export const isCondition = shape<Condition>({
   archiveProblems: troubles,
   hindrance: optional(shape<NotServingReason>({ cause: text, text, peers: list(text) })),
   stalledPeers: optional(list(text)),
+  movedTo: optional(list(text)),
 });

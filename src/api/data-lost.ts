@@ -14,8 +14,7 @@ export const OTHER_BRANCH = new Refusal(
 
 export const BRANCH_ADVICE =
   "A member was rolled back to an older copy of its data, so this member may have the only copy of some writes. Save them with " +
-  "`quorate snapshot save FILE --consistency=s` from this member. Then stop it, run `quorate heal` with its flags, and start it again. " +
-  "To keep its data instead of the cluster's, stop all members and start this one with --force-new-cluster";
+  "`quorate snapshot save FILE --consistency=s` from this member. Then run `quorate doctor`, which compares the data and names the next step";
 
 /** The answer of a member that has withdrawn because an operator has promoted the replicas of its cluster. */
 export const SUPERSEDED = new Refusal(Code.Unavailable, "etcdserver: the cluster has continued without this member");

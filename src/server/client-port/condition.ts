@@ -16,6 +16,7 @@ export function conditionOf({ name, reason }: Condition["state"], server: Server
     archiveProblems: archiveProblemsOf(server.measure().archive),
     hindrance: server.service.notServingReason,
     stalledPeers: server.service.stalledPeers,
+    movedTo: server.movedTo?.(),
   };
 }
 

@@ -104,6 +104,11 @@ export function createServer(parts: MemberParts): Server {
     isCorrupt: () => upkeep.corruptionAlarm.isCorrupt,
     onCorrupt: (callback) => upkeep.corruptionAlarm.onCorrupt(callback),
     restartObstacles: () => parts.restart.obstacles(),
+    movedTo: () => {
+      const listed = machine.cluster.member(replicator.memberId)?.peerURLs;
+      const urls = config.advertisePeerUrls;
+      return listed === undefined || urls.some((url) => listed.includes(url)) ? undefined : urls;
+    },
     settings: parts.settings,
     replicaLagMs: () => cluster.service.replicaLagMs,
     service: cluster.service,

@@ -1,5 +1,6 @@
 import { isError } from "../../../storage/is-error.ts";
 import type { Obstacle, Place } from "../datadir/start/next-start.ts";
+import { PeerCallError } from "../peer/transport.ts";
 import type { Replicator } from "../replication/replicator.ts";
 
 /** Less than the time between two surveys of the doctor. */
@@ -35,14 +36,12 @@ export class RestartCheck {
   }
 
   obstacles(): Obstacle[] {
-    const { machine, memberId, transport, withdrawn } = this.#replicator;
+    const { machine, memberId, withdrawn } = this.#replicator;
     const { checkNextStart } = this.#deps;
     if (checkNextStart === undefined || withdrawn.aborted) return [];
     const members = machine.cluster.members();
-    // A peer that is down says nothing about a restart.
-    const connected = members.filter(({ id }) => id === memberId || transport.activeSince(id) !== undefined);
-    for (const id of this.#checks.keys()) if (!connected.some((member) => member.id === id)) this.#checks.delete(id);
-    return connected.flatMap(({ id, peerURLs: peerUrls }) =>
+    for (const id of this.#checks.keys()) if (!members.some((member) => member.id === id)) this.#checks.delete(id);
+    return members.flatMap(({ id, peerURLs: peerUrls }) =>
       this.#latest(id, () =>
         id === memberId ? checkNextStart({ peerUrls, members: members.length }) : this.#connect(id, peerUrls),
       ),
@@ -78,6 +77,9 @@ export class RestartCheck {
         await this.#deps.probePeer?.(url, CONNECT_MS);
         return [];
       } catch (error) {
+        // A peer that is down says nothing about a restart.
+        const isConnected = this.#replicator.transport.activeSince(peer) !== undefined;
+        if (!isConnected && !(error instanceof PeerCallError && error.isTlsFailure)) continue;
         // OpenSSL adds its thread and its source file.
         const text = (isError(error) ? error.message : String(error)).replace(
           /\w+:error:.*:SSL routines:[^:]*:([^:]+):.*/s,
@@ -86,6 +88,6 @@ export class RestartCheck {
         failures.push(text.includes(url) ? text : `${url}: ${text}`);
       }
     }
-    return [{ peer, reason: `a new connection fails: ${failures.join("; ")}` }];
+    return failures.length === 0 ? [] : [{ peer, reason: `a new connection fails: ${failures.join("; ")}` }];
   }
 }

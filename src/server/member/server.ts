@@ -120,6 +120,8 @@ export interface Server {
   readonly withdrawn: AbortSignal;
   /** Returns what the last check has found, and begins the next one. */
   restartObstacles(): readonly Obstacle[];
+  /** Returns the peer URLs in the settings, if the member list has none of them. */
+  movedTo?(): readonly string[] | undefined;
   readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals" | "hasReplicaFlag"> | undefined;
 
   /** Whether this member can do the work of its clients. */

@@ -1,5 +1,13 @@
 /** Turns the plan into the operator's next step. Pure. */
-import { type Continuation, isSameTimeline, planRecovery, type Quorum, type Serving } from "./plan.ts";
+import {
+  type Continuation,
+  type Holder,
+  isRecovered,
+  isSameTimeline,
+  planRecovery,
+  type Quorum,
+  type Serving,
+} from "./plan.ts";
 import { labelOfListed, type Source, sourceText } from "./source.ts";
 
 /** Three things to do, in this order. A machine is the name of a member, or its endpoint if the name is unknown. */
@@ -14,27 +22,50 @@ export interface Step {
   readonly start: readonly string[];
 }
 
-export interface NextStep {
-  readonly step: Step;
-  /** Whole sentences that give the reason for the step, and describe it. */
+/** One thing to do, for an operator. It has a `step`, a `command`, or only its text. */
+export interface Instruction {
+  /** Whole sentences that give the reason, or the condition. */
   readonly text: string;
-  /** For a step that starts members without which the cluster has no quorum: what to do if they cannot be started. */
-  readonly ifLost?: NextStep | undefined;
+  readonly step?: Step | undefined;
+  /** A line for a POSIX shell. */
+  readonly command?: string | undefined;
+  /** Where `command` runs, if not on the machine of the doctor. */
+  readonly machine?: string | undefined;
 }
 
-const IF_IT_EXITS =
-  "If a member exits because of its data, run `quorate heal` with its settings, and let it run: it repairs the member, or " +
-  "shows the doctor what the member has.";
+export interface NextStep extends Instruction {
+  readonly step: Step;
+  /** For a step that starts members without which the cluster has no quorum: what to do if they cannot be started. */
+  readonly ifLost?: NextStep | undefined;
+  /** What to do instead, in a case that only the operator can tell. */
+  readonly otherwise?: Instruction | undefined;
+}
+
+const IF_IT_EXITS: Instruction = {
+  text: "If a member exits because of its data, let `quorate heal` run. It repairs the member, or shows the doctor what the member has.",
+  step: { stop: [], run: { machine: "that member", command: "heal" }, start: [] },
+};
+
+const LEFT_OUT =
+  "The cluster was recovered, and lists no member at these addresses. Start the members that should return. If you have " +
+  "removed a member, take its address out of the endpoints instead.";
 
 /** Returns undefined if no step would help now. `silentMachines` are the endpoints at which no process answers. */
 export function nextStep(processes: readonly Source[], silentMachines: readonly string[]): NextStep | undefined {
+  const next = plannedStep(processes, silentMachines);
+  // The command would take members for lost that it only cannot reach.
+  return next?.step.run && processes.some(({ hasTlsFailure }) => hasTlsFailure) ? undefined : next;
+}
+
+function plannedStep(processes: readonly Source[], silentMachines: readonly string[]): NextStep | undefined {
   const sources = [...processes, ...archivedRivalIn(processes)];
   const plan = planRecovery(sources);
   if (plan.kind === "serving") {
-    if (isAddingMember(plan, processes)) {
-      const start = plan.silent.flatMap(({ name }) => (processes.some((each) => each.name === name) ? [] : name || []));
-      return start.length === 0 ? undefined : { step: { stop: [], start }, text: IF_IT_EXITS };
-    }
+    if (plan.ahead !== undefined) return returnTo(plan.ahead, plan.cluster, processes);
+    if (isAddingMember(plan, processes))
+      return startOf(
+        plan.silent.flatMap(({ name }) => (processes.some((each) => each.name === name) ? [] : name || [])),
+      );
     const healing = healingOf(plan.leftOut, plan.cluster);
     if (healing !== undefined) return healing;
   } else if (sources.some(({ kind }) => kind === "busy" || kind === "unknown")) return undefined;
@@ -45,14 +76,35 @@ export function nextStep(processes: readonly Source[], silentMachines: readonly 
 
   const isAnswering = (name: string): boolean => sources.some((source) => source.name === name);
   const listed = plan.silent.map(labelOfListed).filter((name) => !isAnswering(name));
-  const isNamed = plan.silent.every(({ name }) => name !== "") && listed.length >= silentMachines.length;
-  const silent = isNamed ? listed : silentMachines;
+  // A recovery leaves members out of the list. Any other cluster has removed the members that it does not list.
+  const mayBeUnlisted = plan.kind !== "serving" || isRecovered(plan.cluster);
+  const isNamed = plan.silent.every(({ name }) => name !== "");
+  const silent = isNamed && (listed.length >= silentMachines.length || !mayBeUnlisted) ? listed : silentMachines;
   const recovery =
     plan.kind === "continue" ? continuationOf(plan, sources) : plan.kind === "no data" ? restoreOf(sources) : undefined;
-  if (silent.length === 0) return recovery;
   const [only] = sources.length === 0 && silent.length === 1 ? silent : [];
-  return { step: { stop: [], start: silent }, text: IF_IT_EXITS, ifLost: only ? restoreOfOnly(only) : recovery };
+  const start = startOf(silent, only ? restoreOfOnly(only) : recovery);
+  if (start === undefined) return recovery;
+  return plan.kind === "serving" && plan.silent.length === 0 ? { ...start, text: LEFT_OUT } : start;
 }
+
+function startOf(start: readonly string[], ifLost?: NextStep): NextStep | undefined {
+  if (start.length === 0) return undefined;
+  const text = "First start the members that do not answer. If they run already, repair the network to them.";
+  return { step: { stop: [], start }, text, otherwise: IF_IT_EXITS, ifLost };
+}
+
+export const healStep = (name: string, stop: readonly string[] = [name], flags?: readonly string[]): Step => ({
+  stop,
+  run: { machine: name, command: "heal", ...(flags && { flags }) },
+  start: [name],
+});
+
+const restoreStep = (name: string, stop: readonly string[]): Step => ({
+  stop,
+  run: { machine: name, command: "restore" },
+  start: [name],
+});
 
 /** The doctor does not read the archive. A member tells it about another timeline there that these machines have written. */
 function archivedRivalIn(processes: readonly Source[]): Source[] {
@@ -60,7 +112,7 @@ function archivedRivalIn(processes: readonly Source[]): Source[] {
   if (rival === undefined) return [];
   const extent = { revision: rival.revision, index: 0, unapplied: 0, lacks: [] };
   return [
-    { kind: "archive", name: "of the former cluster", extent, timeline: { id: rival.timeline }, hasOwnPeerUrls: true },
+    { kind: "archive", name: "of these members", extent, timeline: { id: rival.timeline }, hasOwnPeerUrls: true },
   ];
 }
 
@@ -78,6 +130,21 @@ function isAddingMember({ cluster, leftOut }: Serving, processes: readonly Sourc
   return processes.some((source) => isLearner(source) || (source.isHealCommand && !hasRival));
 }
 
+/** The cluster that serves would hand out revisions again that clients have seen at `ahead`. */
+function returnTo(ahead: Holder, cluster: Source, processes: readonly Source[]): NextStep {
+  const { name } = ahead;
+  return {
+    step: restoreStep(name, [...new Set(processes.map((each) => each.name))]),
+    text:
+      `${sourceText(ahead)}, but the cluster that serves is behind it: ${sourceText(cluster)}. Continue from ${name}, so that ` +
+      "the revision does not fall. The other members keep their data on their disks. Then run the doctor again.",
+    otherwise: {
+      text: `To keep the cluster that serves, give up the writes that only ${name} has.`,
+      step: healStep(name),
+    },
+  };
+}
+
 function healingOf(leftOut: readonly Source[], cluster: Source): NextStep | undefined {
   // A member whose files were deleted must not stop before the operator knows that the others have its data.
   const candidates = leftOut.filter(({ hasLostFiles }) => !hasLostFiles);
@@ -85,18 +152,15 @@ function healingOf(leftOut: readonly Source[], cluster: Source): NextStep | unde
   const source = candidates.find(({ isHealCommand }) => isHealCommand) ?? rivals[0] ?? candidates[0];
   if (source === undefined) return undefined;
   const { name } = source;
-  const stop = [...new Set([source, ...rivals].map((each) => each.name))];
   const isLater = (source.extent?.revision ?? 0) > (cluster.extent?.revision ?? 0);
   const login = cluster.hasAuth && !source.joins ? " It also needs root's --user or certificate." : "";
-  const choice = isLater
-    ? ` To keep its data instead, stop all members, and run \`quorate restore\` with the settings of ${name}.`
-    : "";
+  const choice = { text: `To keep the data of ${name} instead, stop all members.`, step: restoreStep(name, []) };
   return {
-    step: { stop, run: { machine: name, command: "heal" }, start: [name] },
+    step: healStep(name, [...new Set([source, ...rivals].map((each) => each.name))]),
     text:
-      `${sourceText(source)}, and does not return by itself to the cluster that serves, where ${sourceText(cluster)}. Stop ` +
-      `${stop.join(", ")}, run \`quorate heal\` with the settings of ${name}, and start ${name}. The command keeps the former ` +
-      `data, and asks before it gives up any writes.${login}${choice}`,
+      `${sourceText(source)}, and does not return by itself to the cluster that serves, where ${sourceText(cluster)}. ` +
+      `Heal ${name}. The command keeps the former data, and asks before it gives up any writes.${login}`,
+    otherwise: isLater ? choice : undefined,
   };
 }
 
@@ -111,9 +175,11 @@ function electionOf({ source, voters }: Quorum, processes: readonly Source[]): N
     step: { stop, run: { machine: rival.name, command: "heal" }, start: [...restart, rival.name] },
     text:
       `${sourceText(source)}, and its timeline has a majority. But ${sourceText(rival)} on another timeline, which keeps that ` +
-      `majority from electing a leader. Stop ${stop.join(", ")}. Run \`quorate heal\` with the settings of ${rival.name}, and start ` +
-      `${restart.join(", ")} while it waits. Then start ${rival.name}. To keep the timeline of ${rival.name} instead, run ` +
-      "`quorate heal --discard-own-data` on the others.",
+      `majority from electing a leader. Heal ${rival.name}. The command waits for the majority, so start ${restart.join(", ")} while it runs.`,
+    otherwise: {
+      text: `To keep the timeline of ${rival.name} instead, give up the data of each other member.`,
+      step: healStep(source.name, [source.name], ["--discard-own-data"]),
+    },
   };
 }
 
@@ -124,25 +190,28 @@ function continuationOf(plan: Continuation, sources: readonly Source[]): NextSte
   // They would take writes beside the new cluster.
   const others = rivals.filter(({ kind }) => kind === "running").map((rival) => rival.name);
   const bootstrapped = rivals.filter(({ hasLeader }) => hasLeader).map((rival) => rival.name);
-  const keep = isArchive
-    ? "choose its timeline with `quorate archive choose`"
-    : `run \`quorate heal --discard-own-data\` on ${name}`;
-  const mistake =
-    bootstrapped.length === 0
-      ? ""
-      : `Another cluster has begun on ${bootstrapped.join(", ")}, from empty disks or older data. If you wanted that, ${keep} instead of this step. `;
+  const mistake = `Another cluster has begun on ${bootstrapped.join(", ")}, from empty disks or older data.`;
+  const choice: Instruction = isArchive
+    ? {
+        text: "If you wanted that cluster, give up the archived writes.",
+        command: "quorate archive choose URL --timeline ID",
+      }
+    : {
+        text: `If you wanted that cluster, give up the data of ${name}.`,
+        step: healStep(name, [name], ["--discard-own-data"]),
+      };
   const own = command === "restore" ? [name] : [];
-  const stop = [...new Set([...own, ...others])];
   const flags = command === "force-new-cluster" ? votersFlagOf(member, sources) : undefined;
-  const actions = [
-    stop.length > 0 ? `Stop ${stop.join(", ")}.` : "Leave all members running.",
-    `Run \`quorate ${[command, ...(flags ?? [])].join(" ")}\` with the settings of ${name}${own.length > 0 ? `, and start ${name}` : ""}.`,
-  ];
   return {
-    step: { stop, run: { machine: name, command, ...(flags && { flags }) }, start: own },
+    step: {
+      stop: [...new Set([...own, ...others])],
+      run: { machine: name, command, ...(flags && { flags }) },
+      start: own,
+    },
     text:
-      `${mistake}The cluster must continue from one member, and ${isArchive ? "the archive" : name} has the best data: ${sources.map(sourceText).join("; ")}. ` +
-      `${actions.join(" ")} The command also looks at the archive, shows its plan, and names each loss. Then run the doctor again.`,
+      `${bootstrapped.length > 0 ? `${mistake} ` : ""}The cluster must continue from one member, and ${isArchive ? "the archive" : name} has the best data: ` +
+      `${sources.map(sourceText).join("; ")}. The command also looks at the archive, shows its plan, and names each loss. Then run the doctor again.`,
+    otherwise: bootstrapped.length > 0 ? choice : undefined,
   };
 }
 
@@ -161,8 +230,8 @@ function votersFlagOf(member: Source, sources: readonly Source[]): string[] | un
 /** A member without peers cannot heal, and no process then tells what it has. The command makes its own survey. */
 function restoreOfOnly(machine: string): NextStep {
   return {
-    step: { stop: [], run: { machine, command: "restore" }, start: [machine] },
-    text: "If it is the only member, and its data is damaged or lost, run `quorate restore` with its settings, and start it.",
+    step: restoreStep(machine, []),
+    text: "If it is the only member, and its data is damaged or lost, restore it.",
   };
 }
 
@@ -170,7 +239,7 @@ function restoreOf(sources: readonly Source[]): NextStep | undefined {
   const name = sources.find(({ awaitsRestore }) => awaitsRestore)?.name;
   if (name === undefined) return undefined;
   return {
-    step: { stop: [name], run: { machine: name, command: "restore" }, start: [name] },
-    text: `No member has data, but the archive has. Stop ${name}, run \`quorate restore\` with its settings, and start it. The others then join it.`,
+    step: restoreStep(name, [name]),
+    text: `No member has data, but the archive has. Restore ${name}. The others then join it.`,
   };
 }

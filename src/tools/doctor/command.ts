@@ -1,7 +1,9 @@
 import { styleText } from "node:util";
+import type { Instruction } from "../../server/recovery/next-step.ts";
 import type { Action } from "../cli/connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit } from "../cli/failure.ts";
 import { DOCTOR_EXIT_CODES } from "../cli/monitor/declarations.ts";
+import { actionsOf, firstStepOf } from "./actions.ts";
 import { type Diagnosis, type MemberHealth, type Problem, type Severity, shownLifecycle } from "./diagnosis.ts";
 import { Doctor } from "./doctor.ts";
 import { doctorOptions } from "./options.ts";
@@ -9,6 +11,7 @@ import { hasPriorities, lagText } from "./roles.ts";
 
 const COLORS = { ok: "green", notice: "cyan", warning: "yellow", critical: "red" } as const;
 const LABEL_WIDTH = 14;
+const COMMAND_INDENT = 3;
 
 export const doctor: Action = async ({ args, flags, program, session, printer }) => {
   if (args.length > 0) throw badArguments("doctor command accepts no arguments. Name the members with --endpoints");
@@ -42,16 +45,25 @@ function linesOf({ summary, severity, problems, members, archive, unchecked }: D
   return blocks.filter(({ length }) => length > 0).flatMap((block, at) => (at === 0 ? block : ["", ...block]));
 }
 
-function problemLines({ severity, title, meaning, ifIgnored, nextStep, command, manual }: Problem): string[] {
+function problemLines(problem: Problem): string[] {
+  const { severity, title, meaning, ifIgnored, laterSteps = [], manual } = problem;
   return [
     `${styled(COLORS[severity], severity.toUpperCase().padEnd(LABEL_WIDTH))}${styled("bold", title)}`,
     ...labeled("", meaning),
     ...labeled("  If ignored", ifIgnored),
-    ...labeled("  Next step", nextStep),
-    // One line, so that it can be copied.
-    ...(command === undefined ? [] : [`${" ".repeat(LABEL_WIDTH)}${styled("cyan", command)}`]),
+    ...stepLines("  Next step", firstStepOf(problem)),
+    ...laterSteps.flatMap((later) => stepLines("  Otherwise", later)),
     ...labeled("  Manual", `docs/${manual}`),
   ];
+}
+
+function stepLines(label: string, instruction: Instruction): string[] {
+  const actions = actionsOf(instruction).flatMap(({ text = "", command }) => [
+    ...labeled("", text),
+    // One line, so that it can be copied.
+    ...(command === undefined ? [] : [`${" ".repeat(LABEL_WIDTH + COMMAND_INDENT)}${styled("cyan", command)}`]),
+  ]);
+  return [...labeled(label, instruction.text), ...actions];
 }
 
 function labeled(label: string, text: string): string[] {

@@ -22,6 +22,7 @@ import { dominantClient } from "./rules/clients.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
 import { movedMembers, notServing } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
+import { peerFaults } from "./rules/peer-faults.ts";
 import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { withRecoveryStep } from "./rules/recovery.ts";
@@ -75,6 +76,7 @@ function applyRules(evidence: Evidence): Problem[] {
   const leftBehind = apply(replicasLeftBehind);
   // The advice for a lost majority would promote these replicas beside the restored cluster.
   if (leftBehind[0]?.severity === "critical") return [...leftBehind, ...lost, ...apply(refusedLogin)];
+  const faults = apply(peerFaults);
   const stopped = apply(noLeader);
   const slow = apply(slowMembers);
   const works = stopped.length === 0 && evidence.hasLeader;
@@ -90,7 +92,7 @@ function applyRules(evidence: Evidence): Problem[] {
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
-  const known = [...lost, ...leftBehind, ...stopped, ...slow, ...rules.flatMap(apply)];
+  const known = [...lost, ...leftBehind, ...faults, ...stopped, ...slow, ...rules.flatMap(apply)];
   const stalls = works ? apply(() => missingProgress(evidence, known)) : [];
   const stalled = stalls.flatMap(({ members }) => members);
   const isSymptom = ({ kind, members }: Problem): boolean =>
@@ -158,6 +160,8 @@ const STATES: Readonly<Record<string, string>> = {
 function stateOf(evidence: Evidence, member: Patient, problems: readonly Problem[]): readonly [string, Severity] {
   const { name, vitals, isAlive } = member;
   if (isMoved(member)) return ["has no peer address", "warning"];
+  if (member.fault)
+    return [member.fault.kind === "address" ? "has a new peer address" : "has a bad certificate", "warning"];
   const stateName = wordsFor(member.state) && member.state?.name;
   const named = stateName && ([stateName, stateName === "joining" ? "notice" : "warning"] as const);
   if (!isAlive)

@@ -1,7 +1,7 @@
 /** The result of an examination. Its texts have no control characters. The page of the console imports this file. */
 
 import type { StateName } from "../../platform/member-state.ts";
-import type { Step } from "../../server/recovery/next-step.ts";
+import type { Instruction, Step } from "../../server/recovery/next-step.ts";
 import type { RoleFigures } from "./roles.ts";
 
 export type Severity = "ok" | "notice" | "warning" | "critical";
@@ -40,13 +40,18 @@ export interface Problem {
   readonly title: string;
   readonly meaning: string;
   readonly ifIgnored: string;
+  /** The reason for `command` or `step`. Without them, it is the whole step. */
   readonly nextStep: string;
   /** A line for a POSIX shell. */
-  readonly command?: string;
-  /** For a recovery, `nextStep` in a form for programs. Only one problem has it. */
-  readonly step?: Step;
-  /** The step if the members that `step` starts are lost for good. */
-  readonly stepIfLost?: Step;
+  readonly command?: string | undefined;
+  /** Where `command` runs, if not on the machine of the doctor. */
+  readonly machine?: string | undefined;
+  /** The members to stop and to start, and the command of a recovery. Only one problem has it. */
+  readonly step?: Step | undefined;
+  /** Each has its condition, such as that the first step is impossible. Only these give up members. */
+  readonly laterSteps?: readonly Instruction[] | undefined;
+  /** The one of `laterSteps` for the case that the members that `step` starts are lost for good. */
+  readonly stepIfLost?: Step | undefined;
   /** A file in docs/ and its anchor, such as "capacity.md#disk-quota-and-the-alarm-nospace". */
   readonly manual: string;
   /** Names. */

@@ -5,6 +5,7 @@ import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
 import { quoted } from "../../server/datadir/etcd/etcd-refusal.ts";
 import type { Backups } from "./backups.ts";
 import type { Problem } from "./diagnosis.ts";
+import { type Fault, faultOf } from "./faults.ts";
 import type { DoctorOptions } from "./options.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 import type { Vitals } from "./vitals.ts";
@@ -34,6 +35,7 @@ export interface Patient extends SurveyedMember {
   /** Whether the member takes part in the cluster, or answers with its status. */
   readonly isAlive: boolean;
   readonly state: MemberState | undefined;
+  readonly fault: Fault | undefined;
 }
 
 export type Answering = Patient & { readonly vitals: Vitals };
@@ -51,6 +53,9 @@ export interface Evidence extends Findings {
 
 /** A problem of the whole cluster needs no `members`. */
 export type Finding = Omit<Problem, "members"> & Partial<Problem>;
+
+/** The steps of a finding. */
+export type Advice = Pick<Finding, "nextStep" | "command" | "machine" | "step" | "laterSteps">;
 
 export type Rule = (evidence: Evidence) => Finding | Finding[];
 
@@ -91,11 +96,12 @@ export function evidenceOf(findings: Findings): Evidence {
   // A leader needs a majority. If fewer answer here, the fault is in the way from here to them.
   const isWayClosed =
     first !== undefined && told.filter((each) => each.role === "voter" && isSeen(each)).length < majority;
-  const members = told.map((member) => ({
+  const observed = told.map((member) => ({
     ...member,
     isAlive: isSeen(member) || (member.isHeard === undefined && member.isStarted && isWayClosed),
     state: stateOf(survey, member, member.isHeard === true),
   }));
+  const members = observed.map((member) => ({ ...member, fault: faultOf(member, observed, survey.at) }));
   const answering = members.filter((member): member is Answering => member.vitals !== undefined);
   return {
     ...findings,
@@ -129,16 +135,11 @@ export const isMoved = ({ id, peerUrls }: SurveyedMember): boolean => peerUrls.i
 
 /** Whether the member should have connections to its peers. */
 export const needsPeers = (member: Patient): boolean =>
-  !isMoved(member) && ["serving", "starting", "joining"].includes(member.state?.name ?? "serving");
+  !isMoved(member) &&
+  member.fault === undefined &&
+  ["serving", "starting", "joining"].includes(member.state?.name ?? "serving");
 
 export const isPartitioned = (member: Patient): boolean => member.vitals?.hasLeader === false && needsPeers(member);
-
-/** Whether one of two members says that it has no connection to the other. */
-export function isDisconnected(one: Patient, other: Patient): boolean {
-  const misses = ({ vitals }: Patient, { id }: Patient): boolean =>
-    vitals?.measured !== undefined && vitals.measured.peers.get(id)?.isActive !== true;
-  return one !== other && (misses(one, other) || misses(other, one));
-}
 
 export const namesOf = (members: readonly { readonly name: string }[]): string[] => members.map(({ name }) => name);
 
@@ -162,7 +163,7 @@ export function oldestWithin(
 export function commandOf(
   { options, survey, answering }: Evidence,
   words: readonly string[],
-  at: readonly Patient[] = answering.filter(({ role }) => role === "voter"),
+  at: readonly Pick<Patient, "address">[] = answering.filter(({ role }) => role === "voter"),
 ): string {
   const reached = at.flatMap(({ address }) => address ?? []);
   const urls = reached.length > 0 ? reached : survey.looks.filter(({ isGiven }) => isGiven).map(({ url }) => url);

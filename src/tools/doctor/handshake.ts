@@ -9,6 +9,9 @@ export interface CertificateEnd {
   /** Such as "the certificate for clients". */
   readonly what: string;
   readonly endsAt: number;
+  readonly isAuthority?: boolean | undefined;
+  /** The member shows it to its peers, or verifies theirs with it. */
+  readonly isForPeers?: boolean | undefined;
 }
 
 export interface Handshake {
@@ -35,6 +38,7 @@ export async function shakeHands(
     const certificates = chain.map(({ subject, valid_to }, depth) => ({
       what: depth === 0 ? "the certificate for clients" : `the certificate of the CA "${subject?.CN ?? ""}"`,
       endsAt: Date.parse(valid_to),
+      isAuthority: depth > 0,
     }));
     // A client learns the signature algorithms of a server only from its request for a certificate.
     return { certificates, asksForCertificate: socket.getSharedSigalgs().length > 0 };

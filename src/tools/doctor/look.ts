@@ -145,7 +145,7 @@ async function lookAtMember(session: Session, target: Target, timeoutMs: number)
     return { ...look, health: health?.body };
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
-  const known = error.code === "DeadlineExceeded" ? "timeout" : FAILURES.find(([, sign]) => sign.test(text))?.[0];
+  const known = error.code === "DeadlineExceeded" ? "timeout" : failureKindIn(text);
   const state = await absentState(session, look, text, timeoutMs);
   if (state !== undefined) {
     const kind = isWaiting(state) ? "waiting" : "starting";
@@ -192,6 +192,9 @@ const FAILURES: readonly (readonly [FailureKind, RegExp])[] = [
   ["unknown-authority", /self.signed|unable to (verify|get)|certificate signature failure|unknown authority/],
   ["tls-not-spoken", /wrong version number|packet length too long/],
 ];
+
+export const failureKindIn = (text: string): FailureKind | undefined =>
+  FAILURES.find(([, sign]) => sign.test(text))?.[0];
 
 export const idIn = (metrics: Metrics | undefined): string | undefined =>
   metrics?.series("etcd_server_id")[0]?.labels["server_id"];

@@ -1,5 +1,4 @@
 /** The named states of a member: how the doctor learns them, and what it says about them. */
-import { BRANCH_ADVICE } from "../../api/data-lost.ts";
 import { type MemberState, STATE_NAMES, type StateName } from "../../platform/member-state.ts";
 import type { Metrics } from "../cli/connection/metrics.ts";
 
@@ -29,7 +28,7 @@ export const STATE_WORDS = {
     does: "waits for others",
     meaning: "It cannot run until other members answer, or until you decide which data is right.",
     nextStep:
-      "Remove the cause that it names. If no member has intact data, `quorate restore` continues from what is left.",
+      "Remove the cause that it names. If no member has intact data, give the doctor the endpoints of all members: it then names the member for `quorate restore`.",
     manual: START,
   },
   joining: {
@@ -61,7 +60,8 @@ export const STATE_WORDS = {
   withdrawn: {
     does: "has withdrawn from the cluster",
     meaning: "Its log differs from the log of the other members, so it accepts no writes and does not vote.",
-    nextStep: `${BRANCH_ADVICE}.`,
+    nextStep:
+      "Keep it running, because it may have the only copy of some writes. Give the doctor the endpoints of all members.",
     manual: "repair.md#a-virtual-machine-or-disk-that-was-rolled-back-or-cloned",
   },
   removed: {

@@ -10,6 +10,7 @@ import { hexId } from "../../api/ids.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import type { ArchiveStatus } from "../../server/archive/status.ts";
 import type { Metrics } from "../cli/connection/metrics.ts";
+import type { CertificateEnd } from "./handshake.ts";
 import {
   type Alarm,
   alarmsInHealth,
@@ -43,6 +44,7 @@ export interface Vitals {
   /** The member's own verdict. etcd and releases before 0.6.0 tell neither this nor `stalledPeers`. */
   readonly hindrance?: NotServingReason | undefined;
   readonly stalledPeers?: readonly string[] | undefined;
+  readonly movedTo?: Condition["movedTo"];
   /** The member knows a leader, but has not completed a linearizable read. */
   readonly failsReads?: boolean | undefined;
   readonly measured: Measured | undefined;
@@ -82,6 +84,7 @@ export function vitalsOf(
     hasLostData,
     hindrance: condition?.hindrance,
     stalledPeers: condition?.stalledPeers,
+    movedTo: condition?.movedTo,
     quota: quota > 0 ? quota : undefined,
     measured: metrics && measuredOf(metrics, condition),
   };
@@ -195,10 +198,17 @@ function measuredOf(metrics: Metrics, condition: Condition | undefined) {
       backupAt: time(metrics.get("quorate_snapshot_saved_timestamp_seconds")),
       archive: archiveIn(metrics, condition),
       missingProtections: metrics.series("quorate_missing_protection_info").map(({ labels }) => labels["reason"] ?? ""),
-      certificates: metrics.series("quorate_certificate_expiry_timestamp_seconds").map(({ labels, value }) => ({
-        what: `the file ${labels["file"]} (--${labels["flag"]?.replace(/^-+/, "")})`,
-        endsAt: value * 1_000,
-      })),
+      certificates: metrics
+        .series("quorate_certificate_expiry_timestamp_seconds")
+        .map(({ labels, value }): CertificateEnd => {
+          const flag = labels["flag"]?.replace(/^-+/, "") ?? "";
+          return {
+            what: `the file ${labels["file"]} (--${flag})`,
+            endsAt: value * 1_000,
+            isAuthority: flag.endsWith("-ca-file"),
+            isForPeers: flag.startsWith("peer-"),
+          };
+        }),
     },
   };
 }

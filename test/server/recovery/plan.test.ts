@@ -65,6 +65,24 @@ describe("the plan", () => {
     expect(choiceOf(...all, archive(2e9, "b", ["a"]))).toBe("restore archive of b");
   });
 
+  test("names a later timeline at other addresses, unless the members' timeline has run beside it", () => {
+    const newerOf = (...sources: Source[]) => {
+      const plan = planRecovery([damaged(1, 34), empty(2), empty(3), ...sources]);
+      return plan.kind === "continue" ? plan.newer?.name : plan.kind;
+    };
+    expect(newerOf(archive(2e9, "b"), archive(3e9, "c"))).toBe("archive of c");
+    expect(newerOf(archive(2e9, "staging"), archive(34))).toBeUndefined();
+    expect(newerOf(archive(34, "b"))).toBeUndefined();
+    expect(newerOf(archive(2e9, "b", ["a"]))).toBeUndefined();
+  });
+
+  test("does not take a staging copy after the loss of all disks", () => {
+    const production = { ...archive(34), hasOwnPeerUrls: true };
+    const staging = { ...archive(2e9, "b"), timeline: { id: "b", parent: "a" } };
+    expect(choiceOf(empty(1), production, staging)).toBe("restore archive of a");
+    expect(choiceOf(empty(1), production, { ...staging, hasOwnPeerUrls: true })).toBe("restore archive of b");
+  });
+
   test("does not go back to the time before authentication was enabled", () => {
     const gaps = damaged(1, 34, { hasAuth: true, extent: extent(34, { lacks: ["the values of some keys"] }) });
     expect(choiceOf(gaps, empty(2), running(3, 4, { hasAuth: false }))).toBe("restore m1");
@@ -87,6 +105,38 @@ describe("the next step", () => {
     const next = nextStep([running(1, 4), empty(2)], ["http://m3"]);
     expect(next?.step).toEqual({ stop: [], start: ["m3"] });
     expect(next?.ifLost?.step.run).toEqual({ machine: "m1", command: "force-new-cluster" });
+  });
+
+  test("names no command while a certificate keeps members apart", () => {
+    expect(nextStep([running(1, 4), empty(2), { ...empty(3), hasTlsFailure: true }], [])).toBeUndefined();
+  });
+
+  test("brings back the members that a recovery has left out, but not a removed one", () => {
+    const led = { hasLeader: true, members: members.slice(0, 2) };
+    expect(nextStep([running(1, 4, led), running(2, 4, led)], ["http://m3"])).toBeUndefined();
+    const restored = { ...led, timeline: { id: "b", origin: "restored" } };
+    expect(nextStep([running(1, 2e9, restored), running(2, 2e9, restored)], ["http://m3"])?.step.start).toEqual([
+      "http://m3",
+    ]);
+  });
+
+  test("keeps the higher revision of a withdrawn member before it offers to give that up", () => {
+    const cluster = [running(1, 20, { hasLeader: true }), running(2, 20, { hasLeader: true })];
+    const next = nextStep([...cluster, running(3, 34, { kind: "withdrawn" })], []);
+    expect(next?.step).toEqual({ stop: ["m1", "m2", "m3"], run: { machine: "m3", command: "restore" }, start: ["m3"] });
+    expect(next?.otherwise?.step?.run).toEqual({ machine: "m3", command: "heal" });
+    expect(nextStep([...cluster, running(3, 20, { kind: "withdrawn" })], [])?.step.run?.command).toBe("heal");
+    const foreign = damaged(3, 34, {
+      clusterId: "d",
+      timeline: { ...timeline, id: "b", since: "2027-01-01T00:00:00Z" },
+    });
+    expect(nextStep([...cluster, foreign], [])?.step.run?.command).toBe("heal");
+  });
+
+  test("keeps the recovered cluster with the higher revision beside a larger one", () => {
+    const of = (id: string) => ({ hasLeader: true, timeline: { id, origin: "restored" }, members: [] });
+    const next = nextStep([running(1, 2e9, of("b")), running(2, 2e9, of("b")), running(3, 3e9, of("c"))], []);
+    expect(next?.step).toMatchObject({ stop: ["m1", "m2"], run: { command: "heal" } });
   });
 
   test("waits for a member that is reading its data", () => {

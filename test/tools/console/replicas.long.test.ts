@@ -59,9 +59,10 @@ test("the tools follow an embedded replica until it has superseded the voters", 
 
   await Promise.all(voters.map((voter) => voter.kill()));
   expect((await run(quorate, ["inspect", second.dataDir])).stdout).toContain(`standby ${peerUrl} replica`);
-  expect((await finds("no-majority", [url])).nextStep).toContain(
-    "Run `quorate force-new-cluster` with the settings of standby.",
-  );
+  expect((await finds("no-majority", [url])).stepIfLost?.run).toEqual({
+    machine: "standby",
+    command: "force-new-cluster",
+  });
   await expect.poll(async () => (await command("doctor")).stdout, PATIENT).toMatch(/ replica .* has no leader\n/);
   const promotion = ["force-new-cluster", "--confirm-lost", ...joinFlags, `--initial-advertise-peer-urls=${peerUrl}`];
   expect(await run(quorate, promotion)).toMatchObject({ code: 0 });

@@ -3,22 +3,22 @@ import { expect, test } from "vitest";
 import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { STATE_WORDS } from "../../../src/tools/doctor/states.ts";
 import { projectFiles } from "../../support/project-files.ts";
-import { diagnose, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
+import { diagnose, NOW, SILENT, sample, stepsOf, vitalsOf } from "./made-up-cluster.ts";
 
 const joining = (id: string, value: string) => `quorate_setting_info{member="${id}",setting="join",value="${value}"} 1`;
 
 test.each([
   ["quorate_heal_enabled 1", "healing is already on", /^Healing is on/],
   [joining("c", "http://a:1"), "healing is already on", /^Healing is on/],
-  ["quorate_heal_enabled 0", "restart m3 with --heal.", /^Stop m3, run `quorate heal`/],
+  ["quorate_heal_enabled 0", "restart m3 with --heal.", /^Heal m3.* Stop m3.* quorate heal/],
   [joining("c", "none"), "add --heal unless", /^A member with --heal/],
   [joining("a", "http://a:1"), "add --heal unless", /^A member with --heal/],
 ])("the advice to heal follows %s", (text, lost, corrupt) => {
   const metrics = new Metrics(text);
   const vitals = vitalsOf("c", NOW, { hasLostData: true });
-  expect(diagnose({ changed: { c: { metrics, vitals } } }).problems[0]?.nextStep).toContain(lost);
+  expect(stepsOf(diagnose({ changed: { c: { metrics, vitals } } }).problems[0])).toContain(lost);
   const alarms = [{ type: "CORRUPT", memberId: "c" }];
-  expect(diagnose({ all: { alarms }, changed: { c: { metrics } } }).problems[0]?.nextStep).toMatch(corrupt);
+  expect(stepsOf(diagnose({ all: { alarms }, changed: { c: { metrics } } }).problems[0])).toMatch(corrupt);
 });
 
 test.each([
@@ -52,5 +52,5 @@ test("docs/findings.md has each kind of finding", () => {
 test("with --heal and no --join, the advice covers a lost disk and a lost machine", () => {
   const told = (id: string) => ({ metrics: new Metrics(`${joining(id, "none")}\nquorate_heal_enabled 1`) });
   const { problems } = diagnose({ changed: { a: told("a"), b: told("b"), c: SILENT }, history: [sample(0)] });
-  expect(problems[0]?.nextStep).toMatch(/lost its disk.*lost for good.*`member remove` and `member add`/);
+  expect(stepsOf(problems[0])).toMatch(/lost its disk.*lost for good.*`member remove` and `member add`/);
 });

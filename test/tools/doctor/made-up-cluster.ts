@@ -1,8 +1,9 @@
 /** Diagnoses three members whose answers a test makes up. */
 
 import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
+import { actionsOf, firstStepOf } from "../../../src/tools/doctor/actions.ts";
 import { diagnosisOf, problemsOf } from "../../../src/tools/doctor/diagnose.ts";
-import type { Diagnosis } from "../../../src/tools/doctor/diagnosis.ts";
+import type { Diagnosis, Problem } from "../../../src/tools/doctor/diagnosis.ts";
 import { evidenceOf, type Findings, type Sample } from "../../../src/tools/doctor/evidence.ts";
 import type { Look } from "../../../src/tools/doctor/look.ts";
 import type { SurveyedMember } from "../../../src/tools/doctor/survey.ts";
@@ -54,6 +55,7 @@ export interface Case extends Partial<Findings> {
   readonly all?: Changes;
   readonly host?: string;
   readonly look?: Partial<Look>;
+  readonly otherLooks?: readonly Look[];
   readonly changed?: Readonly<Record<string, Partial<SurveyedMember>>>;
   readonly accessFlags?: readonly string[];
   readonly isListed?: boolean;
@@ -67,7 +69,16 @@ export const SILENT = {
 } as const;
 
 export function diagnose(given: Case): Diagnosis {
-  const { all, host = "http://127.0.0.1", look, changed, accessFlags = [], isListed = true, ...findings } = given;
+  const {
+    all,
+    host = "http://127.0.0.1",
+    look,
+    otherLooks = [],
+    changed,
+    accessFlags = [],
+    isListed = true,
+    ...findings
+  } = given;
   const members = IDS.map((id, at): SurveyedMember => {
     const address = `${host}:${at + 1}`;
     const vitals = vitalsOf(id, NOW, all);
@@ -76,7 +87,7 @@ export function diagnose(given: Case): Diagnosis {
       ...{ failure: undefined, metrics: vitals.measured && new Metrics(""), vitals, ...changed?.[id] },
     };
   });
-  const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }];
+  const looks = [{ url: `${host}:1`, isGiven: true, hasUsers: false, ...look }, ...otherLooks];
   const limits = { backupAgeMs: 26 * HOUR_MS, certificateWarningMs: 336 * HOUR_MS };
   const evidence = evidenceOf({
     survey: { at: NOW, clusterId: 1n, members, isListed, looks },
@@ -88,4 +99,14 @@ export function diagnose(given: Case): Diagnosis {
     ...findings,
   });
   return diagnosisOf(evidence, problemsOf(evidence));
+}
+
+/** All steps of a problem, in one line. */
+export function stepsOf(problem: Problem | undefined): string {
+  const steps = problem ? [firstStepOf(problem), ...(problem.laterSteps ?? [])] : [];
+  const linesOf = (step: (typeof steps)[number]) => actionsOf(step).flatMap(({ text, command }) => [text, command]);
+  return steps
+    .flatMap((step) => [step.text, ...linesOf(step)])
+    .filter(Boolean)
+    .join(" ");
 }

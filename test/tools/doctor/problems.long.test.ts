@@ -140,7 +140,9 @@ describe.for(programs)("with %s", LIMIT, ([, binary]) => {
     const first = [cluster.member(0).endpoint];
     const [client, peer, unused] = (await freePorts(3)) as [number, number, number];
     await ctl(first, "member", "add", "mistake", "--learner", `--peer-urls=http://127.0.0.1:${unused}`);
-    await follow(await finds("member-not-started", first));
+    const notStarted = await finds("member-not-started", first);
+    expect(notStarted.command).toBeUndefined();
+    await follow(notStarted.laterSteps?.at(-1) ?? {});
 
     const added = await ctl(first, "member", "add", "m2", "--learner", `--peer-urls=http://127.0.0.1:${peer}`);
     const initial = /ETCD_INITIAL_CLUSTER="([^"]+)"/.exec(added)?.[1] ?? "";

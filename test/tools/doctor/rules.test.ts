@@ -17,7 +17,18 @@ import type { SurveyedMember } from "../../../src/tools/doctor/survey.ts";
 import { type Measured, type Peer, vitalsOf as readVitals } from "../../../src/tools/doctor/vitals.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../src/tools/doctor/wording.ts";
 import { root } from "../../support/cluster.ts";
-import { type Case, type Changes, diagnose, IDS, NOW, QUORATE, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
+import {
+  type Case,
+  type Changes,
+  diagnose,
+  IDS,
+  NOW,
+  QUORATE,
+  SILENT,
+  sample,
+  stepsOf,
+  vitalsOf,
+} from "./made-up-cluster.ts";
 import { expectManual, kindsOf } from "./visit.ts";
 
 test("a healthy cluster has nothing to report", () => {
@@ -186,9 +197,9 @@ test("no command compacts or clears alarms while the alarm CORRUPT is active", (
 test("a store is called wrong only if a majority of Quorate's members has other data", () => {
   const step = (ids: string[], measured: Partial<Measured> = {}): string | undefined => {
     const alarms = ids.map((memberId) => ({ type: "CORRUPT", memberId }));
-    return diagnose({ all: { alarms, measured } }).problems[0]?.nextStep;
+    return stepsOf(diagnose({ all: { alarms, measured } }).problems[0]);
   };
-  expect(step(["b"])).toContain("run `quorate heal`");
+  expect(step(["b"])).toContain("quorate heal");
   expect(step(["b", "c"])).toMatch(/^Do not delete or replace/);
   expect(step(["b"], { quorate: undefined })).toMatch(/^Do not delete or replace/);
 });
@@ -247,7 +258,7 @@ test("the same certificate on all members is one problem", () => {
     {
       title: "A certificate of m1, m2 and m3 expires in 5 days",
       manual: "secure.md#renew-certificates",
-      nextStep: expect.stringContaining("certs --renew"),
+      command: "quorate certs --renew",
     },
   ]);
 });
@@ -430,7 +441,9 @@ test("a member whose address was taken needs a new one, whether it runs or not",
   const moved = { peerUrls: ["unix://moved-c:0"], clientUrls: ["http://127.0.0.1:2"] };
   for (const vitals of [undefined, vitalsOf("c", NOW, { hasLeader: false, state: "starting" })]) {
     const { problems } = withAbsent({ ...moved, vitals });
-    expect(problems).toMatchObject([{ kind: "member-moved", nextStep: expect.stringContaining("member update c") }]);
+    expect(problems).toMatchObject([
+      { kind: "member-moved", laterSteps: [{ command: expect.stringContaining("member update c") }] },
+    ]);
     expect(JSON.stringify(problems)).not.toMatch(/remove|replace/i);
   }
 });

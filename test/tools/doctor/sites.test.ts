@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { mentioned } from "../../../src/tools/doctor/survey.ts";
-import { type Case, diagnose, IDS, NOW, SILENT, sample, vitalsOf } from "./made-up-cluster.ts";
+import { type Case, diagnose, IDS, NOW, SILENT, sample, stepsOf, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual } from "./visit.ts";
 
 const REPLICA = { role: "replica" as const, lagMs: 900 };
@@ -52,7 +52,7 @@ test("dead replicas cost no majority", () => {
 test("after the loss of the voters, the advice names the failover and its danger", () => {
   const lost = { all: { hasLeader: false }, changed: { a: SILENT, b: REPLICA, c: REPLICA }, history: [sample(0)] };
   expect(findings(lost)).toEqual(["no-majority critical"]);
-  expect(diagnose(lost).problems[0]?.nextStep).toMatch(/m2 and m3.*force-new-cluster` .*stop it first/);
+  expect(stepsOf(diagnose(lost).problems[0])).toMatch(/m2 and m3.*stop it first.*quorate force-new-cluster/);
 });
 
 test.each([60_000, undefined])("a worse problem does not make a replica with the lag %s healthy", (lagMs) => {
@@ -77,7 +77,7 @@ test("a superseded site is not told to start its peers or to heal", () => {
   const former = { isSuperseded: true, vitals: vitalsOf("a", NOW, { state: "withdrawn" }) };
   const alone = { changed: { a: former, b: SILENT, c: SILENT } };
   expect(findings(alone)).toEqual(["member-superseded critical"]);
-  expect(diagnose(alone).problems[0]?.nextStep).toMatch(/snapshot save.*start it again/);
+  expect(stepsOf(diagnose(alone).problems[0])).toMatch(/snapshot save.*quorate heal 3. Start m1/);
   const look = { url: "http://127.0.0.1:9", metrics: new Metrics("quorate_superseded 1") };
   expect(findings({ look })).toEqual(["member-superseded warning"]);
 });

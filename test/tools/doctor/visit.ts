@@ -54,7 +54,7 @@ export async function finds(
 }
 
 /** Pastes the offered command into a shell. */
-export async function follow({ command }: Problem): Promise<void> {
+export async function follow({ command }: Pick<Problem, "command">): Promise<void> {
   const { code, stderr } = await run("sh", ["-c", command ?? "false"], { cwd: "/" });
   expect(code, `${command}\n${stderr}`).toBe(0);
 }

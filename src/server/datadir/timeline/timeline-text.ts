@@ -2,9 +2,7 @@
 import type { Mvcc } from "../../../../storage/mvcc/mvcc.ts";
 
 export const TIMELINE_ADVICE =
-  "Choose one timeline, and stop the members of the other one. If the chosen members then find no leader, restart them. If they " +
-  "are no majority, `quorate doctor` has the next step. When they have a leader, run `quorate heal` with the settings of each " +
-  "stopped member, and start it.";
+  "Choose one timeline. Run `quorate doctor` with the endpoints of all members: it compares their data, and names the step.";
 
 export interface TimelineContent {
   readonly history: { readonly id: string; readonly origin: string; readonly since: string } | undefined;

@@ -2,7 +2,7 @@
 
 import { hexId } from "../../../api/ids.ts";
 import { isSamePlace } from "../../../platform/network/address.ts";
-import { RENEW } from "../advice.ts";
+import { renewal } from "../advice.ts";
 import type { Evidence, Finding, Patient, Rule } from "../evidence.ts";
 import type { Failure, FailureKind, Look } from "../look.ts";
 import { STATE_WORDS, wordsFor } from "../states.ts";
@@ -12,10 +12,12 @@ import { listed, timeText } from "../wording.ts";
 const TLS = "secure.md#enable-tls-for-clients";
 const START = "run.md#run-a-cluster-on-several-machines";
 
+export const NO_PROCESS: readonly (FailureKind | undefined)[] = ["refused", "timeout", "no-route", "unknown-host"];
+
 const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: string, manual: string]>> = {
   refused: [
     "the connection is refused",
-    "No program listens there. Start the member, or correct --endpoints. If it exits again, its log says why.",
+    "No program listens there. Check --endpoints, and start the member. If it exits again, its log says why.",
     "repair.md#repair-a-cluster",
   ],
   timeout: [
@@ -42,7 +44,7 @@ const CAUSES: Readonly<Record<FailureKind, readonly [cause: string, nextStep: st
   ],
   "ended-certificate": [
     "the member's certificate has expired",
-    `${RENEW} The member needs no restart.`,
+    renewal("the member").nextStep,
     "secure.md#renew-certificates",
   ],
   "early-certificate": ["the member's certificate is not valid yet", "Check the clock of this machine.", TLS],
@@ -106,7 +108,9 @@ function byCause(
         state !== undefined
           ? group.map(({ url, failure }) => `At ${url}, ${failure?.text}.`).join(" ")
           : `At ${urls}, ${cause}.${detail}`,
-      nextStep: isOwn ? RENEW : nextStep,
+      nextStep,
+      ...(kind === "ended-certificate" && renewal("the member")),
+      ...(isOwn && renewal("this machine")),
       manual,
     };
   });
@@ -132,15 +136,30 @@ export const badEndpoints: Rule = (evidence) => {
   const unowned = failed.filter((look) => owner(look) === undefined);
   // The user may know a member under another address than the list does.
   const otherwiseDown = members.filter((member) => !member.isAlive && !failed.some((look) => owner(look) === member));
-  const looks = [
-    ...failed.filter((look) => owner(look)?.isAlive),
-    ...(unowned.length > otherwiseDown.length ? unowned : []),
+  const unexplained = unowned.length > otherwiseDown.length ? unowned : [];
+  const rest = (cause: string, urls: string) =>
+    ({
+      severity: "warning",
+      title: `${urls} cannot be reached from here: ${cause}`,
+      ifIgnored: "Clients with these endpoints have fewer members to change to when one fails.",
+    }) as const;
+  const isGone = (look: Look): boolean =>
+    unexplained.includes(look) && evidence.survey.isListed && NO_PROCESS.includes(look.failure?.kind);
+  const looks = [...failed.filter((look) => owner(look)?.isAlive), ...unexplained];
+  const nextStep =
+    "No member of the cluster has this address. If its member was removed or has moved, take it out of --endpoints and of the settings of clients.";
+  return [
+    ...byCause(evidence, looks.filter(isGone), rest).map((finding) => ({
+      ...finding,
+      nextStep,
+      manual: "change.md#remove-a-member",
+    })),
+    ...byCause(
+      evidence,
+      looks.filter((look) => !isGone(look)),
+      rest,
+    ),
   ];
-  return byCause(evidence, looks, (cause, urls) => ({
-    severity: "warning",
-    title: `${urls} cannot be reached from here: ${cause}`,
-    ifIgnored: "Clients with these endpoints have fewer members to change to when one fails.",
-  }));
 };
 
 export const differentClusters: Rule = ({ survey }) => {

@@ -1,6 +1,6 @@
 import { type ProblemKind, VERIFY_EVERY_MS } from "../../../server/archive/status.ts";
 import { archiveOf, isLagging, isReadOnly, witnessOf } from "../archive-state.ts";
-import { type Evidence, type Finding, namesOf, type Rule } from "../evidence.ts";
+import { type Advice, type Evidence, type Finding, namesOf, type Rule } from "../evidence.ts";
 import { HOUR_MS, listed, spanText } from "../wording.ts";
 
 const LAGS = "backup.md#if-the-archive-lags";
@@ -10,7 +10,7 @@ const UNVERIFIED = "backup.md#if-a-verification-fails";
 const MAX_VERIFICATION_AGE_MS = 2 * VERIFY_EVERY_MS + 2 * HOUR_MS;
 const FIRST_VERIFICATION_MS = HOUR_MS;
 
-type Words = Pick<Finding, "title" | "ifIgnored" | "nextStep" | "manual">;
+type Words = Pick<Finding, "title" | "ifIgnored" | "manual"> & Advice;
 
 const WORDS = new Map<string, Words>(
   Object.entries({
@@ -38,7 +38,14 @@ const WORDS = new Map<string, Words>(
       title: "Another cluster has written to the archive",
       ifIgnored: "After the loss of all disks, the members wait until you choose a timeline.",
       nextStep:
-        "If the other cluster still runs, give it --archive-read-only or its own --archive. Find out which timeline has the writes that you need, and run `quorate archive choose URL --timeline ID`.",
+        "If the other cluster still runs, give it --archive-read-only or its own --archive. Find out which timeline has the writes that you need.",
+      command: "quorate archive list URL",
+      laterSteps: [
+        {
+          text: "When you know that, choose the timeline. A restore then ignores the writes of the other one.",
+          command: "quorate archive choose URL --timeline ID",
+        },
+      ],
       manual: "backup.md#if-two-clusters-have-written-to-one-archive",
     },
     verification: {
@@ -153,7 +160,8 @@ function unproven(evidence: Evidence): Finding | undefined {
       ? `A member should verify it every ${spanText(VERIFY_EVERY_MS)}.`
       : `${knows} verification that has passed.`,
     ifIgnored: "Damage stays unnoticed until a restore fails, and old objects are not pruned.",
-    nextStep: 'Run `quorate archive verify URL`, and search the logs of all members for "archive".',
+    nextStep: 'Search the logs of all members for "archive", and verify the archive now.',
+    command: "quorate archive verify URL",
     manual: UNVERIFIED,
   };
 }

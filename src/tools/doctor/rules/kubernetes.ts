@@ -29,7 +29,8 @@ export const scaledDown: Rule = ({ members, voters, majority }) => {
     meaning: `The DNS knows no pod for ${listed(gone)}. \`kubectl scale\` stops pods, but removes no members.`,
     ifIgnored: `A leader still needs ${majority} of ${voters.length} voters.${isLastMajority ? " One more restart costs the majority." : ""}`,
     nextStep:
-      "If `kubectl get pods` lists the missing pods, find out why they do not start. Otherwise bring them back with the command below. To shrink afterwards, set replicaCount with `helm upgrade`, in Helm 4 with --force-conflicts.",
+      "Bring the pods back. To shrink afterwards, set replicaCount with `helm upgrade`, in Helm 4 with --force-conflicts.",
+    laterSteps: [{ text: "If `kubectl get pods` lists the missing pods, find out why they do not start." }],
     command: `kubectl scale ${owner} --replicas ${pods.length}`,
     manual: "kubernetes.md#after-kubectl-scale",
     members: gone,

@@ -1,6 +1,6 @@
 /** Members that run without serving, or that have lost their address. */
 
-import { WITHOUT_REPLICA } from "../advice.ts";
+import { savingWrites, WITHOUT_REPLICA } from "../advice.ts";
 import {
   commandOf,
   type Evidence,
@@ -33,7 +33,12 @@ export const notServing: Rule = (evidence) =>
     if (state === undefined || words === undefined) return [];
     const isWithdrawn = state.name === "withdrawn";
     // Other rules know the cause in these cases.
-    if (isWithdrawn ? vitals?.hasLostData : !evidence.hasLeader || isPartitioned(member) || isMoved(member)) return [];
+    if (
+      isWithdrawn
+        ? vitals?.hasLostData
+        : !evidence.hasLeader || isPartitioned(member) || isMoved(member) || member.fault
+    )
+      return [];
     const delay = delayOf(evidence, member);
     // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
     const isNew =
@@ -48,7 +53,9 @@ export const notServing: Rule = (evidence) =>
       ifIgnored: isWithdrawn
         ? "Clients do not see the writes that only this member has."
         : `It serves no clients in this state.${isNew ? "" : ` ${role === "replica" ? WITHOUT_REPLICA : reserveText(evidence)}`}`,
-      nextStep: words.nextStep,
+      ...(isWithdrawn
+        ? savingWrites(evidence, name, member.address ?? member.clientUrls[0])
+        : { nextStep: words.nextStep }),
       manual: words.manual,
       members: [name],
     };
@@ -61,9 +68,13 @@ export const movedMembers: Rule = (evidence) =>
     title: `Another member has taken the peer address of ${name}`,
     meaning: `The member list has the placeholder ${peerUrls[0]} until ${name} tells its new address. It is still a member.`,
     ifIgnored: `The other members cannot connect to ${name}.`,
-    nextStep:
-      `Start ${name} with its data at its new address. With --join, it tells that address by itself, or logs why it cannot. Otherwise run ` +
-      `\`${commandOf(evidence, ["member", "update", id, "--peer-urls=URL"])}\`.`,
+    nextStep: `Start ${name} with its data at its new address. With --join, it tells that address by itself, or logs why it cannot.`,
+    laterSteps: [
+      {
+        text: "Without --join, tell the cluster the new address.",
+        command: commandOf(evidence, ["member", "update", id, "--peer-urls=URL"]),
+      },
+    ],
     manual: "monitor.md#states-of-a-member",
     members: [name],
   }));

@@ -2,7 +2,8 @@
 
 import { WITHOUT_REPLICA } from "../advice.ts";
 import type { Finding } from "../evidence.ts";
-import { type Answering, commandOf, type Evidence, isDisconnected, oldestWithin, type Rule } from "../evidence.ts";
+import { type Answering, commandOf, type Evidence, oldestWithin, type Rule } from "../evidence.ts";
+import { isDisconnected } from "../faults.ts";
 import { wordsFor } from "../states.ts";
 import type { Measured } from "../vitals.ts";
 import { counted, MINUTE_MS, percent, spanText } from "../wording.ts";

@@ -2,7 +2,8 @@
 
 import { WITHOUT_REPLICA } from "../advice.ts";
 import type { Problem } from "../diagnosis.ts";
-import { type Evidence, type Finding, isDisconnected, namesOf, type Patient } from "../evidence.ts";
+import { type Advice, type Evidence, type Finding, namesOf, type Patient } from "../evidence.ts";
+import { isDisconnected } from "../faults.ts";
 import { losesEntries } from "../lost-entries.ts";
 import { wordsFor } from "../states.ts";
 import { listed } from "../wording.ts";
@@ -28,7 +29,7 @@ function hasStuckWrites({ vitals, before }: Patient): boolean {
 function stallOf(evidence: Evidence, member: Patient): Stall | undefined {
   const { leader, members } = evidence;
   const { id, name, vitals } = member;
-  if (!member.isAlive || wordsFor(member.state) !== undefined) return undefined;
+  if (!member.isAlive || member.fault !== undefined || wordsFor(member.state) !== undefined) return undefined;
   const notServingReason = vitals?.hindrance;
   if (notServingReason !== undefined) {
     const peers = members.filter((peer) => notServingReason.peers.includes(peer.id));
@@ -42,7 +43,7 @@ function stallOf(evidence: Evidence, member: Patient): Stall | undefined {
 
 export const isStalled = (evidence: Evidence, member: Patient): boolean => stallOf(evidence, member) !== undefined;
 
-function explanationOf({ members }: Evidence, stalls: readonly Stall[]): Pick<Finding, "meaning" | "nextStep"> {
+function explanationOf({ members }: Evidence, stalls: readonly Stall[]): Pick<Finding, "meaning"> & Advice {
   const signs = stalls.map(({ sign }) => sign).join(" ");
   const links = stalls.flatMap(({ member, peers }) =>
     peers.map(
@@ -56,10 +57,15 @@ function explanationOf({ members }: Evidence, stalls: readonly Stall[]): Pick<Fi
   const mtu =
     "Test the MTU in both directions: `ping -M do -s 1472 HOST` must pass if the interface has an MTU of 1500. If only smaller packets pass, lower the MTU or repair the tunnel.";
   if (links.length === 0)
-    return { meaning: signs, nextStep: `Check ${machines}, and then the links to the other members. ${mtu}` };
+    return {
+      meaning: signs,
+      nextStep: `Check ${machines}.`,
+      laterSteps: [{ text: `If they are fine, check the links to the other members. ${mtu}` }],
+    };
   return {
     meaning: `${signs} The likely cause is the link ${[...new Set(links)].join(", and the link ")}. Heartbeats also cross a link that is slow or drops large packets.`,
-    nextStep: `${mtu} Otherwise check the bandwidth, and ${machines}.`,
+    nextStep: mtu,
+    laterSteps: [{ text: `If large packets pass, check the bandwidth, and ${machines}.` }],
   };
 }
 

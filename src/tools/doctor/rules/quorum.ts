@@ -6,7 +6,6 @@ import type { Finding } from "../evidence.ts";
 import {
   commandOf,
   type Evidence,
-  isDisconnected,
   isMoved,
   isPartitioned,
   namesOf,
@@ -14,6 +13,7 @@ import {
   type Patient,
   type Rule,
 } from "../evidence.ts";
+import { isDisconnected, tlsErrorBetween } from "../faults.ts";
 import { commonSetup, setupOf } from "../setup.ts";
 import { wordsFor } from "../states.ts";
 import { counted, listed } from "../wording.ts";
@@ -21,11 +21,17 @@ import { causeOf, failedLooks, sinceText } from "./addresses.ts";
 
 const NO_LEADER = "repair.md#find-out-why-there-is-no-leader";
 
-export function checkPeers({ members }: Evidence): string {
+/** `links` are the pairs without a connection. */
+export function checkPeers({ members }: Evidence, links: readonly (readonly [Patient, Patient])[]): string {
+  const [error] = links.flatMap(([one, other]) => tlsErrorBetween(one, other) ?? []);
+  if (error !== undefined)
+    return `${error} Correct the peer certificate or --peer-trusted-ca-file. The wrong file can be on either machine.`;
   const urls = members.flatMap(({ peerUrls }) => peerUrls);
   const isPlain = urls.length > 0 && !urls.some(isSecureUrl);
   return `Check the firewall and the routes between their peer URLs.${isPlain ? "" : " With TLS, look for `rejected connection on peer endpoint` in their logs."}`;
 }
+
+export const linksOf = ({ members }: Evidence, member: Patient) => members.map((other) => [member, other] as const);
 
 export function whyMissing({ name, isStarted, state, failure, clientUrls }: Patient): string {
   if (!isStarted && state !== undefined) return `The member ${name} is still joining.`;
@@ -70,7 +76,10 @@ export const noLeader: Rule = (evidence) => {
   } as const;
   const healing =
     commonSetup(answering).heals === false ? "" : " A running member may be waiting to heal: its log says so.";
-  const start = `Start the missing members, or repair the network.${healing} ${lostMajorityAdvice(evidence)}`;
+  const start = {
+    nextStep: `Start the missing members, or repair the network.${healing}`,
+    laterSteps: [lostMajorityAdvice(evidence)],
+  };
   if (!hasMajority) {
     const absent = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
     return {
@@ -78,7 +87,7 @@ export const noLeader: Rule = (evidence) => {
       kind: "no-majority",
       title: `${missing.length} of ${voters.length} ${votersWord(evidence)} ${absent}${sinceText(evidence, missing)}, so the cluster has no majority`,
       meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
-      nextStep: start,
+      ...start,
       members: namesOf(missing),
     };
   }
@@ -89,7 +98,7 @@ export const noLeader: Rule = (evidence) => {
       kind: "members-disconnected",
       title: "The cluster has no leader, because its members cannot reach each other",
       meaning: `Enough members run. ${linksText(links)}`,
-      nextStep: checkPeers(evidence),
+      nextStep: checkPeers(evidence, links),
       members: namesOf([...new Set(links.flat())]),
     };
   }
@@ -103,9 +112,12 @@ export const noLeader: Rule = (evidence) => {
     kind: "no-leader",
     title: "The cluster has no leader",
     meaning: `${listed(namesOf(answering))} cannot elect one.${states}${silent.length > 0 ? ` No member answers at ${listed(silent)}.` : ""}`,
-    nextStep: mayLack
+    ...(mayLack
       ? start
-      : "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",
+      : {
+          nextStep:
+            "Read the logs of the members. Elections fail if disks hang, if messages are lost, or if --election-timeout is too short for the network.",
+        }),
     members: namesOf(answering),
   };
 };
@@ -117,8 +129,9 @@ export function reserveText({ voters, majority }: Evidence): string {
     : "The cluster works, but stops when one more member fails.";
 }
 
-/** The rules in lifecycle.ts explain the other members that are missing. */
-export const isSilent = (member: Patient): boolean => !member.isAlive && !wordsFor(member.state) && !isMoved(member);
+/** The rules in lifecycle.ts and peer-faults.ts explain the other members that are missing. */
+export const isSilent = (member: Patient): boolean =>
+  !member.isAlive && !wordsFor(member.state) && !isMoved(member) && member.fault === undefined;
 
 export const membersDown: Rule = (evidence) => {
   const members = evidence.members.filter(({ role }) => role !== "replica");
@@ -134,7 +147,8 @@ export const membersDown: Rule = (evidence) => {
     title: `${down.length} of ${members.length} ${members.some(({ role }) => role === "learner") ? "members" : votersWord(evidence)} unreachable${sinceText(evidence, down)}: ${listed(namesOf(down))}`,
     meaning: `${down.map(whyMissing).join(" ")}${doubt}`,
     ifIgnored: reserveText(evidence),
-    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why. ${replaceAdvice(evidence)}`,
+    nextStep: `Check the machine and the process of ${listed(namesOf(down))}, and start it. If it runs already or exits again, its log says why.`,
+    laterSteps: [replaceAdvice(evidence)],
     manual: "repair.md#repair-a-cluster",
     members: namesOf(down),
   };
@@ -149,8 +163,11 @@ export const neverStarted: Rule = (evidence) =>
       title: `The ${role !== "voter" ? "learner" : "member"} ${name} was added, but has never started`,
       meaning: `The cluster waits for it at ${listed(peerUrls)}.${role !== "voter" ? "" : " It already counts for the majority."}`,
       ifIgnored: role !== "voter" ? "The cluster may refuse to add another learner." : reserveText(evidence),
-      nextStep: `${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} But if \`quorate heal\` has added it, start it with that data and its usual settings. If it runs already, its log says what it waits for. If it was added by mistake, remove it:`,
-      command: commandOf(evidence, ["member", "remove", id]),
+      nextStep: `${byJoin(evidence, "start it with an empty data directory and the --join of the other members.", "start it with an empty data directory and --initial-cluster-state=existing.")} If it runs already, its log says what it waits for.`,
+      laterSteps: [
+        { text: "If `quorate heal` has added it, start it with that data and its usual settings." },
+        { text: "If it was added by mistake, remove it.", command: commandOf(evidence, ["member", "remove", id]) },
+      ],
       manual: addManual(evidence),
       members: [name],
     }));
@@ -161,15 +178,15 @@ export const disconnected: Rule = (evidence) => {
   const problems = partitioned
     .filter(({ role }) => role !== "replica")
     .map(
-      ({ name, peerUrls }): Finding => ({
+      (member): Finding => ({
         kind: "member-cut-off",
         severity: "warning",
-        title: `${name} runs, but is partitioned from the leader`,
-        meaning: `It answers clients, but gets no messages from the leader${peerUrls.length > 0 ? ` at its peer URL ${peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
+        title: `${member.name} runs, but is partitioned from the leader`,
+        meaning: `It answers clients, but gets no messages from the leader${member.peerUrls.length > 0 ? ` at its peer URL ${member.peerUrls[0]}` : ""}. Writes through it fail, and its data gets old.`,
         ifIgnored: reserveText(evidence),
-        nextStep: checkPeers(evidence),
+        nextStep: checkPeers(evidence, linksOf(evidence, member)),
         manual: NO_LEADER,
-        members: [name],
+        members: [member.name],
       }),
     );
   if (links.length === 0) return problems;
@@ -184,7 +201,7 @@ export const disconnected: Rule = (evidence) => {
       ifIgnored: links.every(hasReplica)
         ? "The majority does not depend on replicas. But a replica must reach each member that may lead, also after a move to its site."
         : "When the leader fails, the others may be unable to elect a new one.",
-      nextStep: checkPeers(evidence),
+      nextStep: checkPeers(evidence, links),
       manual: NO_LEADER,
       members,
     },

@@ -1,36 +1,54 @@
 /** Gives the problems of lost data and of a lost quorum their next step, from the plan that the commands follow too. */
 import { type NextStep, nextStep } from "../../../server/recovery/next-step.ts";
+import { withAdvice } from "../advice.ts";
 import type { Problem } from "../diagnosis.ts";
 import type { Evidence } from "../evidence.ts";
-import type { FailureKind } from "../look.ts";
+import { isOfCertificate } from "../faults.ts";
 import { listed } from "../wording.ts";
+import { NO_PROCESS } from "./addresses.ts";
 
 const MANUAL = "disaster-recovery.md#disaster-recovery";
-const NO_PROCESS: readonly (FailureKind | undefined)[] = ["refused", "timeout", "no-route", "unknown-host"];
 /** A start of the missing members solves these problems. */
 const OF_MISSING =
   /^(no-majority|no-leader|member-down|member-not-started|replica-down|unreachable-(refused|timeout|no-route))$/;
+const OF_FAULT = /^member-(certificate|moved)$/;
 /** The other symptoms of a member that needs a command. */
 const OF_STUCK =
   /^(different-(histories|clusters)|member-(withdrawn|superseded|waiting|healing|removed)|replica-left-behind|unreachable-(waiting|starting))$/;
 
 /** The problems are sorted, and stay so. */
 export function withRecoveryStep(problems: readonly Problem[], evidence: Evidence): Problem[] {
-  const next = nextStepFor(evidence);
   // A restart would destroy the last copy.
-  if (problems.some(({ kind }) => kind === "data-directory-lost")) return [...problems];
+  if (problems.some(({ kind }) => kind === "data-directory-lost")) return withOneStep(problems);
   const all = insert(tlsFailures(evidence), problems);
-  if (next === undefined) return all;
-  if (next.step.run === undefined) return withStart(all, next);
-  // The command would take members for lost that it only cannot reach.
-  return all.length > problems.length ? all : withCommand(problems, next, evidence);
+  const cause = all.find(({ kind, severity }) => severity === "critical" && OF_FAULT.test(kind));
+  // These members have their data, so the quorum is not lost.
+  if (cause !== undefined)
+    return withOneStep(all.map((each) => (OF_MISSING.test(each.kind) ? after(cause, each) : each)));
+  const next = nextStepFor(evidence);
+  if (next === undefined) return withOneStep(all);
+  return withOneStep(
+    next.step.run === undefined ? withStart(all, next, evidence) : withCommand(all, next, evidence),
+    next,
+  );
+}
+
+const after = (first: Problem, problem: Problem): Problem =>
+  withAdvice(problem, { nextStep: `First follow the step of "${first.title}". Then run the doctor again.` });
+
+/** Two steps at a time could stop two members. The step of the plan comes before those of the rules. */
+function withOneStep(problems: readonly Problem[], next?: NextStep): Problem[] {
+  const withSteps = problems.filter(({ step }) => step !== undefined);
+  const first = withSteps.find(({ step }) => step === next?.step) ?? withSteps[0];
+  return problems.map((problem) => (first && problem.step && problem !== first ? after(first, problem) : problem));
 }
 
 /** The rules on links need the metrics of running members. A member that waits for its peers has none. */
 function tlsFailures({ survey: { looks } }: Evidence): Problem[] {
   const sources = looks.flatMap(({ source }) => source ?? []);
   const failing = new Set(sources.filter(({ hasTlsFailure }) => hasTlsFailure).map(({ name }) => name));
-  if (failing.size === 0) return [];
+  // The finding about that address names the member with the wrong certificate.
+  if (failing.size === 0 || looks.some(({ failure }) => isOfCertificate(failure?.kind))) return [];
   return [
     {
       kind: "members-disconnected",
@@ -62,30 +80,42 @@ function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
   return nextStep([...sources.values()], silent);
 }
 
-function withStart(problems: readonly Problem[], { step, text, ifLost }: NextStep): Problem[] {
+function withStart(
+  problems: readonly Problem[],
+  { step, text, ifLost, otherwise }: NextStep,
+  { hasLeader }: Evidence,
+): Problem[] {
   const ofMissing = problems.find(({ kind }) => OF_MISSING.test(kind));
   // A problem of timelines hides the missing members.
   const first = ofMissing ?? problems.find(({ kind }) => OF_STUCK.test(kind));
+  if (first === undefined) return [...problems];
   const givesThemUp = !step.start.includes(ifLost?.step.run?.machine ?? "");
-  const condition = givesThemUp ? " If they are lost for good, make sure that they never start with their data." : "";
-  const otherwise = ifLost ? `${condition} ${ifLost.text}` : "";
-  const start = `Start ${step.start.join(", ")}, or repair the network to them.`;
-  return problems.map((problem) => {
-    // The endpoints may simply be wrong.
-    if (problem === first && ifLost && problem.kind.startsWith("unreachable-"))
-      return { ...problem, nextStep: `${problem.nextStep} ${text}${otherwise}`, step, stepIfLost: ifLost.step };
-    if (problem === first && ifLost)
-      return { ...problem, nextStep: `${start} ${text}${otherwise}`, manual: MANUAL, step, stepIfLost: ifLost.step };
-    if (problem === first)
-      return { ...problem, nextStep: `${problem.nextStep} ${ofMissing ? "" : `${start} `}${text}`, step };
-    const waitsForThem = ifLost !== undefined && first !== undefined && OF_STUCK.test(problem.kind);
-    return waitsForThem ? { ...problem, nextStep: `${start} Then run the doctor again.` } : problem;
-  });
+  const condition = givesThemUp ? "If they are lost for good, make sure that they never start with their data. " : "";
+  const ofPlan = ifLost && [{ text: `${condition}${ifLost.text}`, step: ifLost.step }];
+  // If no member answers, the endpoints may simply be wrong.
+  const keepsText = first.kind.startsWith("unreachable-") ? !hasLeader : first === ofMissing && ifLost === undefined;
+  const advised = {
+    ...withAdvice(first, {
+      nextStep: keepsText ? first.nextStep : text,
+      step,
+      laterSteps: [...(otherwise ? [otherwise] : []), ...(ofPlan ?? ofMissing?.laterSteps ?? [])],
+    }),
+    stepIfLost: ifLost?.step,
+    manual: keepsText ? first.manual : MANUAL,
+  };
+  const waitsForThem = ({ kind }: Problem): boolean => ifLost !== undefined && OF_STUCK.test(kind);
+  return problems.map((problem) =>
+    problem === first ? advised : waitsForThem(problem) ? after(first, problem) : problem,
+  );
 }
 
-function withCommand(problems: readonly Problem[], { step, text }: NextStep, { hasLeader }: Evidence): Problem[] {
+function withCommand(
+  problems: readonly Problem[],
+  { step, text, otherwise }: NextStep,
+  { hasLeader }: Evidence,
+): Problem[] {
   const isSymptom = ({ kind }: Problem): boolean => OF_STUCK.test(kind) || (!hasLeader && OF_MISSING.test(kind));
-  const advice = { nextStep: text, manual: MANUAL, step };
+  const advice = { nextStep: text, step, laterSteps: otherwise && [otherwise] };
   const first = problems.find(isSymptom);
   if (first === undefined) {
     const leftOut: Problem = {
@@ -95,14 +125,15 @@ function withCommand(problems: readonly Problem[], { step, text }: NextStep, { h
       meaning: "Its data does not fit the cluster that serves, so it cannot join that by itself.",
       ifIgnored: "The cluster has one member less than you expect.",
       members: step.start,
+      manual: MANUAL,
       ...advice,
     };
     return insert([leftOut], problems);
   }
-  const later = { nextStep: `First follow the step of "${first.title}". Then run the doctor again.`, manual: MANUAL };
-  return problems.map((problem) =>
-    isSymptom(problem) ? { ...problem, ...(problem === first ? advice : later) } : problem,
-  );
+  return problems.map((problem) => {
+    if (!isSymptom(problem)) return problem;
+    return { ...(problem === first ? withAdvice(problem, advice) : after(first, problem)), manual: MANUAL };
+  });
 }
 
 const isCritical = ({ severity }: Problem): boolean => severity === "critical";

@@ -3,18 +3,18 @@
 import { isLocal, isSamePlace } from "../../../platform/network/address.ts";
 import { mayExchange } from "../../../server/peer/timeline-claim.ts";
 import { timelineIn } from "../../cli/connection/metrics.ts";
-import { healingRestart, WITHOUT_REPLICA } from "../advice.ts";
+import { healing, healingRestart, WITHOUT_REPLICA } from "../advice.ts";
 import {
   type Answering,
   commandOf,
   type Finding,
-  isDisconnected,
   isMoved,
   namesOf,
   needsPeers,
   type Patient,
   type Rule,
 } from "../evidence.ts";
+import { isDisconnected, obstaclesOf } from "../faults.ts";
 import { counted, listed } from "../wording.ts";
 
 const RESTART = "monitor.md#before-a-restart";
@@ -49,7 +49,8 @@ export const lostData: Rule = (evidence) => {
       ifIgnored: lost.every(({ role }) => role === "replica")
         ? WITHOUT_REPLICA
         : `The cluster has only ${counted(left, "working voter")}, and needs ${majority}.`,
-      nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}. Otherwise ${healingRestart(lost)}`,
+      nextStep: `${hasLeader ? "The other members have all data." : "Wait until the other members have a leader."} If the directory was moved, move it back and restart ${names}.`,
+      laterSteps: [{ text: `If it is gone, ${healingRestart(lost)}` }],
     };
   }
   return {
@@ -60,12 +61,6 @@ export const lostData: Rule = (evidence) => {
     command: commandOf(evidence, ["backup", "backups"], answering),
   };
 };
-
-const obstaclesOf = ({ metrics }: Answering) =>
-  (metrics?.series("quorate_restart_obstacle_info") ?? []).map(({ labels: { reason = "", peer = "" } }) => ({
-    reason,
-    peer,
-  }));
 
 const ownReasons = (member: Answering): string[] =>
   obstaclesOf(member).flatMap(({ reason, peer }) => (peer === "" ? [reason.replace(/\.$/, "")] : []));
@@ -134,8 +129,8 @@ export const sharedClientUrls: Rule = (evidence) => {
   }));
 };
 
-export const damagedBlocks: Rule = ({ answering }) =>
-  answering.flatMap(({ name, metrics }): Finding[] => {
+export const damagedBlocks: Rule = (evidence) =>
+  evidence.answering.flatMap(({ name, metrics }): Finding[] => {
     const blocks = metrics?.get("quorate_damaged_blocks") ?? 0;
     if (blocks === 0) return [];
     return [
@@ -145,7 +140,12 @@ export const damagedBlocks: Rule = ({ answering }) =>
         title: `${name} has ${counted(blocks, "damaged block")} on its disk`,
         meaning: "The damage is in its write-ahead log, or in revisions that no other member has sent.",
         ifIgnored: "The member cannot start from this data. If the other copies are damaged too, the data is lost.",
-        nextStep: `Read the log of ${name}. Stop it and run \`quorate heal\` with its flags. Check its disk.`,
+        ...(evidence.members.length === 1
+          ? {
+              nextStep: `Do not stop ${name}, which has the only copy. Save a backup now.`,
+              command: commandOf(evidence, ["backup", "backups"]),
+            }
+          : healing(name, `Heal ${name}, and check its disk. Its log names the damaged files.`)),
         manual: "disaster-recovery.md#heal-a-member",
         members: [name],
       },

@@ -1,7 +1,14 @@
 /** Problems of replicas, of moves between sites, and of preferred leaders. */
-import { SUPERSEDED_ADVICE } from "../../../api/data-lost.ts";
-import { WITHOUT_REPLICA } from "../advice.ts";
-import { type Evidence, type Finding, isPartitioned, namesOf, type Patient, type Rule } from "../evidence.ts";
+import { healing, savingWrites, WITHOUT_REPLICA } from "../advice.ts";
+import {
+  commandOf,
+  type Evidence,
+  type Finding,
+  isPartitioned,
+  namesOf,
+  type Patient,
+  type Rule,
+} from "../evidence.ts";
 import { leftBehindIn } from "../look.ts";
 import { isUpToDate, lagText, outranks } from "../roles.ts";
 import { commonSetup } from "../setup.ts";
@@ -9,7 +16,7 @@ import { wordsFor } from "../states.ts";
 import { isSuperseded } from "../survey.ts";
 import { listed } from "../wording.ts";
 import { sinceText } from "./addresses.ts";
-import { checkPeers, isSilent, whyMissing } from "./quorum.ts";
+import { checkPeers, isSilent, linksOf, whyMissing } from "./quorum.ts";
 
 const REPLICAS = "sites.md#replicas";
 
@@ -24,7 +31,11 @@ export const replicasDown: Rule = (evidence) => {
     title: `${down.length} of ${replicas.length} replicas unreachable${sinceText(evidence, down)}: ${names}`,
     meaning: down.map(whyMissing).join(" "),
     ifIgnored: WITHOUT_REPLICA,
-    nextStep: `Check the network, the machine and the process of ${names}. A replica catches up by itself, also on an empty disk. If it is no longer needed, use \`member remove\`.`,
+    nextStep: `Check the network, the machine and the process of ${names}. A replica catches up by itself, also on an empty disk.`,
+    laterSteps: down.slice(0, 1).map(({ id, name }) => ({
+      text: `If ${name} is no longer needed, remove it.`,
+      command: commandOf(evidence, ["member", "remove", id]),
+    })),
     manual: REPLICAS,
     members: namesOf(down),
   };
@@ -40,7 +51,7 @@ export const staleReplicas: Rule = (evidence) =>
         kind: "replica-cut-off",
         title: `The replica ${name} is partitioned from the leader`,
         meaning: `Writes and linearizable reads through it fail. The age of its data is ${lagText(replica)}.`,
-        nextStep: checkPeers(evidence),
+        nextStep: checkPeers(evidence, linksOf(evidence, replica)),
       };
     }
     // Missing metrics count as a failed check, and the rules in lifecycle.ts explain the other states.
@@ -62,7 +73,8 @@ export const replicasLeftBehind: Rule = ({ answering, replicas, survey, hasLeade
         .flatMap(({ leftByStranger, metrics }) => leftByStranger ?? leftBehindIn(metrics))
         .filter((name) => namesOf(replicas).includes(name));
   const names = [...new Set(reported)].sort();
-  if (names.length === 0) return [];
+  const [first] = names;
+  if (first === undefined) return [];
   return {
     kind: "replica-left-behind",
     severity: hasLeader ? "warning" : "critical",
@@ -70,7 +82,10 @@ export const replicasLeftBehind: Rule = ({ answering, replicas, survey, hasLeade
     meaning:
       "The voters were restored or bootstrapped again. The replicas keep their data, which may have later writes.",
     ifIgnored: "These replicas get no writes, so they are no standby, and their clients read the former data.",
-    nextStep: `Stop ${listed(names)}, run \`quorate heal\` with the settings of each, and start them again. Keep their former data until you know that the cluster lacks none of its writes.`,
+    ...healing(
+      first,
+      "Heal each of these replicas. Keep their former data until you know that the cluster lacks none of its writes.",
+    ),
     manual: REPLICAS,
   };
 };
@@ -105,21 +120,25 @@ export const replicaAlarms: Rule = (evidence) =>
   );
 
 /** The promoted cluster does not list these members, so most of them are known only by their addresses. */
-export const superseded: Rule = ({ survey, members, hasLeader }) => {
+export const superseded: Rule = (evidence) => {
+  const { survey, members, hasLeader } = evidence;
   const named = members.filter((member) => member.isSuperseded);
   const unlisted = survey.looks.filter(
     (look) => isSuperseded(look) && !named.some(({ address }) => address === look.url),
   );
   const all = [...namesOf(named), ...unlisted.map(({ url }) => url)];
-  if (all.length === 0) return [];
+  const [first] = all;
+  if (first === undefined) return [];
+  const saving = savingWrites(evidence, first, named[0]?.address ?? unlisted[0]?.url);
   return {
     kind: "member-superseded",
     severity: hasLeader ? "warning" : "critical",
     title: `The cluster has continued without ${listed(all)}`,
     meaning:
-      "An operator has promoted the replicas. The former voters have stopped. They keep their data, and serve only backups.",
+      "An operator has promoted the replicas, or has recovered the cluster on another member. These members have stopped. They keep their data, and serve only backups.",
     ifIgnored: "Clients that have only the addresses of these members can neither read nor write.",
-    nextStep: `Give the clients the addresses of the site that serves, and do not force another cluster. Then go to each stopped member. ${SUPERSEDED_ADVICE}.`,
+    ...saving,
+    nextStep: `Give the clients the addresses of the cluster that serves, and do not force another one. ${saving.nextStep}`,
     manual: "sites.md#when-the-old-site-returns",
     members: namesOf(named),
   };
@@ -149,8 +168,9 @@ export const unfinishedMove: Rule = (evidence) => {
     title: "A change of the voters seems to be unfinished",
     meaning: `Voters: ${listed(namesOf(voters))}. Replicas: ${listed(namesOf(replicas))}. ${sign}`,
     ifIgnored: "The cluster may survive fewer failures than you have planned, and writes may wait for a distant site.",
-    nextStep:
-      "If a move or a failover was interrupted, run `quorate set-voters --voters NAME,NAME,...` with the flags of a member. Otherwise keep an odd number of voters.",
+    nextStep: "If a move or a failover was interrupted, name the voters that you want, in an odd number.",
+    command: "quorate set-voters --voters NAME,NAME,...",
+    machine: "the machine of any member, with the flags or the --config-file of the member",
     manual: "sites.md#move-to-the-other-site",
   };
 };

@@ -1,8 +1,8 @@
 /** Alarms, and the limits that lead to them. */
 
 import { sizeText } from "../../cli/terminal/size-text.ts";
-import { corruptionAdvice } from "../advice.ts";
-import type { Finding } from "../evidence.ts";
+import { corruptionAdvice, withAdvice } from "../advice.ts";
+import type { Advice, Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import { configuredQuotaOf, settingOf } from "../setup.ts";
 import type { Vitals } from "../vitals.ts";
@@ -88,7 +88,7 @@ function aboutHistory(member: Answering, quota: "disk" | "memory"): string {
 }
 
 /** Chooses the remedy by what fills the store. */
-function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Pick<Finding, "nextStep" | "command"> {
+function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Advice {
   const { vitals } = member;
   const needsDisk = isLimitedByDisk(member) && shareOf(vitals) > heapShareOf(vitals);
   const enlargeDisk = `give the disk of ${member.name} more free space`;
@@ -104,11 +104,21 @@ function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Pic
   }
   if (evidence.answering.some((member) => member.vitals.measured?.compactRevision === revision) || revision <= 1) {
     return {
-      nextStep: `There is no history to drop. Delete keys that are not needed, and run the doctor again. Or ${needsDisk ? enlargeDisk : "restart the members with a higher limit"}${last}.`,
+      nextStep: `There is no history to drop. Delete keys that are not needed, and run the doctor again.`,
+      laterSteps: [
+        {
+          text: `If all keys are needed, ${needsDisk ? enlargeDisk : "restart the members with a higher limit"}${last}.`,
+        },
+      ],
     };
   }
   return {
-    nextStep: `Delete keys that are not needed, or ${needsDisk ? enlargeDisk : "raise the limit"}.${blocks} This drops all earlier revisions for good, and frees their space${more.length > 0 ? " and clears the alarm" : ""}:`,
+    nextStep: `Compact the history.${blocks} This drops all earlier revisions for good, and frees their space${more.length > 0 ? " and clears the alarm" : ""}:`,
+    laterSteps: [
+      {
+        text: `If you need the history, or if that frees too little, delete keys, or ${needsDisk ? enlargeDisk : "raise the limit"}.`,
+      },
+    ],
     command: [compaction(evidence, revision), defrag(evidence), ...more].join(" && "),
   };
 }
@@ -244,8 +254,7 @@ export const space: Rule = (evidence) => {
   if (problem === undefined) return [];
   if (raisedBy(evidence, "CORRUPT") === undefined) return problem;
   // `alarm disarm` would also clear CORRUPT, and a compaction would drop history that only one member may have.
-  const { command: _, ...rest } = problem;
-  return { ...rest, nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." };
+  return withAdvice(problem, { nextStep: "Resolve the alarm CORRUPT first, and then run the doctor again." });
 };
 
 export const corrupt: Rule = (evidence) => {
@@ -263,12 +272,12 @@ export const corrupt: Rule = (evidence) => {
       ? `The data of ${names} differs from that of the majority.`
       : "The data of the members differs, and the alarm does not prove which one is right.",
     ifIgnored: "All writes fail. If the alarm is only cleared, clients get different answers from different members.",
-    nextStep: isDecided
+    ...(isDecided
       ? corruptionAdvice(
           evidence.members.filter(({ name }) => members.includes(name)),
-          names,
+          members,
         )
-      : "Do not delete or replace a member yet. Back up each one, and compare the backups.",
+      : { nextStep: "Do not delete or replace a member yet. Back up each one, and compare the backups." }),
     manual: isDecided ? "repair.md#alarm-corrupt" : "repair.md#choose-between-stores-that-differ",
     members,
   };

@@ -1,8 +1,9 @@
 /** Members that have the same cluster id, but not the same timeline. */
 
 import { isSamePlace } from "../../../platform/network/address.ts";
-import { TIMELINE_ADVICE, type TimelineContent, timelineText } from "../../../server/datadir/timeline/timeline-text.ts";
+import { type TimelineContent, timelineText } from "../../../server/datadir/timeline/timeline-text.ts";
 import { isTimelineId } from "../../../server/peer/timeline-claim.ts";
+import { healStep } from "../../../server/recovery/next-step.ts";
 import type { Rule } from "../evidence.ts";
 import { idIn } from "../look.ts";
 import { idAt, isSuperseded } from "../survey.ts";
@@ -56,7 +57,11 @@ export const differentTimelines: Rule = ({ survey, members }) => {
     title: `The members have ${claims.length} different timelines`,
     meaning: `${sides.map(({ text }) => text).join(" ")} The cluster was bootstrapped again on empty disks, restored or forced. Members of different timelines exchange no data.`,
     ifIgnored: "Clients do not see the data of a timeline without a majority, and its members may have the only copy.",
-    nextStep: TIMELINE_ADVICE,
+    nextStep:
+      "Choose one timeline, and stop the members of the other one. If the chosen members then find no leader, restart them.",
+    laterSteps: [
+      { text: "When the chosen members have a leader, heal each stopped member.", step: healStep("that member") },
+    ],
     manual: "disaster-recovery.md#choose-a-timeline",
     members: sides.flatMap(({ leftOut }) => leftOut),
   };

@@ -1,7 +1,7 @@
 /** What an operator has to look after: versions, certificates, backups and users. */
 
 import { isLocal } from "../../../platform/network/address.ts";
-import { RENEW, ROTATE } from "../advice.ts";
+import { ROTATION, renewal } from "../advice.ts";
 import { archiveHealth } from "../archive-state.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, type Rule } from "../evidence.ts";
@@ -73,8 +73,11 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
       ? []
       : [{ what: `your certificate ${options.cert}`, endsAt: ownCertificateEndsAt }]),
   ];
+  const isReported = (owner: string | undefined): boolean =>
+    members.some(({ name, fault }) => name === owner && fault?.kind === "certificate" && fault.hasExpired);
   const soon = all
     .filter(({ endsAt }) => endsAt - survey.at < options.certificateWarningMs)
+    .filter(({ name, endsAt, isAuthority }) => endsAt >= survey.at || isAuthority || !isReported(name))
     .sort((a, b) => a.endsAt - b.endsAt);
   const problems: Finding[] = [];
   for (let [first] = soon; first !== undefined; [first] = soon) {
@@ -93,7 +96,7 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
       meaning: `${capitalized(listed(whats))}: valid until ${timeText(endsAt, survey.at)}.`,
       ifIgnored:
         "Once it has expired, new connections that depend on it fail. Open ones continue, which hides the fault until a restart.",
-      nextStep: `${RENEW} ${ROTATE} A member needs no restart for its own certificate.`,
+      ...(group.some(({ isAuthority }) => isAuthority) ? ROTATION : renewal(listed(names) || "this machine")),
       manual: "secure.md#renew-certificates",
       members: names,
     });
@@ -175,7 +178,7 @@ export const missingProtection: Rule = ({ answering }) => {
       severity: "warning",
       title: `A setting of ${listed(members)} asks for protection that is not in effect`,
       meaning: `${reason}.`,
-      ifIgnored: "The cluster is more open than its settings suggest.",
+      ifIgnored: "The cluster or its data is less protected than the settings suggest.",
       nextStep: "Follow that advice. After a change of the settings, restart one member at a time.",
       manual: "secure.md#settings-that-do-not-protect",
       members,

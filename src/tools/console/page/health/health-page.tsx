@@ -1,6 +1,8 @@
 import "./health.css";
-import { createContext } from "preact";
+import { createContext, Fragment } from "preact";
 import { useContext } from "preact/hooks";
+import type { Instruction } from "../../../../server/recovery/next-step.ts";
+import { actionsOf, firstStepOf } from "../../../doctor/actions.ts";
 import { type MemberHealth, type Problem, type Severity, shownLifecycle } from "../../../doctor/diagnosis.ts";
 import type { HealthChange, HealthReport } from "../../health.ts";
 import { clockText, dayAndClockText } from "../clock.ts";
@@ -103,7 +105,7 @@ function Member({ member, problems, isCurrent }: MemberProps) {
 }
 
 function ProblemCard({ problem }: { readonly problem: Problem }) {
-  const { kind, severity, title, meaning, ifIgnored, nextStep, command, manual } = problem;
+  const { kind, severity, title, meaning, ifIgnored, laterSteps = [], manual } = problem;
   return (
     <section class="card stack health-problem">
       <h3>
@@ -116,15 +118,37 @@ function ProblemCard({ problem }: { readonly problem: Problem }) {
         <dd>{ifIgnored}</dd>
         <dt>Next step</dt>
         <dd class="stack">
-          <p class="health-next">{nextStep}</p>
-          {command !== undefined && <Command text={command} />}
+          <p class="health-next">{problem.nextStep}</p>
+          <Actions of={firstStepOf(problem)} />
           {MENDABLE.test(kind) && <a href={href("cluster")}>Members and maintenance</a>}
           {kind === "users-off" && <a href={href("permissions")}>Users and roles</a>}
         </dd>
+        {laterSteps.map((later) => (
+          <Fragment key={later.text}>
+            <dt>Otherwise</dt>
+            <dd class="stack">
+              <p>{later.text}</p>
+              <Actions of={later} />
+            </dd>
+          </Fragment>
+        ))}
         <dt>Manual</dt>
         <dd class="mono">docs/{manual}</dd>
       </dl>
     </section>
+  );
+}
+
+function Actions({ of }: { readonly of: Instruction }) {
+  return (
+    <>
+      {actionsOf(of).map(({ text, command }) => (
+        <Fragment key={text ?? command}>
+          {text !== undefined && <p>{text}</p>}
+          {command !== undefined && <Command text={command} />}
+        </Fragment>
+      ))}
+    </>
   );
 }
 
