@@ -117,8 +117,8 @@ function archivedRivalIn(processes: readonly Source[]): Source[] {
 }
 
 /**
- * Members come back one at a time. A cluster takes only one learner, which an operator promotes unless it has --join. And
- * `quorate heal` refuses while a second cluster has a leader.
+ * Members come back one at a time. A cluster takes only one learner, and `quorate heal` refuses while a second cluster has
+ * a leader.
  */
 function isAddingMember({ cluster, leftOut }: Serving, processes: readonly Source[]): boolean {
   const isLearner = (source: Source): boolean =>

@@ -31,7 +31,13 @@ import { freePlaces, MemberProcess, type Place, quorate } from "../../support/cl
 
 const PASSWORD = "the-password-of-root";
 const CALL = { timeoutMs: 5_000 };
-const LINK_PROBLEMS = ["members-disconnected", "member-cut-off", "replica-cut-off", "cannot-reconnect"];
+const LINK_PROBLEMS = [
+  "member-certificate",
+  "members-disconnected",
+  "member-cut-off",
+  "replica-cut-off",
+  "cannot-reconnect",
+];
 
 /** Rejects with the whole story. */
 export async function judgeRealProcesses(disaster: Disaster): Promise<Outcome> {
