@@ -43,7 +43,8 @@ test("the first command that is printed keeps the archived writes", { timeout: 2
   rmSync(join(member.dataDir, "member/wal"), { recursive: true });
   const { command } = JSON.parse((await member.failToStart()).trimEnd().split("\n").at(-1) as string);
   const env = { ...process.env, PATH: `${dirname(quorate)}:${process.env.PATH}` };
-  expect(spawnSync("sh", ["-c", command], { env, input: "y\n", encoding: "utf8" })).toMatchObject({ status: 0 });
+  const typed = spawnSync("sh", ["-c", command], { env, input: "y\n", encoding: "utf8" });
+  expect(typed.status, typed.stderr).toBe(0);
   await cluster.start();
   expect(await cluster.client().text("late")).toBe("1");
 });

@@ -89,6 +89,7 @@ function commandFor(config: Config, archive: Source | undefined): string {
     ? [
         archive.name,
         `--timeline=${archive.timeline?.id}`,
+        "--discard-own-data",
         ...(identityFile ? [`--archive-identity-file=${resolve(identityFile)}`] : []),
       ]
     : [dataDir];
