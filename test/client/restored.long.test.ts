@@ -38,7 +38,7 @@ describe.each([
     const restore = async (...flags: string[]): Promise<void> => {
       await member.kill();
       await rm(member.dataDir, { recursive: true });
-      await succeed(restorer, "snapshot", "restore", file, ...flags, ...restoreFlags(member));
+      await succeed(restorer, "snapshot", "restore", file, "--bump-revision=0", ...flags, ...restoreFlags(member));
     };
     return { cluster, member, db, save, restore };
   }

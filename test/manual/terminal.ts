@@ -97,20 +97,10 @@ export class Terminal {
     return Promise.all([0, 1, 2].map((i) => this.serve(`bin/quorate ${flagsOf(name, i)} ${flags}`, i)));
   }
 
-  /**
-   * Runs a command that makes the directory of new1, repeats it for new2 and new3, and starts that cluster. The member with the
-   * lowest port comes first, and the others get the flags that it prints for them.
-   */
+  /** Runs a command that makes the directory of new1, repeats it for new2 and new3, and starts that cluster. */
   async serveRestored(text: string): Promise<MemberProcess[]> {
-    const portOf = (command: string) => Number(relocate(command, this.#places, this.#directory).match(/\d+$/)?.[0]);
-    const commands = PORT_PREFIXES.map((prefix, i) =>
-      text.replaceAll("new1 ", `new${i + 1} `).replace(/2380$/, `${prefix}2380`),
-    );
-    let printed: string | undefined;
-    for (const command of commands.toSorted((a, b) => portOf(a) - portOf(b))) {
-      const output = await this.type(printed ? command.replace("--bump-revision auto", printed) : command);
-      printed ??= /for the other members, use (.*)/.exec(output)?.[1];
-    }
+    for (const [i, prefix] of PORT_PREFIXES.entries())
+      await this.type(text.replaceAll("new1 ", `new${i + 1} `).replace(/2380$/, `${prefix}2380`));
     return this.serveThree("new", "--initial-cluster-state=existing");
   }
 

@@ -97,7 +97,7 @@ async function continueFrom({ cluster, replace }: Installation, command: string,
   for (const etcd of cluster.members) {
     const dataDir = `--data-dir=${etcd.dataDir}.quorate`;
     const identity = etcd.flags.filter((flag) => /^--(name=|initial-)/.test(flag));
-    expect(await run(quorate, [command, source, dataDir, ...identity])).toMatchObject({ code: 0 });
+    expect(await run(quorate, [command, source, dataDir, "--bump-revision=0", ...identity])).toMatchObject({ code: 0 });
     replace(etcd, quorate, dataDir);
   }
   await cluster.start();

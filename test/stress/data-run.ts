@@ -175,7 +175,7 @@ async function restored(
   const step =
     maker === "quorate"
       ? await command("etcdutl", ["snapshot", "restore", file, ...words])
-      : await command(quorate, ["restore", file, ...words]);
+      : await command(quorate, ["restore", file, "--bump-revision=0", ...words]);
   const binary = maker === "quorate" ? etcdBinary : quorate;
   const place = { name, client, peer };
   const member = memberAt(directory, place, initial, certificates?.flagsOf(place), binary);

@@ -44,6 +44,7 @@ import { promoteIfMarked } from "./lifecycle/joining/self-promotion.ts";
 import { sourceOfRunning } from "./lifecycle/own-source.ts";
 import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
 import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
+import type { SiblingWatch } from "./lifecycle/timeline/siblings.ts";
 import { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
@@ -94,6 +95,8 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
   /** For --join (lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
   readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Autopilot;
+  /** For a recovered cluster (lifecycle/timeline/siblings.ts). The member is ready only when this part is. */
+  readonly watchSiblings?: (replicator: Replicator, cluster: ClusterKeeper) => SiblingWatch | undefined;
 }
 
 export interface Member {
@@ -247,8 +250,10 @@ function createParts(
   return parts;
 }
 
-function run(parts: MemberParts, autopilot: Autopilot | undefined, { entryDeaths, disk, onFatal }: MemberDeps): Member {
+function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberDeps): Member {
+  const { entryDeaths, disk, onFatal } = deps;
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
+  const siblings = deps.watchSiblings?.(replicator, cluster);
   replicator.run([
     access,
     watches,
@@ -268,9 +273,11 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, { entryDeaths
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),
+    ...(siblings ? [siblings] : []),
     ...(entryDeaths ? [entryDeaths] : []),
   ]);
-  const { ready: isMember } = autopilot ?? cluster;
+  const { ready: isListed } = autopilot ?? cluster;
+  const isMember = siblings ? Promise.all([isListed, siblings.ready]).then(() => undefined) : isListed;
   const { archiver } = parts;
   const joined = archiver ? isMember.then(() => archiver.checked) : isMember;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
@@ -286,7 +293,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, { entryDeaths
     () => undefined,
   );
   return {
-    server: createServer(parts),
+    server: createServer(parts, siblings?.noteClient),
     ready,
     propose: (command) => replicator.propose(command),
     campaign: () => replicator.enqueue({ kind: "campaign" }),

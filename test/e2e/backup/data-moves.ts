@@ -26,8 +26,9 @@ export async function succeed(command: string, ...args: string[]): Promise<{ std
   return { stdout, stderr };
 }
 
+/** Keeps the revision unless `flags` raise it, so that hashes can be compared. */
 export const restore = (file: string, member: MemberProcess, ...flags: string[]) =>
-  succeed(quorate, "restore", file, ...flags, ...restoreFlags(member));
+  succeed(quorate, "restore", file, "--bump-revision=0", ...flags, ...restoreFlags(member));
 
 export const databaseOf = (etcd: MemberProcess): string => join(etcd.dataDir, "member", "snap", "db");
 

@@ -70,6 +70,7 @@ async function restore(service: Deployment): Promise<void> {
       "snapshot",
       "restore",
       file,
+      "--bump-revision=0",
       ...restoreFlags(member),
     );
   }

@@ -36,7 +36,7 @@ async function etcdDirectory(): Promise<string> {
 /** Creates the data directory of a member with the same keys. */
 async function memberDirectory(): Promise<string> {
   const dataDir = join(root, "member1");
-  expect(await typed(["restore", file, `--data-dir=${dataDir}`])).toMatchObject({ code: 0 });
+  expect(await typed(["restore", file, "--bump-revision=0", `--data-dir=${dataDir}`])).toMatchObject({ code: 0 });
   return dataDir;
 }
 

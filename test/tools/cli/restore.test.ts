@@ -6,6 +6,7 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { ENTRY_NORMAL } from "../../../raft/types.ts";
 import { release } from "../../../src/server/datadir/start/member-data.ts";
 import { raisedByClock } from "../../../src/server/datadir/timeline/raised-revision.ts";
+import { readTimelineFile } from "../../../src/server/datadir/timeline/timeline-file.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import { nodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -17,6 +18,7 @@ import { flipped, openMember, snapshotOf } from "./saved-state.ts";
 import { failed, misused, typed as typedWith } from "./terminal.ts";
 
 const ROWS = 500;
+const KEEP = "--bump-revision=0";
 const PEERS = "a=http://127.0.0.1:1,b=http://127.0.0.1:2";
 
 const bytes = await snapshotOf((backend) => {
@@ -74,11 +76,36 @@ async function left(): Promise<string[]> {
 }
 
 describe("quorate restore", () => {
-  test("says what open watches need, unless the user has chosen the revision", async () => {
-    expect((await typed(restore(join(root, "a")))).err).toMatch(
-      /revision 501\..*open watches.*=\d{13,} --mark-compacted\n$/,
-    );
-    expect((await typed(restore(join(root, "b"), file, "--bump-revision=0"))).err).toBe("");
+  test("raises the revision on a new disk too, except under the name etcdutl or with --bump-revision", async () => {
+    const least = raisedByClock(501, Date.now());
+    const made = async (name: string, program: "quorate" | "etcdctl" | "etcdutl", ...flags: string[]) => {
+      const { out, err } = await typed(["snapshot", ...restore(join(root, name), file, ...flags)], {}, program);
+      const [, revision, members] = /revision (\d+),.* of (\d+) in/.exec(out) ?? [];
+      expect(revision, err).toBeDefined();
+      return { isRaised: Number(revision) >= least, members: Number(members) };
+    };
+    expect(await made("a", "quorate")).toEqual({ isRaised: true, members: 1 });
+    expect(await made("b", "etcdctl")).toEqual({ isRaised: true, members: 1 });
+    expect(await made("c", "etcdutl")).toEqual({ isRaised: false, members: 2 });
+    expect(await made("d", "quorate", KEEP)).toEqual({ isRaised: false, members: 2 });
+  });
+
+  test("members that are restored from one file record the same source, and their peers", async () => {
+    const recoveryOf = async (name: string, source: string, ...flags: string[]) => {
+      expect(await typed(restore(join(root, name), source, ...flags))).toMatchObject({ code: 0 });
+      return (await readTimelineFile(nodeDisk, join(root, name, "member"))).recovery;
+    };
+    const first = await recoveryOf("a", file);
+    expect(first).toMatchObject({
+      peers: ["http://127.0.0.1:1", "http://127.0.0.1:2"],
+      quorum: 2,
+      formerRevision: 501,
+    });
+    const second = await recoveryOf("b", file, "--name=b", "--initial-advertise-peer-urls=http://127.0.0.1:2");
+    expect(second?.sources).toEqual(first?.sources);
+    const other = join(root, "other.db");
+    await writeFile(other, await snapshotOf(() => undefined));
+    expect((await recoveryOf("c", other))?.sources).not.toEqual(first?.sources);
   });
 
   test("--bump-revision=auto follows the clock, and prints the flags with which the others form the same cluster", async () => {
@@ -119,9 +146,9 @@ describe("quorate restore", () => {
     expect(codes).toEqual({ z: 0, a: 1 });
   });
 
-  test("--before-entry raises the revision, so it does not warn of open watches", async () => {
+  test("--before-entry raises the revision", async () => {
     const source = join(root, "a");
-    await typed(restore(source));
+    await typed(restore(source, file, KEEP));
     const data = await started(source);
     const index = data.wal.lastIndex + 1;
     await data.wal.append({
@@ -133,20 +160,19 @@ describe("quorate restore", () => {
     const { code, out, err } = await typed(restore(join(root, "b"), source, `--before-entry=${index}`));
     expect(code, err).toBe(0);
     expect(out).toMatch(/revision \d{10}/);
-    expect(err).not.toContain("--bump-revision");
   });
 
   test("--config-file makes the same member as its flags, and a flag has precedence", async () => {
     const [dir, other, path] = [join(root, "a"), join(root, "other"), join(root, "a.yaml")];
     await writeFile(path, JSON.stringify({ ...A, "data-dir": dir, "initial-cluster-token": "t", nmae: "b" }));
-    const { out } = await typed(restore(join(root, "flags"), file, "--initial-cluster-token=t"));
+    const { out } = await typed(restore(join(root, "flags"), file, "--initial-cluster-token=t", KEEP));
     const made = (at: string) => ({
       code: 0,
       out: out.replace(/^[^:]*/, at),
       err: expect.stringContaining("unknown key nmae"),
     });
-    expect(await typed(["restore", file, "--data-dir", other, "--config-file", path])).toEqual(made(other));
-    expect(await typed(["restore", file, "--config-file", path])).toEqual(made(dir));
+    expect(await typed(["restore", file, "--data-dir", other, "--config-file", path, KEEP])).toEqual(made(other));
+    expect(await typed(["restore", file, "--config-file", path, KEEP])).toEqual(made(dir));
     await release(await started(dir));
   });
 
@@ -162,7 +188,7 @@ describe("quorate restore", () => {
 
   test("N-9: the content is restored without the old cluster, and the log starts after the founding entries of the new one", async () => {
     const dir = join(root, "a");
-    const { code, out } = await typed(restore(dir));
+    const { code, out } = await typed(restore(dir, file, KEEP));
     expect(code).toBe(0);
     expect(out).toMatch(/revision 501, 300 keys, 0 leases; member [0-9a-f]+ \(a\) of 2 in cluster [0-9a-f]+\n$/);
     const data = await started(dir);
@@ -185,7 +211,7 @@ describe("quorate restore", () => {
 
   test("the cluster id is the same for the same file, and differs for other content", async () => {
     const clusterOf = async (source: string, ...flags: string[]): Promise<string | undefined> => {
-      const { code, out } = await typed(restore(join(root, `${Math.random()}`), source, ...flags));
+      const { code, out } = await typed(restore(join(root, `${Math.random()}`), source, KEEP, ...flags));
       expect(code).toBe(0);
       return / in cluster ([0-9a-f]+)/.exec(out)?.[1];
     };
@@ -244,7 +270,7 @@ describe("quorate restore", () => {
     const wal = join(root, "wal");
     await mkdir(dir);
     await mkdir(wal);
-    const words = restore(dir, file, `--wal-dir=${wal}`);
+    const words = restore(dir, file, `--wal-dir=${wal}`, KEEP);
     expect(await typed(words, { openBackend: () => Promise.reject(new Error("no room")) })).toEqual(failed("no room"));
     const disk: Disk = {
       ...smallDisk,
@@ -303,7 +329,7 @@ describe("quorate restore", () => {
       },
     });
     const openBackend = (path: string): Promise<Backend> => openLevelBackend(path).finally(copyStep);
-    expect((await typed(restore(dir), { disk, openBackend })).code).toBe(0);
+    expect((await typed(restore(dir, file, KEEP), { disk, openBackend })).code).toBe(0);
     expect(shapes).toEqual([
       "",
       "member",

@@ -27,6 +27,7 @@ import { lossAfterReplay } from "../start/lost-entries.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
 import { type TimelineDeps, writeOwnTimeline } from "./own-timeline.ts";
 import { raisedByClock } from "./raised-revision.ts";
+import { recoveryOf } from "./recovery.ts";
 
 export interface RaiseDeps extends TimelineDeps {
   readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
@@ -87,7 +88,7 @@ export async function raiseRevision(
 
   const former = machine.mvcc.currentRevision;
   const revision = raisedByClock(Math.max(former, knownRevision), env.wallClock());
-  const timeline = await recordSplit(disk, config, data, revision);
+  const timeline = await recordRaise(disk, config, data, revision);
   machine.mvcc.skipTo(revision);
   await backend.flush();
   await removeMark(disk, config, MARKS.raising);
@@ -103,10 +104,15 @@ export async function raiseRevision(
   };
 }
 
-async function recordSplit(disk: Disk, dirs: DataDirs, data: MemberData, raisedTo: number) {
+async function recordRaise(disk: Disk, dirs: DataDirs, data: MemberData, raisedTo: number) {
   const { history } = data.timeline;
-  if (history?.supersedes === undefined) return data.timeline;
   const { appliedIndex: index, appliedTerm: term, mvcc, auth } = data.machine;
+  if (history?.recovery !== undefined) {
+    const recovery = recoveryOf(history.recovery, mvcc.currentRevision, { mvcc: { currentRevision: raisedTo }, auth });
+    await writeOwnTimeline(disk, dirs, { history: { ...history, recovery } });
+    return { history: { ...history, recovery } };
+  }
+  if (history?.supersedes === undefined) return data.timeline;
   // After a crash, the store may have the raised revision already.
   const revision = history.split?.revision ?? mvcc.currentRevision;
   const split = { index, term, revision, authRevision: auth.revision, isAuthEnabled: auth.isEnabled, raisedTo };

@@ -84,7 +84,9 @@ export async function openTimeline(
   if (timeline === undefined && !hasRun(machine.cluster.member(memberId))) {
     // No leader is elected in term 1.
     const origin = machine.mvcc.currentRevision > 1 || found.descent ? "restored" : "founded";
-    candidate = found.candidate ?? (lastTerm <= 1 ? drawTimeline(env, origin, found.descent) : undefined);
+    const { descent, recovery } = found;
+    const draw = (): Timeline => ({ ...drawTimeline(env, origin, descent), ...(recovery && { recovery }) });
+    candidate = found.candidate ?? (lastTerm <= 1 ? draw() : undefined);
   }
   if (found.isDamaged) {
     const path = `${memberDirOf(dirs)}/${TIMELINE_FILE}`;

@@ -60,8 +60,3 @@ export function raisedForRestore(known: number, members: number, wallClockMs: nu
   if (members === 1) return raisedByClock(known, wallClockMs);
   return LEAST_RAISE * (2 + Math.floor(known / LEAST_RAISE));
 }
-
-/** The --bump-revision for a snapshot at this revision. It also covers a recovery since the snapshot, which may have run ahead of the clock. */
-export function advisedBump(revision: number, wallClockMs: number): number {
-  return LEAST_RAISE * (2 + Math.ceil((raisedByClock(revision, wallClockMs) - revision) / LEAST_RAISE));
-}

@@ -10,6 +10,7 @@ import { list } from "../../../platform/json-shape.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
+import { isRecovery, type Recovery } from "./recovery.ts";
 import { isSplit, type Split } from "./split.ts";
 
 export const TIMELINE_FILE = "history";
@@ -28,14 +29,17 @@ export interface Timeline {
   readonly supersedes?: readonly string[] | undefined;
   /** From the first of those timelines. Only a failover that raises the revision records it. */
   readonly split?: Split | undefined;
+  /** Set if a command has let one member continue alone, except in a failover or a drill. */
+  readonly recovery?: Recovery | undefined;
 }
 
 /** The file has room for this many ids beside the descents. */
 export const MAX_SUPERSEDED = 16;
 
 export interface TimelineRecord {
-  /** From a restore until the first start, which puts it into `candidate`. */
+  /** From a restore until the first start, which puts these two into `candidate`. */
   readonly descent?: string | undefined;
+  readonly recovery?: Recovery | undefined;
   readonly history?: Timeline | undefined;
   /** What this member proposes if it becomes the first leader. Set only while the member is new. */
   readonly candidate?: Timeline | undefined;
@@ -56,22 +60,31 @@ export async function readTimelineFile(
 
 /** Replaces the file atomically. Resolves when that is durable. Calls must not overlap. */
 export async function writeTimelineFile(disk: Disk, memberDir: string, record: TimelineRecord): Promise<void> {
-  const { history, candidate, forced, descent } = record;
-  const copy = copyOf(JSON.stringify({ history, candidate, forced, descent }));
+  const { history, candidate, forced, descent, recovery } = record;
+  const copy = copyOf(JSON.stringify({ history, candidate, forced, descent, recovery }));
   await replaceFile(disk, `${memberDir}/${TIMELINE_FILE}`, Buffer.concat([copy, copy]));
 }
 
 /** Returns undefined unless the value, which comes from a file or a peer, is a timeline. */
 export function asTimeline(value: unknown): Timeline | undefined {
-  const { id, origin: given, since, descent, supersedes, split } = (value ?? {}) as Record<string, unknown>;
+  const { id, origin: given, since, descent, supersedes, split, recovery } = (value ?? {}) as Record<string, unknown>;
   const origin = ORIGINS.find((known) => known === given);
   const isTime = typeof since === "string" && /^[\dTZ:+-]{1,30}$/.test(since);
   if (!isTimelineId(id) || origin === undefined || !isTime) return undefined;
-  return { id, origin, since, ...ifDescent(descent), ...ifSupersedes(supersedes), ...ifSplit(split) };
+  return {
+    id,
+    origin,
+    since,
+    ...ifDescent(descent),
+    ...ifSupersedes(supersedes),
+    ...ifSplit(split),
+    ...ifRecovery(recovery),
+  };
 }
 
 const ifSupersedes = (value: unknown) => list(isTimelineId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
 const ifSplit = (value: unknown) => isSplit(value) && { split: value };
+const ifRecovery = (value: unknown) => isRecovery(value) && { recovery: value };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {
@@ -88,10 +101,11 @@ async function readCopy(disk: Disk, path: string, position: number): Promise<Tim
     await closing(file, () => file.read(bytes, position));
     const json = bytes.toString("utf8", 9).trimEnd();
     if (!copyOf(json).equals(bytes)) return undefined;
-    const { history, candidate, forced, descent } = JSON.parse(json) ?? {};
+    const { history, candidate, forced, descent, recovery } = JSON.parse(json) ?? {};
     const next = asTimeline(forced?.history);
     return {
       ...ifDescent(descent),
+      ...ifRecovery(recovery),
       history: asTimeline(history),
       candidate: asTimeline(candidate),
       forced: next && { history: next, term: Number(forced.term) },

@@ -11,9 +11,10 @@ import { withInitialCluster } from "./decisions/initial-cluster.ts";
 import { refuseSettingsOfOtherMember, withData } from "./decisions/whether-data-runs.ts";
 import { withDamage } from "./decisions/whether-to-heal.ts";
 import { withJoin } from "./decisions/which-cluster-to-join.ts";
+import { withSiblings } from "./decisions/which-sibling-continues.ts";
 
 export function decide(situation: Situation): Action {
-  return decideFromDisk(situation) ?? withSuccessor(situation) ?? decideWithPeers(situation);
+  return decideFromDisk(situation) ?? withSiblings(situation) ?? withSuccessor(situation) ?? decideWithPeers(situation);
 }
 
 /** False if `decide` does not look at the survey. The loop then skips the survey. */

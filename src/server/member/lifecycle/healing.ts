@@ -48,6 +48,8 @@ export interface HealingDeps extends LoopDeps {
   /** All data is replaced by a state of another timeline, or of another member id. `newTimeline` is that state's, if it has one. */
   readonly givesUpAll?: boolean;
   readonly newTimeline?: Timeline | undefined;
+  /** The member has none of its former ids in the new timeline. */
+  readonly needsNewIds?: boolean;
   /** The store is replaced even if it may have the last copy of some data. */
   readonly givesUpStore?: boolean;
 }
@@ -187,7 +189,7 @@ export class Healing {
     const promotion = timeline.history?.supersedes && timeline.history;
     this.finding = {
       ...this.finding,
-      ids,
+      ids: this.#deps.needsNewIds ? undefined : ids,
       members,
       promotion,
       historyId: timeline.history?.id,

@@ -15,12 +15,13 @@ import type { ForceOrder } from "../../recovery/force/force-new-cluster.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import { type Member, type MemberDeps, startMember } from "../member.ts";
 import { replayCheck } from "../replay.ts";
-import type { Follow, Retire } from "./decisions/actions.ts";
+import type { Follow, GiveWay, Retire } from "./decisions/actions.ts";
 import type { AttachedPorts, LoopDeps, RunnerEvents } from "./host.ts";
 import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
 import { urlsAtAllSites } from "./survey.ts";
+import type { Siblings } from "./timeline/siblings.ts";
 import type { SuccessorCheck } from "./timeline/successor-check.ts";
 
 const SLOW_SYNC_MS = 1_000;
@@ -35,6 +36,7 @@ export interface RunOptions {
   retire?: Retire;
   hasNewStore?: boolean;
   successorCheck?: SuccessorCheck | undefined;
+  siblings?: Siblings;
 }
 
 interface Restart {
@@ -45,7 +47,7 @@ interface Restart {
   readonly isOutdated?: boolean;
   /** `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder;
-  readonly follow?: Follow;
+  readonly follow?: Follow | GiveWay;
 }
 
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
@@ -174,12 +176,16 @@ export class Incarnation {
     return data;
   }
 
-  #depsOf(data: MemberData, { successorCheck }: RunOptions, channel: Channel | undefined): MemberDeps {
+  #depsOf(data: MemberData, { successorCheck, siblings }: RunOptions, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
     const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", forceOrder: order });
-    const onSuperseded = (action: Follow | Retire): void => {
+    const onSuperseded = (action: Follow | GiveWay | Retire): void => {
       if (action.kind === "retire") this.#retire(data, action);
-      else this.#restart({ why: "to follow the promoted cluster", follow: action });
+      else
+        this.#restart({
+          why: `to follow the ${action.kind === "follow" ? "promoted" : "recovered"} cluster`,
+          follow: action,
+        });
     };
     return {
       ...this.#deps,
@@ -197,6 +203,7 @@ export class Incarnation {
         this.#setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
+      watchSiblings: (replicator, cluster) => siblings?.watch(replicator, cluster, onSuperseded),
       ...(channel && {
         createAutopilot: (replicator, cluster) => {
           this.autopilot = new Autopilot(replicator, cluster, channel, {
@@ -251,7 +258,7 @@ export class Incarnation {
   /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is partitioned. */
   #retire(data: MemberData, { reason, split }: Retire): void {
     const { disk, config, log, state } = this.#deps;
-    const timelineId = this.autopilot?.view().historyId ?? data.timeline.history?.id;
+    const timelineId = this.member?.describe().timeline?.id ?? data.timeline.history?.id;
     if (this.member === undefined || timelineId === undefined || state.name === "withdrawn") return;
     const withdrawing = this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
     this.#retiring ??= markSuperseded(disk, config, timelineId, split).catch((error: unknown) => {

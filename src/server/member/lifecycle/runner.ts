@@ -21,7 +21,7 @@ import { type ForceOrder, forceNewCluster } from "../../recovery/force/force-new
 import type { Member } from "../member.ts";
 import { answerSurveys, enterState } from "./answers.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
-import type { Action, DiskSituation, Fetch, Follow, Situation } from "./decisions/actions.ts";
+import type { Action, DiskSituation, Fetch, Follow, GiveWay, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
 import { Healing } from "./healing.ts";
@@ -34,6 +34,7 @@ import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
 import { OwnSource } from "./own-source.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
+import { Siblings } from "./timeline/siblings.ts";
 import { SuccessorCheck } from "./timeline/successor-check.ts";
 import { Waiting } from "./waiting.ts";
 
@@ -67,7 +68,7 @@ interface Attempt {
   readonly surveyor: Surveyor;
   readonly waiting: Waiting;
   forceOrder: ForceOrder | undefined;
-  follow: Follow | undefined;
+  follow: Follow | GiveWay | undefined;
   hasTriedForce: boolean;
   repairs: number;
   hasNewStore: boolean;
@@ -78,6 +79,7 @@ export class MemberRunner {
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
   readonly #successorCheck: SuccessorCheck | undefined;
+  readonly #siblings: Siblings;
   readonly #state: CurrentState;
   #deps: LoopDeps & RunnerEvents;
   #endpoint: JoinEndpoint | undefined;
@@ -107,13 +109,14 @@ export class MemberRunner {
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
     if (host.archive && !config.archive?.isReadOnly)
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
+    this.#siblings = new Siblings(this.#deps);
     this.#current = this.#prepare();
     this.#ownSource = new OwnSource(() => ({
       deps: this.#deps,
       member: this.member,
       awaitsRestore: this.#archived?.awaitsRestore,
     }));
-    answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint);
+    answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint, this.#siblings);
   }
 
   /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
@@ -207,9 +210,9 @@ export class MemberRunner {
     return { config, finding, mayHeal, hasNewForceFlag, forceOrder, follow, hasTriedForce };
   }
 
-  readonly #salvage = async (cause: string, newTimeline?: Timeline): Promise<Inspection> => {
+  readonly #salvage = async (cause: string, newTimeline?: Timeline, needsNewIds = false): Promise<Inspection> => {
     const { surveyor, waiting } = this.#current;
-    const options = { cause, isRequested: false, givesUpAll: newTimeline !== undefined, newTimeline };
+    const options = { cause, isRequested: false, givesUpAll: newTimeline !== undefined, newTimeline, needsNewIds };
     this.#healing = new Healing({ ...this.#deps, waiting, urls: surveyor.urls, ...options });
     return { finding: await this.#healing.open() };
   };
@@ -221,13 +224,15 @@ export class MemberRunner {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
     if (isFollowing(finding)) {
-      return { ...known, survey: await this.#current.surveyor.survey(config, { finding }), join: undefined };
+      const survey = await this.#current.surveyor.survey(config, { finding });
+      return { ...known, survey, join: undefined, meeting: await this.#siblings.survey({ finding }) };
     }
     const [survey, join] = await Promise.all([
       this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
       this.#endpoint?.survey(finding),
     ]);
-    return { ...known, survey, join, succession: this.#successorCheck?.finding };
+    const meeting = await this.#siblings.survey({ ...this.#inspection, finding });
+    return { ...known, survey, join, meeting, succession: this.#successorCheck?.finding };
   }
 
   async #execute(action: Action, situation: Situation): Promise<void> {
@@ -254,6 +259,8 @@ export class MemberRunner {
         return await this.#run({ retire: action });
       case "follow":
         return await this.#follow(action);
+      case "giveWay":
+        return await this.#giveWay(action);
       case "reopen":
         await this.#wait(this.#state.name === "removed" ? "removed" : "waiting", action.reason);
         return await this.#closeData();
@@ -376,6 +383,13 @@ export class MemberRunner {
     this.#inspection = await this.#salvage("it follows the promoted cluster", successor);
   }
 
+  async #giveWay(action: GiveWay): Promise<void> {
+    await this.#siblings.giveWay(action);
+    await this.#closeData();
+    this.#current.surveyor.learn(this.#deps.config, [action.url]);
+    this.#inspection = await this.#salvage("it gives way to a sibling", action.successor, true);
+  }
+
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
   async #run(options: RunOptions): Promise<void> {
     const { incarnation, hasNewStore } = this.#current;
@@ -384,8 +398,9 @@ export class MemberRunner {
     this.#isOriginal = true;
     this.#endpoint?.forget();
     if (this.#state.name !== "joining") this.#setState("starting");
-    const successorCheck = this.#successorCheck;
-    const restart = await incarnation.run(data, { ...options, hasNewStore, successorCheck }, this.#endpoint?.channel);
+    this.#siblings.starts(data);
+    const checks = { successorCheck: this.#successorCheck, siblings: this.#siblings };
+    const restart = await incarnation.run(data, { ...options, hasNewStore, ...checks }, this.#endpoint?.channel);
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
@@ -450,7 +465,7 @@ export class MemberRunner {
     this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
   }
 
-  #prepare(forceOrder?: ForceOrder, follow?: Follow): Attempt {
+  #prepare(forceOrder?: ForceOrder, follow?: Follow | GiveWay): Attempt {
     const deps = this.#deps;
     return {
       incarnation: new Incarnation(deps),

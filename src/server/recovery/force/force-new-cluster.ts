@@ -50,7 +50,8 @@ import { descentOf, type TimelinePoint } from "../../datadir/timeline/descent.ts
 import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "../../datadir/timeline/forced-raise.ts";
 import { drawTimeline, writeOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
 import { MAX_RAISABLE } from "../../datadir/timeline/raised-revision.ts";
-import { MAX_SUPERSEDED, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
+import { recoveryOf, sourceIdOf } from "../../datadir/timeline/recovery.ts";
+import { MAX_SUPERSEDED, type Timeline, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
 import type { Cluster } from "../../state/machine.ts";
 
 export const ASK_MS = 2_000;
@@ -148,7 +149,7 @@ async function removeOthers(config: Config, deps: ForceDeps, opened: MemberData,
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
   const drawn = drawTimeline(deps.env, "forced", former && descentOf(former, end.index));
-  const timeline = supersedes ? { ...drawn, supersedes } : drawn;
+  const timeline = supersedes ? { ...drawn, supersedes } : { ...drawn, ...ifInPlace(config, opened, cluster) };
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -199,6 +200,18 @@ function keepAdvice({ join }: Config): string {
     ? "`quorate force-new-cluster` with --keep-revision"
     : "`quorate restore DATA-DIR` with --bump-revision=0";
   return `To continue with revisions and fencing tokens that clients may have seen before, run ${command}`;
+}
+
+/** The record by which members that were forced or restored too find this one. A copy at another address must not meet them. */
+function ifInPlace(config: Config, opened: MemberData, cluster: Cluster): Pick<Timeline, "recovery"> {
+  if (!isInPlace(config, opened)) return {};
+  const { timeline, clusterId, machine } = opened;
+  const earlier = timeline.history?.recovery;
+  const kinship = {
+    sources: [sourceIdOf(timeline.history, hexId(clusterId)), ...(earlier?.sources ?? [])],
+    peers: [...cluster.members().flatMap(({ peerURLs }) => peerURLs), ...(earlier?.peers ?? [])],
+  };
+  return { recovery: recoveryOf(kinship, machine.mvcc.currentRevision, machine) };
 }
 
 /** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a failover. */

@@ -28,6 +28,7 @@ import {
 import { createWal } from "../../../../storage/wal/wal-log.ts";
 import { clusterIdOf, hexId } from "../../../api/ids.ts";
 import type { Progress } from "../../../platform/logging/progress.ts";
+import { timelineIdOf } from "../../archive/objects.ts";
 import type { Config } from "../../config/config.ts";
 import { ensurePlaceholder } from "../../datadir/etcd/placeholder.ts";
 import {
@@ -42,7 +43,9 @@ import { markRestoredNospace } from "../../datadir/files/markers.ts";
 import { hasLog, hasStore, memberDirOf, stateFiles } from "../../datadir/files/state-files.ts";
 import { initialStartOf } from "../../datadir/start/initial-members.ts";
 import { restoreMachine } from "../../datadir/start/restored-machine.ts";
-import { writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
+import { parseDescent } from "../../datadir/timeline/descent.ts";
+import { type Kinship, recoveryOf } from "../../datadir/timeline/recovery.ts";
+import { readTimelineFile, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
 import { isLocalAlarm } from "../../state/alarms.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
@@ -57,8 +60,16 @@ export interface MakeDeps {
   readonly signal: AbortSignal;
   /** For a member that restores itself. Its directory may have certificates, or the remains of an earlier attempt. */
   readonly mayHaveOtherFiles?: boolean;
-  /** The last chance to fail. Afterwards, a member can start with the directory. */
-  readonly confirm?: () => Promise<void>;
+  /** The last chance to fail. Afterwards, a member can start with the directory. `revision` is that of the source, before any raise. */
+  readonly confirm?: (revision: number) => Promise<void>;
+  /** With this, a cluster of one records its recovery, by which it finds other members that were restored too. */
+  readonly ancestry?: Ancestry | undefined;
+}
+
+/** The id of the source itself is added to `sources`. */
+export interface Ancestry extends Kinship {
+  /** A timeline that the restore does not replace, even if the data comes from it. */
+  readonly siblingId?: string | undefined;
 }
 
 export type Made = Awaited<ReturnType<typeof create>>;
@@ -135,22 +146,34 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = initialStartOf(config);
   await removeStaged(disk, memberDir);
-  const { machine, ...found } = await closing(await openBackend(stateFiles(memberDir).building), async (backend) => {
-    const descent = await fill(backend);
-    if (typeof descent === "string") await writeTimelineFile(disk, memberDir, { descent });
-    signal.throwIfAborted();
-    await stripCluster(backend);
-    if (bumpRevision !== 0) await bump(backend, bumpRevision, progress);
-    await backend.flush();
-    // The id depends on the content, before the rows of the new cluster are added.
-    const clusterId = clusterIdOf(memberIds, await closing(backend.snapshot(), (rows) => hashStore(rows, signal)));
-    const machine = await restoreMachine(backend, config, progress.log);
-    for (const entry of entries) machine.apply(entry, () => false);
-    await backend.flush();
-    return { machine, clusterId, isAuthEnabled: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
-  });
-  await deps.confirm?.();
+  const ancestry = entries.length === 1 ? deps.ancestry : undefined;
+  const { machine, latest, sourceId, ...found } = await closing(
+    await openBackend(stateFiles(memberDir).building),
+    async (backend) => {
+      const descent = await fill(backend);
+      if (typeof descent === "string") await writeTimelineFile(disk, memberDir, { descent });
+      signal.throwIfAborted();
+      await stripCluster(backend);
+      await backend.flush();
+      const latest = await latestRevision(backend);
+      const sourceId = ancestry && (await idOfSource(backend, descent, latest, signal));
+      if (bumpRevision !== 0) bump(backend, latest, bumpRevision, progress);
+      await backend.flush();
+      // The id depends on the content, before the rows of the new cluster are added.
+      const clusterId = clusterIdOf(memberIds, await closing(backend.snapshot(), (rows) => hashStore(rows, signal)));
+      const machine = await restoreMachine(backend, config, progress.log);
+      for (const entry of entries) machine.apply(entry, () => false);
+      await backend.flush();
+      return { machine, latest, sourceId, clusterId, isAuthEnabled: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
+    },
+  );
+  await deps.confirm?.(latest);
   signal.throwIfAborted();
+  if (ancestry !== undefined && sourceId !== undefined) {
+    const sources = [sourceId, ...ancestry.sources].filter((id) => id !== ancestry.siblingId);
+    const recovery = recoveryOf({ ...ancestry, sources }, latest, machine);
+    await writeTimelineFile(disk, memberDir, { ...(await readTimelineFile(disk, memberDir)), recovery });
+  }
   const { appliedIndex: index, appliedTerm: term, mvcc } = machine;
   const ids = { nodeID: memberId, clusterID: found.clusterId };
   const [first, options] = [restartAfter({ index, term }, undefined), { segmentBytes: config.walSegmentBytes }];
@@ -191,13 +214,24 @@ async function stripCluster(backend: Backend): Promise<void> {
   });
 }
 
-/** Does the same as etcdutl: adds a row without a key at the raised revision, and schedules a compaction up to it. */
-async function bump(backend: Backend, by: Bump, progress: Progress): Promise<void> {
+/** Returns the id of the timeline that the data comes from. A snapshot file names none, so it is known by its content. */
+async function idOfSource(backend: Backend, descent: unknown, latest: number, signal: AbortSignal): Promise<string> {
+  const parent = parseDescent(descent)?.parent;
+  if (parent !== undefined) return timelineIdOf(parent.history);
+  const hash = await closing(backend.snapshot(), (rows) => hashStore(rows, signal));
+  return [hash, latest % 2 ** 32].map((half) => half.toString(16).padStart(8, "0")).join("");
+}
+
+async function latestRevision(backend: Backend): Promise<number> {
   const stored = [...CONTENT_OF_META].map((key) => {
     const value = backend.get("meta", key);
     return value === undefined ? 1 : decodeRevision(value);
   });
-  const latest = Math.max(...stored, await closing(backend.snapshot(), lastRevision));
+  return Math.max(...stored, await closing(backend.snapshot(), lastRevision));
+}
+
+/** Does the same as etcdutl: adds a row without a key at the raised revision, and schedules a compaction up to it. */
+function bump(backend: Backend, latest: number, by: Bump, progress: Progress): void {
   const amount = typeof by === "number" ? by : by(latest);
   const bumped = latest + amount;
   if (!Number.isSafeInteger(bumped)) {

@@ -24,6 +24,7 @@ import { type Made, RestoreError } from "./new-member.ts";
 import { restoreArchive } from "./restore-archive.ts";
 import { restoreDirectory, type SourceDeps } from "./restore-directory.ts";
 import { alone, chooseInArchive, type InPlace, replacementLoss, restoreInPlace } from "./restore-in-place.ts";
+import { siblingNote, surroundingsOf } from "./surroundings.ts";
 
 /** An overloaded member takes many seconds to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
@@ -58,20 +59,27 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
   const found = await sourceOnDisk(config, deps.sourceDisk, deps.signal);
   const own = { ...found, members: found.members ?? configuredMembers(config) };
   const patience = { answerMs: ANSWER_MS, busyMs: BUSY_MS, signal: deps.signal, say: progress.say };
-  const peers = await surveyPatiently(config, own, patience, deps);
+  const answers = await surveyPatiently(config, own, patience, deps);
+  const { sibling, ancestry, ...surroundings } = await surroundingsOf(config, found, answers, deps);
   const archived = await surveyArchive(config, deps);
+  // With nothing to restore, the member can only heal from the cluster of its sibling.
+  const peers = found.extent !== undefined || archived.sources.size > 0 ? surroundings.peers : answers;
   const sources = [own, ...peers, ...archived.sources.keys()];
   for (const source of sources) progress.say(`Found: ${sourceText(source)}.`);
   const usable = deps.skipsArchived ? [own, ...peers] : sources;
   const plan = continuationOf(planRecovery(usable, [own.name]), own, peers);
   progress.say(`Plan: ${own.name} continues alone, with ${plan.source === own ? "its own data" : "the archive"}.`);
+  if (sibling !== undefined) progress.say(siblingNote(sibling));
 
-  const losses = [
-    ...(found.kind === "empty" ? [] : [replacementLoss(config)]),
+  const lossesAlone = async (): Promise<Loss[]> => [
     ...lossesOf(plan),
     ...plan.rivals.flatMap(rivalLoss),
     ...archived.losses,
     ...(plan.silent.length > 0 || peers.length === 0 ? await signsOfLife(config, archived, deps) : []),
+  ];
+  const losses = [
+    ...(found.kind === "empty" ? [] : [replacementLoss(config)]),
+    ...(sibling ? [] : await lossesAlone()),
   ];
   const accept = async (ofSource: readonly Loss[] = []): Promise<void> => {
     await deps.askOnce([...losses, ...ofSource]);
@@ -88,8 +96,8 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
         place: config,
         bump,
         // Without a member list, the cluster may have members that no setting names.
-        hasSurveyed: [found, ...peers].some(({ members }) => members !== undefined),
         isOutdated: sources.some((source) => (source.extent?.revision ?? 0) > highestRevisionIn([own])),
+        hasSurveyed: [found, ...answers].some(({ members }) => members !== undefined),
         finalDataDir: config.dataDir,
         refuseRunning,
         accept,
@@ -97,11 +105,11 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
       const { overview } = archived;
       const confirm = async () =>
         overview && !config.archive?.isReadOnly ? await chooseInArchive(deps.disk, staged, overview) : undefined;
-      return await restoreDirectory({ ...request, rootHash: deps.rootHash }, staged, { ...deps, confirm });
+      return await restoreDirectory({ ...request, rootHash: deps.rootHash }, staged, { ...deps, confirm, ancestry });
     }
     if (deps.rootHash !== undefined) throw refusal("--root-password-file does not work with the archive as the source");
     await accept();
-    const replayDeps = { ...deps, archive: deps.archive, config: staged, wallClock: env.wallClock };
+    const replayDeps = { ...deps, archive: deps.archive, config: staged, ancestry, wallClock: env.wallClock };
     return await restoreArchive({ pointInTime: NEWEST, history, knownRevision: known }, replayDeps);
   };
   return await restoreInPlace(alone(config), deps.disk, async (staged) => {

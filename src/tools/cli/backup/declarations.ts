@@ -54,10 +54,10 @@ export const restore: Command = {
     "members and the archive, shows its plan, and asks once. The member then continues alone, with a raised revision and",
     "unchanged settings. Its former data moves aside. Without a terminal, the command prints the flags for its losses.",
     "",
-    "With a source, the member belongs to a new cluster too. FILE is from `etcdctl snapshot save`. For several members, restore",
-    "the same file for each, with the same --initial-cluster and the flags of that member. Then start all of them.",
-    "If clients of the old cluster still run, their watches need --bump-revision=auto. Of several members, only the",
-    "one with the lowest peer URL takes that value. It prints the flags for the others.",
+    "With a source, the member continues alone in the same way, also on a new disk. FILE is from `etcdctl snapshot save`.",
+    "You can run the same command on every machine, and start the members in any order. They then form one cluster.",
+    "With --bump-revision, or under the name etcdutl, an empty directory gets all members of --initial-cluster, as in etcd.",
+    "They need the same revision, so only the one with the lowest peer URL takes auto. It prints the flags for the others.",
     "",
     "The URL of an archive (file:///DIRECTORY, s3://BUCKET/PREFIX) restores its newest state, or an earlier point in time.",
     "The revision is then raised above all archived ones and marked compacted, unless --bump-revision is given.",
@@ -85,6 +85,7 @@ export const snapshotRestore: Command = {
   about: "create the data directory of a member from a backup",
   notes: [
     "This is etcdutl's name for `quorate restore`, whose help has the details.",
+    "It raises the revision, unless the program runs under the name etcdutl.",
     "Without --data-dir and --config-file, it creates the directory NAME.etcd.",
   ],
   flags: [

@@ -23,6 +23,7 @@ import { type EtcdDirectory, findEtcd, fingerprintOf, refuseRunning } from "./et
 export const importEtcd = makerCommand(
   "import requires exactly one argument, the data directory of an etcd",
   importDirectory,
+  true,
 );
 
 const START_IT_ONCE =

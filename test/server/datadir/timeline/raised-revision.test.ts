@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  advisedBump,
-  raisedByClock,
-  raisedForRestore,
-} from "../../../../src/server/datadir/timeline/raised-revision.ts";
+import { raisedByClock, raisedForRestore } from "../../../../src/server/datadir/timeline/raised-revision.ts";
 
 const NOW = Date.UTC(2027, 0, 1);
 
@@ -36,7 +32,7 @@ test.each([2057, 2099])("after a wrong clock in %i, recoveries keep raising the 
     expect(next).toBeGreaterThanOrEqual(revision + 1e9);
     revision = next;
   }
-  expect(revision + advisedBump(revision, Date.UTC(year, 11, 31))).toBeLessThan(9e13);
+  expect(raisedByClock(revision, Date.UTC(year, 11, 31))).toBeLessThan(9e13);
 });
 
 test("data whose revision already has 15 digits is still raised", () => {
@@ -58,11 +54,4 @@ test("of two recoveries of freshly recovered data, the later one has the higher 
 test("the members of one restore agree, although their clocks and the ends of the archive differ", () => {
   expect([raisedForRestore(5, 3, NOW), raisedForRestore(900, 3, 0)]).toEqual([2e9, 2e9]);
   expect(raisedForRestore(3e9 - 1, 3, NOW)).toBe(4e9);
-});
-
-test("the advice for a snapshot leads above a recovery that came after the snapshot", () => {
-  const now = Date.UTC(2027, 0, 1);
-  for (const revision of [501, raisedByClock(501, now - 86_400_000), 9e13]) {
-    expect(revision + advisedBump(revision, now)).toBeGreaterThan(raisedByClock(revision, now - 1_000) + 1e9);
-  }
 });

@@ -12,6 +12,7 @@ import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
 import type { Finding } from "../inspect.ts";
 import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import type { MemberList, Survey } from "../survey.ts";
+import type { Meeting } from "./which-sibling-continues.ts";
 
 /** What a member knows without asking its peers. */
 export interface DiskSituation {
@@ -22,8 +23,8 @@ export interface DiskSituation {
   readonly hasNewForceFlag?: boolean;
   /** Set if `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder | undefined;
-  /** Set if the last incarnation was a replica, and has met the cluster that it must follow. */
-  readonly follow?: Follow | undefined;
+  /** Set if the last incarnation has met the cluster that it must follow. */
+  readonly follow?: Follow | GiveWay | undefined;
   /** The action `force` has been executed for the coming incarnation. */
   readonly hasTriedForce?: boolean;
 }
@@ -36,6 +37,8 @@ export interface Situation extends DiskSituation {
   readonly join: JoinSurvey | undefined;
   /** Undefined if the member writes to no archive, or if this process has created the data or has run with it. */
   readonly succession?: Succession | undefined;
+  /** Set before the first start after a recovery, and while the member gives way to a sibling. */
+  readonly meeting?: Meeting | undefined;
 }
 
 /** Whether the archive shows that a restore has replaced the timeline on this disk. `none` also stands for an archive that is away. */
@@ -63,6 +66,7 @@ export type Action =
   | { readonly kind: "run"; readonly isBehind: boolean; readonly withdrawal?: string }
   | Retire
   | Follow
+  | GiveWay
   /** Gives up following, and looks at the unchanged data again. */
   | { readonly kind: "reopen"; readonly reason: string }
   /** Creates the log of an initial member, or the empty log of a member that was added. */
@@ -100,6 +104,13 @@ export interface Follow {
   readonly kind: "follow";
   readonly successor: Timeline;
   readonly member: Presence;
+}
+
+/** Like `follow`, for a sibling that answers at `url`. The member also needs a new id in that cluster. */
+export interface GiveWay {
+  readonly kind: "giveWay";
+  readonly successor: Timeline;
+  readonly url: string;
 }
 
 /** Gets what is damaged or missing from the peers. `reasons` say why the other peers are no witnesses. */

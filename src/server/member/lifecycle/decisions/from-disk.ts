@@ -65,7 +65,7 @@ function forceAtStart(situation: DiskSituation, { tornForceAt, isRaisePending }:
 function stayRetired({ config }: DiskSituation, { isSuperseded, historyId = "" }: Intact): Action | undefined {
   if (!isSuperseded) return undefined;
   const path = `${memberDirOf(config)}/${supersededMark(historyId)}`;
-  return { kind: "retire", reason: `its replicas were promoted, as the file ${path} shows` };
+  return { kind: "retire", reason: `it has met the promoted or recovered cluster, as the file ${path} shows` };
 }
 
 function healCorruptStore({ mayHeal }: DiskSituation, { isNamedCorrupt }: Intact): Action | undefined {

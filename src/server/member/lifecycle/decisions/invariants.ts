@@ -14,6 +14,7 @@ const ALLOWED_FINDINGS: Record<Action["kind"], readonly Finding["kind"][]> = {
   run: ["intact"],
   retire: ["intact"],
   follow: ["unopened", "intact", "damaged", "removed"],
+  giveWay: ["unopened", "intact"],
   reopen: ["damaged"],
   force: ["intact"],
   distrust: ["intact"],

@@ -35,7 +35,8 @@ export class KnownTimeline implements PeerTimeline {
   /** Undefined is the timeline of a cluster that has no id yet. Has no effect on a member that has an id. */
   accept(timeline: Timeline | undefined): void {
     if (this.timeline !== undefined || (timeline === undefined && this.candidate === undefined)) return;
-    this.#record = { history: timeline };
+    // The log entry with the id lacks the record of the recovery.
+    this.#record = { history: timeline?.id === this.candidate?.id ? this.candidate : timeline };
     if (timeline !== undefined) {
       this.#deps.log.info({ "history-id": timeline.id, origin: timeline.origin }, "learned the timeline id");
     }

@@ -5,7 +5,7 @@ import type { Bump } from "../../../../server/recovery/restore/new-member.ts";
 import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
 import type { Arguments } from "./make.ts";
 
-/** For a snapshot or etcd's data, which keep their revision by default. */
+/** For a snapshot or etcd's data. Without a flag, only etcdutl, a drill and an import keep the revision. */
 export function bumpOfSnapshot({ config, bumpRevision, knownRevision = 0 }: Arguments, { progress }: SourceDeps): Bump {
   if (bumpRevision !== "auto") return bumpRevision;
   // The members may list each other in different orders, and --join has no names.

@@ -14,7 +14,7 @@ export const newMemberFlags: readonly Flag[] = [
 export const makeFlags: readonly Flag[] = [
   ...newMemberFlags,
   flag("config-file", "the member's YAML file, for those of the flags above that are not given", "text"),
-  flag("bump-revision", "raise the latest revision by this number; auto works out the number", "text", "0"),
+  flag("bump-revision", "raise the latest revision by this number, and keep it with 0; auto works out the number", "text", "0"),
   flag("mark-compacted", "compact up to the raised revision, so that clients notice; required with a number"),
 ];
 

@@ -5,9 +5,8 @@ import { resolve } from "node:path";
 import { createProgress } from "../../../../platform/logging/progress.ts";
 import type { AskOnce } from "../../../../platform/loss.ts";
 import { createNodeEnv } from "../../../../platform/node-env.ts";
-import { unlessSilent } from "../../../../server/archive/later-entries.ts";
-import { readOverview } from "../../../../server/archive/overview.ts";
 import { ThreadedArchive } from "../../../../server/archive/thread/threaded-archive.ts";
+import { isArchiveUrl } from "../../../../server/config/archive.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
@@ -16,14 +15,8 @@ import { type DataDirs, hasStore } from "../../../../server/datadir/files/state-
 import { asInitialMember } from "../../../../server/datadir/start/initial-members.ts";
 import { type Made, refuseNonEmpty, resultOf } from "../../../../server/recovery/restore/new-member.ts";
 import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
-import {
-  alone,
-  chooseInArchive,
-  finishRestore,
-  type InPlace,
-  replacementLoss,
-  restoreInPlace,
-} from "../../../../server/recovery/restore/restore-in-place.ts";
+import type { InPlace } from "../../../../server/recovery/restore/restore-in-place.ts";
+import { restoreSource, type SourceRequest } from "../../../../server/recovery/restore/restore-source.ts";
 import type { Invocation, RunWithStores } from "../../command.ts";
 import { configOf } from "../../data/member-config.ts";
 import { refuseRunningMember } from "../../data/stopped-member.ts";
@@ -32,7 +25,7 @@ import { badArguments, CommandFailure, Exit, messageOf, onlyArgument } from "../
 import { type Flags, wholeNumber } from "../../flags.ts";
 import { askOnce, commandLineWith } from "../../terminal/ask-once.ts";
 import { NO_DATA_DIR, newMemberFlags } from "./make-flags.ts";
-import { refuseSplitBrain } from "./split-brain.ts";
+import { withPeers } from "./peer-calls.ts";
 
 interface CommandLine {
   /** The path of the data to create the member from. */
@@ -60,13 +53,18 @@ type Make = (args: Arguments, deps: SourceDeps) => Promise<Made>;
 export const FINISHED =
   "An earlier restore was interrupted at its end, and is now complete. Start the member as usual.\n";
 
-/** `noSource` is the error if the command line does not name exactly one source. */
-export function makerCommand(noSource: string, make: Make): RunWithStores {
+/** `noSource` is the error if the command line does not name exactly one source. `keepsRevision` gives the defaults of etcdutl. */
+export function makerCommand(noSource: string, make: Make, keepsRevision = false): RunWithStores {
   return async (invocation) => {
     try {
       const line = argumentsOf(invocation, noSource);
-      const isInPlace = await isRestoreInPlace(line, invocation);
-      await (isInPlace ? makeInPlace : makeDirectory)(line, make, invocation.deps);
+      const replacesData = await isRestoreInPlace(line, invocation);
+      // Members that are listed together need the same revision, which only the operator can choose for all of them.
+      const isDefault = line.bumpRevision === "auto" && line.config.initialCluster.length === 1;
+      const hasChosen = line.flags.isGiven("bump-revision") && !isDefault;
+      const isAsEtcdutl = keepsRevision || invocation.program === "etcdutl" || hasChosen;
+      if (!replacesData && (isAsEtcdutl || line.isDrill)) await makeDirectory(line, make, invocation.deps);
+      else await makeWithSurvey(line, make, { replacesData, isAsEtcdutl }, invocation.deps);
       return 0;
     } catch (error) {
       // An invalid setting has the same exit code as for a member.
@@ -99,68 +97,58 @@ function sourceDepsOf({ disk, readOnlyDisk, openBackend, err, now, interruption 
 const askerOf = ({ flags }: CommandLine, terminal: Terminal, { signal }: SourceDeps): AskOnce =>
   askUnlessGiven(flags, terminal, signal, !isOn(flags, "--yes"));
 
-/** `beforeLog` is the last step before a member could start with the data. */
-function create(args: Arguments, make: Make, deps: SourceDeps, beforeLog?: () => Promise<void>): Promise<Made> {
-  const confirm = async (): Promise<void> => {
-    await beforeLog?.();
+function create(args: Arguments, make: Make, deps: SourceDeps): Promise<Made> {
+  const confirm = async (revision: number): Promise<void> => {
+    await deps.confirm?.(revision);
     if (args.isDrill) await setMark(deps.disk, args.config, MARKS.drill);
   };
   return createForOwner(args.config, deps.progress.say, () => make(args, { ...deps, confirm }));
 }
 
+/** Calls neither the other members nor the member's archive. */
 async function makeDirectory(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
-  const deps = sourceDepsOf(terminal);
+  const deps = { ...sourceDepsOf(terminal), ancestry: line.isDrill ? undefined : { sources: [], peers: [] } };
   // Checked early, because reading the source can take long.
   await refuseNonEmpty(line.config, deps.disk);
   const made = await create({ ...line, target: line.config, askOnce: askerOf(line, terminal, deps) }, make, deps);
   printResult({ made, formerData: undefined }, line.config, terminal);
 }
 
-/** By default, the member continues alone with a raised revision, and the others heal. */
-async function makeInPlace(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
-  const { flags, settings } = line;
+/** By default, the member continues alone with a raised revision. The others heal, or give way if they were restored too. */
+async function makeWithSurvey(
+  line: CommandLine,
+  make: Make,
+  { replacesData, isAsEtcdutl }: { readonly replacesData: boolean; readonly isAsEtcdutl: boolean },
+  terminal: SubcommandDeps,
+): Promise<void> {
+  const { flags, settings, config: target } = line;
   const deps = sourceDepsOf(terminal);
-  const target = flags.isGiven("initial-cluster") ? line.config : alone(line.config);
-  await refuseRunningMember(target, deps.sourceDisk);
-  const isAlone = target.initialCluster.length === 1;
-  const seenRevision = await refuseSplitBrain(settings, deps, !isAlone);
-  const knownRevision = isAlone ? seenRevision : 0;
-  if ((await finishRestore(target, deps.disk)) && isOwnSource(line)) return terminal.out(FINISHED);
-  if (!flags.isGiven("bump-revision") && isAlone) flags.set("bump-revision", "auto");
+  if (!replacesData) await refuseNonEmpty(target, deps.disk);
+  const namesMembers = flags.isGiven("initial-cluster");
+  const listsMembers = isAsEtcdutl && namesMembers && target.initialCluster.length > 1;
+  if (!flags.isGiven("bump-revision") && !listsMembers) flags.set("bump-revision", "auto");
   const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
-
-  // A source that has losses of its own asks for this one too.
-  const unasked = isOwnSource(line) ? [] : [replacementLoss(target)];
-  const ask = askerOf(line, terminal, deps);
-  const askOnce: AskOnce = (losses) => ask([...unasked.splice(0), ...losses]);
-  const restored = await restoreInPlace(target, deps.disk, async (config) => {
-    const made = await create(
-      { ...line, config, target, bumpRevision, knownRevision, askOnce },
-      make,
-      deps,
-      async () => {
-        await askOnce([]);
-        await chooseInOwnArchive(settings, config, deps);
-      },
-    );
-    await refuseRunningMember(target, deps.sourceDisk);
-    return made;
-  });
-  printResult(restored, target, terminal);
-}
-
-async function chooseInOwnArchive({ archive }: Config, staged: Config, { disk, progress }: SourceDeps): Promise<void> {
-  if (archive === undefined || archive.isReadOnly) return;
-  const opened = new ThreadedArchive({ place: archive.place, recipients: [], identities: [] });
-  try {
-    await chooseInArchive(disk, staged, await unlessSilent(createNodeEnv(), readOverview(opened)));
-  } catch (error) {
-    progress.say(
-      `warning: the archive cannot be read (${messageOf(error)}), so the doctor may later ask you to choose its timeline`,
-    );
-  } finally {
-    opened.close();
-  }
+  const request: SourceRequest = {
+    source: isOwnSource(line) ? "own data" : isArchiveUrl(line.source) ? "archive" : "other",
+    replacesData,
+    namesMembers,
+    listsMembers,
+    make: (config, knownRevision, { askOnce, ...making }) =>
+      create({ ...line, config, target, bumpRevision, knownRevision, askOnce }, make, making),
+  };
+  const place = settings.archive?.place;
+  const archive = place && new ThreadedArchive({ place, recipients: [], identities: [] });
+  const own = {
+    env: createNodeEnv(),
+    archive,
+    askOnce: askerOf(line, terminal, deps),
+    refuseRunning: () => refuseRunningMember(target, deps.sourceDisk),
+  };
+  const restored = await withPeers(settings, deps, (peers) =>
+    restoreSource(settings, request, { ...deps, ...peers, ...own }),
+  ).finally(() => archive?.close());
+  if (restored === undefined) terminal.out(FINISHED);
+  else printResult(restored, target, terminal);
 }
 
 export function printResult({ made, formerData }: InPlace<Made>, config: Config, { out, err }: Terminal): void {

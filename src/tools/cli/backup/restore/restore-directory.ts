@@ -15,7 +15,7 @@ import type { Flags } from "../../flags.ts";
 import { refusePointInTime } from "../point-in-time.ts";
 import { bumpOfDirectory } from "./bump-revision.ts";
 import type { Arguments } from "./make.ts";
-import { refuseSplitBrain } from "./split-brain.ts";
+import { refuseServingCluster } from "./peer-calls.ts";
 
 export async function isDataDirectory(path: string, disk: Disk): Promise<boolean> {
   return (await ignoring(["ENOTDIR"], disk.list(path)))?.includes("member") === true;
@@ -30,8 +30,8 @@ export async function keepingDrill({ source, config }: Arguments, deps: SourceDe
     );
   }
   deps.progress.say(`note: ${source} has the data of a drill, so the new directory is a drill too`);
-  const confirm = async (): Promise<void> => {
-    await deps.confirm?.();
+  const confirm = async (revision: number): Promise<void> => {
+    await deps.confirm?.(revision);
     await setMark(deps.disk, config, MARKS.drill);
   };
   return { ...deps, confirm };
@@ -48,7 +48,7 @@ export async function restoreNamedDirectory(args: Arguments, deps: SourceDeps): 
   await refuseRunning();
   // A restore in place has checked that already.
   if (!args.isDrill && config.dataDir === target.dataDir)
-    await refuseSplitBrain({ ...args.settings, ...place }, deps, config.initialCluster.length > 1);
+    await refuseServingCluster({ ...args.settings, ...place }, deps, args.settings.initialCluster.length > 1);
   const request = { place, bump, rootHash, refuseRunning, accept: askOnce, finalDataDir: target.dataDir };
   return await restoreDirectory(request, config, deps);
 }

@@ -18,8 +18,8 @@ import { badArguments } from "../../failure.ts";
 import { checkSyntax } from "../../repair/member-commands.ts";
 import { askUnlessGiven, FINISHED, printResult } from "./make.ts";
 import { NO_DATA_DIR, NO_SOURCE } from "./make-flags.ts";
+import { refuseServingCluster } from "./peer-calls.ts";
 import { rootHashOf } from "./restore-directory.ts";
-import { refuseSplitBrain } from "./split-brain.ts";
 
 export const restoreWithSettings: RunWithStores = async (invocation) => {
   const { args, flags, deps } = invocation;
@@ -36,7 +36,7 @@ export const restoreWithSettings: RunWithStores = async (invocation) => {
   const refuseRunning = () => refuseRunningMember(config, sourceDisk);
   await refuseRunning();
   const [env, progress, signal] = [createNodeEnv(), createProgress(deps.err, deps.now), deps.interruption()];
-  if (await finishRestore(config, disk, () => refuseSplitBrain(config, { sourceDisk, progress, signal }))) {
+  if (await finishRestore(config, disk, () => refuseServingCluster(config, { sourceDisk, progress, signal }))) {
     deps.out(FINISHED);
     return 0;
   }

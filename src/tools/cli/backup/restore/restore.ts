@@ -7,7 +7,6 @@ import { memberKey } from "../../../../../storage/schema.ts";
 import { lookAtWal } from "../../../../../storage/wal/wal-look.ts";
 import { timeText } from "../../../../server/archive/catalog.ts";
 import { isArchiveUrl } from "../../../../server/config/archive.ts";
-import { advisedBump } from "../../../../server/datadir/timeline/raised-revision.ts";
 import { type Made, makeMember, RestoreError } from "../../../../server/recovery/restore/new-member.ts";
 import { restoreArchive } from "../../../../server/recovery/restore/restore-archive.ts";
 import type { SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
@@ -35,17 +34,8 @@ export const restore = makerCommand(NO_SOURCE, async (args, deps) => {
   if (flags.isGiven("source-wal-dir"))
     throw new Error("--source-wal-dir needs the data directory of a member as the source");
   if (isArchiveUrl(source)) return await restoreUrl(args, deps);
-  const made = await restoreFile(args, deps);
-  // The other sources raise the revision by default. A drill has no earlier clients.
-  if (!flags.isGiven("bump-revision") && !args.isDrill) deps.progress.say(reusedRevisionsNote(made.revision));
-  return made;
+  return await restoreFile(args, deps);
 });
-
-const reusedRevisionsNote = (revision: number): string =>
-  `note: the new cluster continues after revision ${revision}. If clients have seen later revisions, their open watches can ` +
-  "miss writes, and fencing tokens repeat. To prevent both, use --bump-revision=auto, or " +
-  "restore all members with one and the same number, such as " +
-  `--bump-revision=${advisedBump(revision, Date.now())} --mark-compacted`;
 
 async function restoreUrl(args: Arguments, deps: SourceDeps) {
   const { source, config, flags } = args;

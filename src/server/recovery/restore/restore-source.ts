@@ -1,0 +1,121 @@
+/** `quorate restore SOURCE`: puts the data of a file, an archive or a data directory in the place of a member's data, or on a new disk. */
+import { majority } from "../../../../raft/quorum.ts";
+import { messageOf } from "../../../../storage/is-error.ts";
+import type { Env } from "../../../platform/env.ts";
+import type { AskOnce, Loss } from "../../../platform/loss.ts";
+import type { Archive } from "../../archive/archive.ts";
+import { unlessSilent } from "../../archive/later-entries.ts";
+import { type Overview, readOverview } from "../../archive/overview.ts";
+import type { Config } from "../../config/config.ts";
+import { type Source, sourceText } from "../source.ts";
+import { highestKnownRevision, type PeerAsker, sourcesInArchive } from "../survey.ts";
+import type { Made } from "./new-member.ts";
+import type { SourceDeps } from "./restore-directory.ts";
+import {
+  alone,
+  chooseInArchive,
+  finishRestore,
+  type InPlace,
+  replacementLoss,
+  restoreInPlace,
+} from "./restore-in-place.ts";
+import { refuseSplitBrain, siblingNote, surveySurroundings } from "./surroundings.ts";
+
+export interface SourceRequest {
+  /** `own data`: the source is the member's data directory itself. */
+  readonly source: "own data" | "archive" | "other";
+  /** Otherwise the member's directories must be empty. */
+  readonly replacesData: boolean;
+  /** The command line has named the members with --initial-cluster. */
+  readonly namesMembers: boolean;
+  /** All those members are in the new member list, as with etcdutl. Otherwise the member continues alone. */
+  readonly listsMembers: boolean;
+  /** Fills the empty directories of `config`. A raise by the clock must also lead above `knownRevision`. */
+  readonly make: (config: Config, knownRevision: number, deps: MakingDeps) => Promise<Made>;
+}
+
+export interface MakingDeps extends SourceDeps {
+  readonly askOnce: AskOnce;
+}
+
+export interface RestoreSourceDeps extends MakingDeps, PeerAsker {
+  readonly env: Env;
+  /** That of the member's settings, which need not be the source. */
+  readonly archive?: Archive | undefined;
+  /** Rejects if a member runs on the data. */
+  readonly refuseRunning?: () => Promise<void>;
+}
+
+/** Returns undefined if it has only completed an interrupted restore of the member's own data. Throws RestoreError. */
+export async function restoreSource(
+  settings: Config,
+  request: SourceRequest,
+  deps: RestoreSourceDeps,
+): Promise<InPlace<Made> | undefined> {
+  const { disk, progress, refuseRunning = async () => undefined } = deps;
+  const { source, replacesData, make } = request;
+  const target = request.listsMembers ? settings : alone(settings);
+  const named = request.namesMembers ? settings.initialCluster : [];
+  await refuseRunning();
+  const surroundings = await surveySurroundings(settings, deps);
+  refuseSplitBrain(surroundings, named.length > 1);
+  if (replacesData && (await finishRestore(target, disk)) && source === "own data") return undefined;
+
+  const { own, peers, sibling } = surroundings;
+  if (sibling !== undefined && !request.listsMembers) progress.say(siblingNote(sibling));
+  const overview = await readArchive(deps);
+  const archived = overview && deps.archive ? [...sourcesInArchive(deps.archive.url, overview, settings).keys()] : [];
+  // Members that are listed together must get the same revision, whatever each of them has seen.
+  const knownRevision = target.initialCluster.length > 1 ? 0 : highestKnownRevision([own, ...peers], overview);
+  const ancestry = {
+    ...surroundings.ancestry,
+    peers: [...named.flatMap(({ urls }) => urls), ...surroundings.ancestry.peers],
+    quorum: named.length > 1 ? majority(named.length) : undefined,
+  };
+
+  // A source that has losses of its own asks for this one too, and is then the only one that asks.
+  const unasked = replacesData && source !== "own data" ? [replacementLoss(target)] : [];
+  let hasAsked = false;
+  const askOnce: AskOnce = (losses) => {
+    hasAsked = true;
+    return deps.askOnce([...unasked.splice(0), ...losses]);
+  };
+  const others = sibling ? [] : [...peers, ...(source === "archive" || settings.archive?.isReadOnly ? [] : archived)];
+  const create = async (config: Config): Promise<Made> => {
+    const confirm = async (revision: number): Promise<void> => {
+      const later = laterWritesOf(others, revision);
+      // Scripts for etcd restore into a new directory while the former cluster runs, and cannot answer.
+      const asks = !hasAsked && (replacesData || named.length === 0);
+      if (!asks) for (const { text } of later) progress.say(`warning: ${text}`);
+      await askOnce(asks ? later : []);
+      if (overview !== undefined && !settings.archive?.isReadOnly) await chooseInArchive(disk, config, overview);
+    };
+    return await make(config, knownRevision, { ...deps, askOnce, confirm, ancestry });
+  };
+  if (!replacesData) return { made: await create(target), formerData: undefined };
+  return await restoreInPlace(target, disk, async (staged) => {
+    const made = await create(staged);
+    await refuseRunning();
+    return made;
+  });
+}
+
+async function readArchive({ env, archive, progress }: RestoreSourceDeps): Promise<Overview | undefined> {
+  try {
+    return archive && (await unlessSilent(env, readOverview(archive)));
+  } catch (error) {
+    progress.say(
+      `warning: the archive cannot be read (${messageOf(error)}), so the doctor may later ask you to choose its timeline`,
+    );
+    return undefined;
+  }
+}
+
+function laterWritesOf(sources: readonly Source[], revision: number): Loss[] {
+  return sources
+    .filter(({ extent }) => extent !== undefined && extent.revision > revision)
+    .map((source) => ({
+      text: `${sourceText(source)}, and the restored state only ${revision}. The new cluster will not have those later writes`,
+      flag: "--discard-own-data",
+    }));
+}
